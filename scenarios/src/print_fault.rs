@@ -30,6 +30,7 @@ impl Fault {
             .extend(trigger(&self.trigger))
             .with(self.action.keyword(), action(&self.action))
             .optional("for", self.duration.as_ref().map(sampled_duration))
+            .text("for", &self.is_permanent.then_some("forever"))
     }
 }
 
@@ -80,9 +81,10 @@ fn trigger(trigger: &Trigger) -> Table {
         Trigger::When { condition, once, within } => table("when", quoted(condition))
             .optional("once", (!once).then_some(false))
             .optional("within", within.map(duration)),
-        Trigger::After { fault, condition, within } => {
-            table("after", quoted(fault)).text("when", condition).optional("within", within.map(duration))
-        }
+        Trigger::After { fault, condition, once, within } => table("after", quoted(fault))
+            .text("when", condition)
+            .optional("once", (!once).then_some(false))
+            .optional("within", within.map(duration)),
         Trigger::On { point, after, within } => {
             table("on", point).text("after", after).optional("within", within.map(duration))
         }

@@ -126,6 +126,9 @@ impl Writer<'_> {
             Kind::Probability => or_param(json!({ "type": "number", "minimum": 0, "maximum": 1 })),
             Kind::Duration => reference("duration"),
             Kind::DurationDraw => draw(reference("duration")),
+            Kind::DurationDrawOrForever => {
+                json!({ "anyOf": [draw(reference("duration")), { "const": "forever" }] })
+            }
             Kind::IntDraw => draw(json!({ "type": "integer", "minimum": 0 })),
             Kind::Decimal => json!({ "type": "number", "exclusiveMinimum": 0 }),
             Kind::DecimalDraw => draw(json!({ "type": "number", "exclusiveMinimum": 0 })),

@@ -38,7 +38,7 @@ fn an_almost_empty_file_has_the_documented_defaults() {
     assert_eq!(scenario.network, Network::default());
     let kinds: Vec<PhaseKind> = scenario.phases.iter().map(|phase| phase.kind).collect();
     assert_eq!(kinds, [PhaseKind::Start, PhaseKind::Run, PhaseKind::Settle]);
-    assert_eq!(scenario.phases[2].heal, Some(Heal::All));
+    assert_eq!(scenario.phases[2].heal, None);
 }
 
 #[test]

@@ -173,11 +173,13 @@ pub enum Anomaly {
     Damaged,
     /// Sends failed or ended with an unknown outcome.
     Failed,
+    /// A partition, the metadata quorum or a process never recovers. The count is of those, not of records.
+    Unavailable,
 }
 
 impl Anomaly {
     /// All kinds of anomaly, most severe first.
-    pub const ALL: [Anomaly; 7] = [
+    pub const ALL: [Anomaly; 8] = [
         Anomaly::Lost,
         Anomaly::Duplicated,
         Anomaly::Reordered,
@@ -185,6 +187,7 @@ impl Anomaly {
         Anomaly::Aborted,
         Anomaly::Damaged,
         Anomaly::Failed,
+        Anomaly::Unavailable,
     ];
 
     /// Returns the name used in JSON and in a parsed `[expect] accept` list.
@@ -197,6 +200,7 @@ impl Anomaly {
             Anomaly::Aborted => "aborted",
             Anomaly::Damaged => "damaged",
             Anomaly::Failed => "failed",
+            Anomaly::Unavailable => "unavailable",
         }
     }
 }

@@ -68,6 +68,7 @@ impl Report {
         let unfired = self.unfired_faults.iter().filter(|_| !self.expected.accepts_unfired);
         let mut gaps: Vec<String> =
             unfired.map(|fault| format!("fault {} had no effect", fault.id)).collect();
+        gaps.extend(self.operations.cut_short.iter().filter(|_| !self.expected.accepts_unfired).cloned());
         gaps.extend(
             self.goals
                 .iter()

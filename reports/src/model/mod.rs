@@ -23,6 +23,7 @@
 //! | `fault.rs` | [`Fault`], [`UnfiredFault`], [`Goal`] | injected and unfired faults, and goals |
 //! | `cause.rs` | [`CauseKind`] | what can explain an anomaly |
 //! | `check.rs` | [`Check`], [`Witness`], [`Anomaly`], [`PermittedAnomaly`] | the results of the checks |
+//! | `operations.rs` | [`Operations`], [`ProcessExit`] | process exits; faults that were kept, undone or cut short |
 //! | `guarantee.rs` | [`Guarantee`] | the guarantees of the configuration |
 //! | `cluster.rs` | [`Failover`], [`Availability`], [`IsrChange`], [`Elections`] | cluster events and availability |
 //! | `failover_summary.rs` | [`FailoverSummary`], [`SeedFailovers`] | failover statistics for one run and for many seeds |
@@ -49,6 +50,7 @@ mod history;
 mod identity;
 mod museum;
 mod number;
+mod operations;
 mod run;
 mod run_meta;
 mod stream;
@@ -75,6 +77,7 @@ pub use history::{AnomalyCount, HistoryAnomaly, HistoryReport, HistoryStep, Seve
 pub use identity::{Checkpoint, Expected, Fingerprint, Phase, Reproduce, Scenario, TimeSpan, Tool};
 pub use museum::{DefectResult, ExploreResult, MuseumReport};
 pub use number::{Offset, ParseNumberError, Seed};
+pub use operations::{Operations, ProcessExit};
 pub use run::Report;
 pub use run_meta::{Host, RunMeta};
 pub use stream::{QueryResult, Stream, TaskMigration};

@@ -51,6 +51,9 @@ pub struct Report {
     pub faults: Vec<Fault>,
     /// The faults that did not have their intended effect.
     pub unfired_faults: Vec<UnfiredFault>,
+    /// The processes that exited, and the faults that were kept, undone or cut short.
+    #[serde(default, skip_serializing_if = "super::Operations::is_empty")]
+    pub operations: super::Operations,
     /// The scenario's conditions on what must happen in the run, e.g. at least one leader change, with
     /// results.
     pub goals: Vec<Goal>,
@@ -124,6 +127,7 @@ impl Report {
             defects: Vec::new(),
             faults: Vec::new(),
             unfired_faults: Vec::new(),
+            operations: super::Operations::default(),
             goals: Vec::new(),
             checks: Vec::new(),
             permitted_anomalies: Vec::new(),

@@ -26,6 +26,7 @@
 //! | `details.rs` | the sections that `-v` adds |
 //! | `witness.rs` | the events that show a violation |
 //! | `outage.rs` | how long writes and reads were unavailable |
+//! | `operations.rs` | process exits, permanent faults, and faults that the settle phase undid |
 //! | `failovers.rs` | the duration of each failover, and totals |
 //! | `groups.rs` | rebalances and lag of consumer groups |
 //! | `application.rs` | stalls, lag and dropped records |
@@ -48,6 +49,7 @@ mod history;
 mod junit;
 mod museum;
 mod named_events;
+mod operations;
 mod outage;
 pub(crate) mod style;
 mod suite;

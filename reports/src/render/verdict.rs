@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::style::{Style, Tone, counted, printable};
-use super::{application, guarantees, outage, witness};
+use super::{application, guarantees, operations, outage, witness};
 use crate::model::{
     Anomaly, Check, CheckLevel, CheckResult, EndReason, FailureMode, Outcome, Report, ResponsibleEvent,
     UnfiredReason, Verdict,
@@ -26,6 +26,7 @@ pub(super) fn section(report: &Report, style: &Style) -> String {
     let (name, end) = (printable(&format!("{}{variant}", report.scenario.name)), seconds(report.time.end_us));
     out.push_str(&format!("  {name}   seed {}   {end} simulated\n", report.seed));
     out.push_str(&violations(report, style));
+    out.push_str(&operations::section(report, style));
     out.push_str(&permitted(report, style));
     out.push_str(&skipped(report, style));
     out.push_str(&inconclusive_reasons(report, style));
@@ -48,6 +49,18 @@ fn verdict_label(report: &Report) -> &'static str {
 /// A run that loses records or violates a check as its scenario expects begins with `EXPECTED`, not with
 /// `PASS`.
 pub(crate) fn first_line(report: &Report) -> (&'static str, Tone, String) {
+    let (word, tone, reason) = verdict_and_reason(report);
+    let is_decided_otherwise =
+        matches!(report.verdict, Verdict::Violation | Verdict::Inconclusive) || word == "FAIL";
+    match operations::headline(report).filter(|_| !is_decided_otherwise) {
+        Some(exit) => {
+            (if word == "PASS" { "WARNING" } else { word }, Tone::Warning, format!("{exit}; {reason}"))
+        }
+        None => (word, tone, reason),
+    }
+}
+
+fn verdict_and_reason(report: &Report) -> (&'static str, Tone, String) {
     /// The lowest exit code that means that the run itself is unreliable.
     const NONDETERMINISM: u8 = 3;
     if report.exit_code >= NONDETERMINISM {
@@ -207,7 +220,7 @@ fn counts(report: &Report) -> String {
         kinds
     };
     let mut parts = Vec::new();
-    for (count, kind, word) in Anomaly::ALL.iter().flat_map(of) {
+    for (count, kind, word) in Anomaly::ALL.iter().filter(|one| **one != Anomaly::Unavailable).flat_map(of) {
         parts.push(match (parts.is_empty(), kind) {
             (true, _) if count == 1 => format!("1 {kind} was {word}"),
             (true, _) => format!("{count} {kind}s were {word}"),
@@ -215,6 +228,7 @@ fn counts(report: &Report) -> String {
             (false, _) => format!("{} {word}", counted(count, kind)),
         });
     }
+    parts.splice(0..0, operations::unavailable_total(report));
     parts.join(", ")
 }
 
@@ -259,6 +273,7 @@ pub(super) fn describe_anomaly(anomaly: Anomaly, is_partition: bool) -> &'static
         Anomaly::Aborted => "read from aborted transactions",
         Anomaly::Damaged => "corrupted on disk",
         Anomaly::Failed => "rejected or expired",
+        Anomaly::Unavailable => "unavailable",
     }
 }
 
@@ -307,6 +322,10 @@ impl AnomalyTotal<'_> {
         };
         let remedy = self.remedy.map(|remedy| format!("; {remedy} prevents it")).unwrap_or_default();
         let description = match self.count {
+            _ if self.anomaly == Anomaly::Unavailable => operations::stay_unavailable(
+                &Vec::from_iter(self.partitions.iter().copied()),
+                self.partitions.len(),
+            ),
             0 => metadata_failure(report, self.anomaly),
             count => {
                 format!(
@@ -408,8 +427,10 @@ fn inconclusive_reasons(report: &Report, style: &Style) -> String {
         EndReason::WallWatchdog => Some("try again on an idle machine"),
         EndReason::Fatal => Some("see the warnings"),
     };
+    let cut = report.operations.cut_short.first().filter(|_| !report.expected.accepts_unfired);
+    let cut = cut.map(|_| "give the run a longer [[phase]], or set [expect] unfired = \"accepted\"");
     let mut remedies: Vec<&str> = Vec::new();
-    for remedy in unfired.chain(missed).chain(cut_short) {
+    for remedy in unfired.chain(cut).chain(missed).chain(cut_short) {
         if !remedies.contains(&remedy) {
             remedies.push(remedy);
         }

@@ -164,6 +164,20 @@ impl NodeState {
 }
 
 impl Condition {
+    /// Returns the times that the condition compares `time()` with.
+    pub fn times(&self) -> Vec<Micros> {
+        use Operand::Duration;
+        match self {
+            Condition::And(parts) | Condition::Or(parts) => parts.iter().flat_map(Condition::times).collect(),
+            Condition::Not(inner) => inner.times(),
+            Condition::Compare { left: Operand::Measure(Measure::Time), right: Duration(time), .. }
+            | Condition::Compare { left: Duration(time), right: Operand::Measure(Measure::Time), .. } => {
+                vec![*time]
+            }
+            _ => Vec::new(),
+        }
+    }
+
     /// Calls `visit` for every cluster value that the condition reads, such as `isr_size(orders/0)`.
     pub fn visit_measures(&self, visit: &mut dyn FnMut(&Measure)) {
         match self {

@@ -18,8 +18,12 @@ pub struct Fault {
     /// The fault's action.
     pub action: FaultAction,
     /// `for`: the time after which the fault is undone: a crashed node restarts, a paused one resumes, a
-    /// partitioned or slowed link heals. By default it lasts until `heal`, `restart` or the settle phase.
+    /// partitioned or slowed link heals. By default it lasts until `heal`, `restart` or the settle phase,
+    /// which does not restart nodes unless it has `heal`.
     pub duration: Option<Value<Micros>>,
+    /// `for = "forever"`: no heal undoes the fault.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_permanent: bool,
     /// The span of the whole table.
     pub span: Span,
     /// The span of the trigger's key and value.
@@ -33,7 +37,17 @@ impl Fault {
     /// before adding the fault to a [`Scenario`](super::Scenario).
     pub fn new(trigger: Trigger, action: FaultAction, duration: Option<Micros>) -> Fault {
         let (id, duration, span) = (String::new(), duration.map(Value::Fixed), Span::default());
-        Fault { id, phase: None, trigger, action, duration, span, trigger_span: span, action_span: span }
+        Fault {
+            id,
+            phase: None,
+            trigger,
+            action,
+            duration,
+            is_permanent: false,
+            span,
+            trigger_span: span,
+            action_span: span,
+        }
     }
 }
 
@@ -53,14 +67,23 @@ pub enum Trigger {
     /// unfired.
     When { condition: Condition, once: bool, within: Option<Micros> },
     /// `after = "id"`: fires when that fault has completed, that is, it has fired and any `for` has elapsed.
-    /// With `when` it then waits for the condition. `within` counts from that completion.
-    After { fault: String, condition: Option<Condition>, within: Option<Micros> },
+    /// With `when` it then waits for the condition, repeatedly unless `once`. `within` counts from that
+    /// completion.
+    After { fault: String, condition: Option<Condition>, once: bool, within: Option<Micros> },
     /// `on = { point, node, partition, nth }`: fires at the matching event. With `after`, only events after
     /// that fault has completed count. `within` limits the wait.
     On { point: Point, after: Option<String>, within: Option<Micros> },
 }
 
 impl Trigger {
+    /// Returns the id of the fault that this trigger waits for.
+    pub fn after(&self) -> Option<&str> {
+        match self {
+            Trigger::After { fault, .. } | Trigger::On { after: Some(fault), .. } => Some(fault),
+            _ => None,
+        }
+    }
+
     /// Creates a trigger that fires at a fixed time.
     pub fn at(time: Micros) -> Trigger {
         Trigger::At { at: Value::Fixed(time) }

@@ -90,7 +90,7 @@ table! {
         /// Permitted anomalies to accept: lost, duplicated, reordered, unread, aborted, damaged, failed.
         /// See [`crate::Language::anomalies`]. A run with only these passes.
         accept: BTreeSet<String> = anomalies() as Texts, "[]", BTreeSet::new();
-        /// How a fault that never fires affects the run: inconclusive, or accepted.
+        /// How a fault that never fires, or work that a phase cuts short, affects the run: inconclusive, or accepted.
         accepts_unfired "unfired": bool = accepts_unfired() as Word(UNFIRED), "inconclusive", false;
         /// The longest that writes, reads or a group's progress may stop in a partition.
         max_unavailable: Option<Micros> = duration() as Duration, "no limit";

@@ -19,6 +19,7 @@
 //! | `message.rs` | the messages that a fault applies to: `AlterPartition response` |
 //! | `operation.rs` | admin operations |
 //! | `chaos.rs` | random faults and their limits |
+//! | `restart.rs` | restart policies and liveness probes |
 //! | `phase.rs` | phases of a run |
 //! | `goal.rs` | check levels, the expected verdict, variants, sweeps |
 
@@ -34,6 +35,7 @@ mod library;
 mod message;
 mod operation;
 mod phase;
+mod restart;
 mod stream;
 mod target;
 mod value;
@@ -63,6 +65,7 @@ pub use library::{CLASSIC_CONSUMER_CONFIGS, CLASSIC_STREAMS_CONFIGS, ClientLibra
 pub use message::{ErrorFault, KafkaError, Message, MessageFilter};
 pub use operation::{AlterTarget, ElectionKind, Operation, Replicas};
 pub use phase::{Phase, PhaseEnd, PhaseKind};
+pub use restart::{Probe, RestartPolicy};
 pub use stream::{Field, Stream};
 pub use target::{PartitionIndex, PartitionRef, Target};
 pub use value::{Distribution, Micros, Milli, Ppm, Span, Value};
@@ -76,6 +79,7 @@ pub(crate) mod tables {
     pub(crate) use super::fault::ON;
     pub(crate) use super::goal::{EXPECT, LEVELS, SWEEP, UNFIRED, VARIANT};
     pub(crate) use super::operation::{ADD_PARTITIONS, DELETE_RECORDS, MOVE_LOG, REFUSED, UPDATE_FEATURE};
+    pub(crate) use super::restart::RESTART_POLICY;
     pub(crate) use super::stream::{STREAM, is_exactly_once};
 }
 
@@ -96,7 +100,8 @@ pub struct Scenario {
     pub refs: Vec<String>,
     /// The seed used when the command line gives none. Default: none (the command line then uses 1).
     pub seed: Option<u64>,
-    /// The simulated time after which the run ends in any case. Default: 10 minutes.
+    /// The simulated time after which the run ends in any case. Default: enough for the phases, and at
+    /// least 10 minutes.
     pub time_limit: Micros,
     /// Canonical names of the injected defects ([`crate::Language::defects`]). Default: none.
     pub defects: Vec<String>,
@@ -138,6 +143,9 @@ pub struct Scenario {
     pub phases: Vec<Phase>,
     /// `[[fault]]`, in file order, which is also the firing order of simultaneous faults. Ids are unique.
     pub faults: Vec<Fault>,
+    /// `[[restart_policy]]`, in file order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restart_policies: Vec<RestartPolicy>,
     /// The limits on random faults: the `[swarm]` table. By default every configured fault type is enabled at
     /// its own rate, and a majority of controllers stays up.
     pub swarm: Swarm,

@@ -15,8 +15,8 @@ pub struct Phase {
     pub kind: PhaseKind,
     /// The condition on which the phase ends.
     pub end: PhaseEnd,
-    /// The faults that are undone when the phase begins. Default: all in `settle` (the final recovery phase),
-    /// none elsewhere.
+    /// The faults that are undone when the phase begins. Default: in `settle`, all except crashes and
+    /// shutdowns of nodes without `for`; none elsewhere.
     pub heal: Option<Heal>,
     /// The span of the table; `None` for a default phase.
     pub span: Option<Span>,
@@ -31,7 +31,7 @@ pub enum PhaseKind {
     Start,
     /// Clients run and faults are injected.
     Run,
-    /// All faults are healed, producers stop and consumers drain. Liveness is checked here. By default it
+    /// Faults are healed, producers stop and consumers drain. Liveness is checked here. By default it
     /// lasts until `drained && all_isr_full`, at most 60 s.
     Settle,
 }
@@ -48,6 +48,6 @@ pub enum PhaseEnd {
     Until { condition: Condition, within: Option<Micros> },
     /// The default for a run phase: it ends `quiet` after the last scripted fault has completed, or after the
     /// phase began if there is none. Unfired faults expire at the simulated time `at_most`, which is computed
-    /// from their triggers.
+    /// from their triggers. The phase also waits for producers to send their `records`.
     AfterFaults { quiet: Micros, at_most: Micros },
 }

@@ -20,7 +20,7 @@ pub(crate) static PHASE: TableSpec = TableSpec {
         optional(
             "heal",
             Kind::Ids,
-            "\"all\" in settle, else nothing",
+            "in settle, all but nodes stopped without for; else nothing",
             "The faults that are healed when the phase begins: \"all\" or fault ids.",
         ),
     ],
@@ -68,8 +68,8 @@ const FAULT_KEYS: &[KeySpec] = &[
     ),
     optional(
         "for",
-        Kind::DurationDraw,
+        Kind::DurationDrawOrForever,
         "until healed",
-        "How long the fault lasts; a crashed node then restarts.",
+        "How long the fault lasts; a crashed node then restarts. With \"forever\", no heal undoes it.",
     ),
 ];

@@ -23,8 +23,8 @@ pub(crate) use topic::TOPIC;
 use crate::catalogue::Section;
 use crate::model::FaultAction;
 use crate::model::tables::{
-    BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DISK, EXPECT, GROUP, NETWORK, PRODUCER, STREAM, SWARM,
-    SWEEP, TRANSFORM, VARIANT,
+    BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DISK, EXPECT, GROUP, NETWORK, PRODUCER, RESTART_POLICY,
+    STREAM, SWARM, SWEEP, TRANSFORM, VARIANT,
 };
 use crate::syntax::tree::Node;
 use crate::walk::Walk;
@@ -75,6 +75,8 @@ pub(crate) enum Kind {
     Probability,
     Duration,
     DurationDraw,
+    /// Like `DurationDraw`, or `"forever"`.
+    DurationDrawOrForever,
     IntDraw,
     DecimalDraw,
     /// A number above 0.
@@ -198,7 +200,12 @@ pub(crate) static ROOT: TableSpec = TableSpec {
             "none",
             "The seed when the command line gives none; an integer, or a string for any u64.",
         ),
-        optional("time_limit", Kind::Duration, "10m", "Simulated time after which the run ends in any case."),
+        optional(
+            "time_limit",
+            Kind::Duration,
+            "enough for the phases, at least 10m",
+            "Simulated time after which the run ends in any case.",
+        ),
         optional("defects", Kind::Texts, "[]", "Injected defects, by museum id or name."),
         optional("allow", Kind::Texts, "[]", "Warnings to suppress for this file."),
         optional("params", Kind::Map, "{}", "Values that \"${name}\" stands for."),
@@ -229,6 +236,12 @@ pub(crate) static ROOT: TableSpec = TableSpec {
             Kind::Tables(&FAULT),
             "[]",
             "Scripted faults, each with one trigger and one action.",
+        ),
+        optional(
+            "restart_policy",
+            Kind::Tables(&RESTART_POLICY.spec),
+            "[]",
+            "Restart policies and liveness probes.",
         ),
         optional("swarm", Kind::Table(&SWARM.spec), "{}", "Limits of random faults."),
         optional("chaos", Kind::Table(&CHAOS.spec), "{}", "Random faults."),

@@ -20,6 +20,18 @@ fn suggest_target(text: &str) -> Option<String> {
 }
 
 impl Walk<'_> {
+    /// Reads a target that means the same hosts throughout the run.
+    pub(crate) fn fixed_target(&mut self, node: &Node) -> Option<Target> {
+        let target = self.target(node)?;
+        if !target.is_static() {
+            let message =
+                "this target changes during the run: name fixed hosts, as in `brokers` or `members(GROUP)`";
+            self.bad_value(node.span, message);
+            return None;
+        }
+        Some(target)
+    }
+
     pub(crate) fn target(&mut self, node: &Node) -> Option<Target> {
         if let Some(target) = node.as_str().and_then(suggest_target) {
             let message = "a target must be an expression, not a machine name";

@@ -22,7 +22,9 @@ impl Walk<'_> {
             None => Some(format!("fault-{number}")),
         };
         let phase = fields.node("phase").and_then(|node| self.text(node));
-        let duration = fields.node("for").and_then(|node| self.draw(node, Walk::duration));
+        let is_permanent = fields.node("for").is_some_and(|node| node.as_str() == Some("forever"));
+        let duration =
+            fields.node("for").filter(|_| !is_permanent).and_then(|node| self.draw(node, Walk::duration));
         let trigger = self.trigger(&fields);
         let action = self.action(&fields);
         if let (Some((action, _)), Some(entry)) = (&action, fields.get("for"))
@@ -47,7 +49,17 @@ impl Walk<'_> {
         let span = fields.whole();
         fields.close();
         let ((trigger, trigger_span), (action, action_span)) = trigger.zip(action)?;
-        Some(Fault { id: id?, phase, trigger, action, duration, span, trigger_span, action_span })
+        Some(Fault {
+            id: id?,
+            phase,
+            trigger,
+            action,
+            duration,
+            is_permanent,
+            span,
+            trigger_span,
+            action_span,
+        })
     }
 
     fn trigger(&mut self, fields: &Fields<'_>) -> Option<(Trigger, Span)> {
@@ -100,7 +112,7 @@ impl Walk<'_> {
                 Some(parsed) => parsed,
                 None => None,
             };
-            Trigger::After { fault, condition, within: options.within }
+            Trigger::After { fault, condition, once: options.once, within: options.within }
         } else if let Some(condition) = condition {
             Trigger::When { condition: condition?, once: options.once, within: options.within }
         } else if let Some(entry) = at {

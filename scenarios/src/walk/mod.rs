@@ -25,6 +25,7 @@
 //! | `chaos.rs` | random faults |
 //! | `goal.rs` | checks, expectations, variants |
 //! | `phase.rs` | phases, including the implicit ones |
+//! | `length.rs` | nothing: it fits the default run phase and time limit to the file |
 //! | `root.rs` | the top level of the file |
 //! | `names.rs` | cross-references: topics, ids, brokers |
 //! | `lint.rs` | warnings for valid files that are probably mistaken |
@@ -38,6 +39,7 @@ mod distribution;
 mod expression;
 mod fault;
 mod goal;
+mod length;
 mod librdkafka;
 mod lint;
 mod message;

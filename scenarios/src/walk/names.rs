@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Walk;
 use crate::diagnostic::Diagnostic;
-use crate::model::{FaultAction, Operation, PartitionIndex, Scenario, Span, Trigger, Value};
+use crate::model::{FaultAction, Heal, Operation, PartitionIndex, Scenario, Span, Value};
 use crate::syntax::scanner::Reference;
 use crate::syntax::tree::{Node, Table};
 
@@ -21,6 +21,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     references(walk, scenario);
     phases_of_faults(walk, scenario, root);
     after_cycles(walk, scenario);
+    heals_of_permanent_faults(walk, scenario);
     sizes(walk, scenario);
 }
 
@@ -140,7 +141,8 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
                 if partition.topic == OFFSETS_TOPIC && scenario.group_ids().next().is_some() => {}
             Reference::Partition(partition)
                 if partition.topic == TRANSACTION_STATE_TOPIC
-                    && transactional_ids(scenario).next().is_some() => {}
+                    && (transactional_ids(scenario).next().is_some()
+                        || scenario.streams.iter().any(|stream| stream.is_exactly_once())) => {}
             Reference::Partition(partition) => match partitions(&partition.topic) {
                 None => walk.unknown_word("scn::unknown_topic", "topic", &partition.topic, &topics, span),
                 Some(count) => {
@@ -215,7 +217,7 @@ fn partitions_added(scenario: &Scenario, name: &str) -> u32 {
 }
 
 /// Returns the name of each client table with its maximum number of clients.
-fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
+pub(super) fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
     let upper_bound = |count: &Value<u32>| count.max().unwrap_or(0);
     let producers =
         scenario.producers.iter().map(|producer| (producer.name.as_str(), upper_bound(&producer.count)));
@@ -281,16 +283,26 @@ fn phases_of_faults(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     }
 }
 
+fn heals_of_permanent_faults(walk: &mut Walk<'_>, scenario: &Scenario) {
+    let of_faults = scenario.faults.iter().filter_map(|fault| match &fault.action {
+        FaultAction::Heal { heal } => Some((heal, fault.action_span)),
+        _ => None,
+    });
+    let of_phases = scenario.phases.iter().filter_map(|phase| phase.heal.as_ref().zip(phase.span));
+    for (heal, span) in of_faults.chain(of_phases) {
+        let Heal::Faults(ids) = heal else { continue };
+        for id in ids.iter().filter(|id| scenario.fault(id).is_some_and(|fault| fault.is_permanent)) {
+            let message = format!("`{id}` cannot be healed: remove its `for = \"forever\"`");
+            walk.bad_value(walk.first_line(span), message);
+        }
+    }
+}
+
 fn after_cycles(walk: &mut Walk<'_>, scenario: &Scenario) {
     for fault in &scenario.faults {
         let mut at = fault;
         for _ in 0..scenario.faults.len() {
-            let (Trigger::After { fault: before, .. } | Trigger::On { after: Some(before), .. }) =
-                &at.trigger
-            else {
-                break;
-            };
-            let Some(next) = scenario.fault(before) else { break };
+            let Some(next) = at.trigger.after().and_then(|id| scenario.fault(id)) else { break };
             if next.id == fault.id {
                 let finding =
                     Diagnostic::error("scn::after_cycle", format!("`{}` waits for itself", fault.id));

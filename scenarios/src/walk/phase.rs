@@ -1,11 +1,9 @@
 //! Parsing of phases, and the implicit ones: `start` first, `settle` last, and one run phase if the file has
 //! none.
 
-use super::{Walk, fault::longest};
+use super::Walk;
 use crate::diagnostic::Diagnostic;
-use crate::model::{
-    Condition, Fault, FaultAction, Heal, Micros, Phase, PhaseEnd, PhaseKind, Scenario, Trigger,
-};
+use crate::model::{Condition, Micros, Phase, PhaseEnd, PhaseKind, Scenario};
 use crate::spec;
 use crate::syntax::tree::Node;
 
@@ -13,8 +11,6 @@ use crate::syntax::tree::Node;
 const DEFAULT_TIMEOUT: Micros = Micros::from_secs(60);
 /// How long the default run phase continues after the last scripted fault has completed.
 const QUIET_PERIOD: Micros = Micros::from_secs(30);
-/// The time allowed for a rolling restart.
-const ROLLING_RESTART_TIME: Micros = Micros::from_secs(300);
 
 impl Walk<'_> {
     pub(super) fn phase(&mut self, node: &Node) -> Option<Phase> {
@@ -24,6 +20,7 @@ impl Walk<'_> {
         let until = fields.node("until").map(|node| self.condition(node));
         let within = fields.node("within").and_then(|node| self.duration(node));
         let heal = fields.node("heal").and_then(|node| self.heal(node));
+        let is_settle = name.as_deref() == Some("settle");
         match (fields.get("for"), fields.get("until")) {
             (Some(length), Some(until)) => {
                 let finding =
@@ -34,7 +31,7 @@ impl Walk<'_> {
                         .at(until.key_span, "ends when this condition holds"),
                 );
             }
-            (None, None) => {
+            (None, None) if !is_settle => {
                 let finding =
                     Diagnostic::error("scn::missing_key", "this phase never ends").at(fields.span, "");
                 self.report(finding.help("give `for`, or `until` with `within`"));
@@ -50,6 +47,7 @@ impl Walk<'_> {
         fields.close();
         let end = match until {
             Some(condition) => PhaseEnd::Until { condition: condition?, within },
+            None if is_settle && length.is_none() => default_settle_end(),
             None => PhaseEnd::For { length: length? },
         };
         let name = name?;
@@ -58,12 +56,11 @@ impl Walk<'_> {
             "settle" => PhaseKind::Settle,
             _ => PhaseKind::Run,
         };
-        let heal = heal.or((kind == PhaseKind::Settle).then_some(Heal::All));
         Some(Phase { name, kind, end, heal, span })
     }
 
     /// Adds the implicit phases that the file leaves out, and checks the order of the explicit ones.
-    pub(super) fn complete_phases(&mut self, mut phases: Vec<Phase>, faults: &[Fault]) -> Vec<Phase> {
+    pub(super) fn complete_phases(&mut self, mut phases: Vec<Phase>) -> Vec<Phase> {
         let last = phases.len().saturating_sub(1);
         for (index, phase) in phases.iter().enumerate() {
             let misplaced = match phase.kind {
@@ -79,22 +76,21 @@ impl Walk<'_> {
             }
         }
         let phase =
-            |name: &str, kind, end, heal| Phase { name: name.to_owned(), kind, end, heal, span: None };
+            |name: &str, kind, end| Phase { name: name.to_owned(), kind, end, heal: None, span: None };
         if !phases.iter().any(|phase| phase.kind == PhaseKind::Start) {
             let end = PhaseEnd::Until { condition: Condition::AllIsrFull, within: Some(DEFAULT_TIMEOUT) };
-            phases.insert(0, phase("start", PhaseKind::Start, end, None));
+            phases.insert(0, phase("start", PhaseKind::Start, end));
         }
         if !phases.iter().any(|phase| phase.kind == PhaseKind::Run) {
-            let at_most = last_fault_end(faults).saturating_add(QUIET_PERIOD);
+            // `length::fit` adds the time that the faults need.
+            let at_most = QUIET_PERIOD;
             phases.insert(
                 1,
-                phase("run", PhaseKind::Run, PhaseEnd::AfterFaults { quiet: QUIET_PERIOD, at_most }, None),
+                phase("run", PhaseKind::Run, PhaseEnd::AfterFaults { quiet: QUIET_PERIOD, at_most }),
             );
         }
         if !phases.iter().any(|phase| phase.kind == PhaseKind::Settle) {
-            let condition = Condition::And(vec![Condition::Drained, Condition::AllIsrFull]);
-            let end = PhaseEnd::Until { condition, within: Some(DEFAULT_TIMEOUT) };
-            phases.push(phase("settle", PhaseKind::Settle, end, Some(Heal::All)));
+            phases.push(phase("settle", PhaseKind::Settle, default_settle_end()));
         }
         phases
     }
@@ -116,40 +112,7 @@ impl Walk<'_> {
     }
 }
 
-/// Returns the latest simulated time by which all scripted faults complete, ignoring phases. A wait without
-/// `within` counts as one minute.
-fn last_fault_end(faults: &[Fault]) -> Micros {
-    // `after` may refer to a later fault, so iterate once per fault to resolve every chain.
-    let mut ends: Vec<Micros> = faults.iter().map(|_| Micros(0)).collect();
-    for _ in 0..faults.len() {
-        for (index, fault) in faults.iter().enumerate() {
-            let wait = |within: &Option<Micros>| within.unwrap_or(Micros::from_secs(60));
-            let fired = match &fault.trigger {
-                Trigger::At { at } => at.max().unwrap_or_default(),
-                Trigger::Every { every, jitter, count } => {
-                    let period = every.max().unwrap_or_default().saturating_add(*jitter);
-                    period.saturating_mul(u64::from(count.unwrap_or(1)))
-                }
-                Trigger::When { within, .. } | Trigger::On { after: None, within, .. } => wait(within),
-                Trigger::On { after: Some(fault), within, .. } => {
-                    let before =
-                        faults.iter().position(|other| other.id == *fault).map_or(Micros(0), |at| ends[at]);
-                    before.saturating_add(wait(within))
-                }
-                Trigger::After { fault, condition, within } => {
-                    let before =
-                        faults.iter().position(|other| other.id == *fault).map_or(Micros(0), |at| ends[at]);
-                    if condition.is_some() { before.saturating_add(wait(within)) } else { before }
-                }
-            };
-            // A rolling restart waits for the cluster after each node. The phase ends early if it finishes
-            // sooner.
-            let rolls = match &fault.action {
-                FaultAction::RollingRestart { .. } => ROLLING_RESTART_TIME,
-                _ => Micros(0),
-            };
-            ends[index] = fired.saturating_add(longest(&fault.duration)).saturating_add(rolls);
-        }
-    }
-    ends.into_iter().max().unwrap_or_default()
+fn default_settle_end() -> PhaseEnd {
+    let condition = Condition::And(vec![Condition::Drained, Condition::AllIsrFull]);
+    PhaseEnd::Until { condition, within: Some(DEFAULT_TIMEOUT) }
 }

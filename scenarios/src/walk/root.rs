@@ -1,10 +1,10 @@
 //! Parsing of the top level of a scenario file.
 
-use super::{Walk, lint, names, params};
+use super::{Walk, length, lint, names, params};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{
-    BROKER, Broker, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DISK, EXPECT, GROUP, NETWORK, PRODUCER, SWARM,
-    SWEEP, TRANSFORM, VARIANT,
+    BROKER, Broker, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
+    RESTART_POLICY, SWARM, SWEEP, TRANSFORM, VARIANT,
 };
 use crate::model::{Micros, Scenario, Swarm};
 use crate::spec;
@@ -51,16 +51,13 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
     if swarm.points.is_empty() {
         swarm.points = Swarm::with_points(walk.language.transition_points).points;
     }
-    let scenario = Scenario {
+    let mut scenario = Scenario {
         name: name.unwrap_or_default(),
         about: fields.node("about").and_then(|node| walk.text(node)).unwrap_or_default().trim().to_owned(),
         tags: fields.node("tags").map(|node| walk.texts(node)).unwrap_or_default(),
         refs: fields.node("refs").map(|node| walk.texts(node)).unwrap_or_default(),
         seed: fields.node("seed").and_then(|node| walk.seed(node)),
-        time_limit: fields
-            .node("time_limit")
-            .and_then(|node| walk.duration(node))
-            .unwrap_or(Micros::from_secs(600)),
+        time_limit: Micros::default(),
         defects: fields.node("defects").map(|node| walk.defects(node)).unwrap_or_default(),
         params,
         cluster: walk.table_or_defaults(fields.node("cluster"), &CLUSTER),
@@ -76,8 +73,12 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         transforms,
         streams,
         stream_topics,
-        phases: walk.complete_phases(phases, &faults),
+        phases: walk.complete_phases(phases),
         faults,
+        restart_policies: fields
+            .node("restart_policy")
+            .and_then(|node| walk.tables(node, &RESTART_POLICY))
+            .unwrap_or_default(),
         swarm,
         chaos: walk.table_or_defaults(fields.node("chaos"), &CHAOS),
         checks: walk.checks(fields.node("checks")),
@@ -86,6 +87,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         sweep: walk.table_or_defaults(fields.node("sweep"), &SWEEP),
         variant,
     };
+    length::fit(&mut scenario, fields.node("time_limit").and_then(|node| walk.duration(node)));
     names::check(walk, &scenario, table);
     walk.check_time_limit(&scenario);
     walk.check_heartbeat_interval(&scenario, table);

@@ -10,6 +10,15 @@ use crate::syntax::scalar;
 use crate::syntax::tree::{Node, Val};
 
 impl Walk<'_> {
+    pub(crate) fn positive_duration(&mut self, node: &Node) -> Option<Micros> {
+        let duration = self.duration(node)?;
+        if duration == Micros(0) {
+            self.bad_value(node.span, "this duration must be greater than 0");
+            return None;
+        }
+        Some(duration)
+    }
+
     pub(crate) fn text(&mut self, node: &Node) -> Option<String> {
         match node.as_str() {
             Some(text) => Some(text.to_owned()),

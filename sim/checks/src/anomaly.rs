@@ -62,6 +62,8 @@ pub enum AnomalyKind {
     Exited,
     /// A client or a partition makes no progress.
     Stalled,
+    /// A partition, the metadata quorum or a process never recovers.
+    Unavailable,
     /// A batch on disk is corrupt.
     Damaged,
     /// A stream application's result is missing, or does not include all of its input records.
@@ -140,7 +142,7 @@ pub enum Subject {
     Store(usize),
     /// The output rows of a SQL query that differ from the reference evaluation for this reason. No range.
     Rows(QueryRule),
-    /// One client. No range.
+    /// One client, or a node that stays out of service. No range.
     Client(HostId),
     /// A consumer group. No range.
     Group(Arc<str>),

@@ -234,7 +234,8 @@ impl Checker {
         let summary = "no controller was ever elected".to_owned();
         let no_quorum = Anomaly::new(AnomalyKind::Unresolved, [Subject::Quorum.whole()], summary);
         // Where a setting keeps the quorum from forming there is no cluster to check.
-        let has_cluster = !self.causes.taints().explain(&no_quorum, end.event).unexplained.is_empty();
+        let has_cluster = self.model.has_had_controller()
+            || !self.causes.taints().explain(&no_quorum, end.event).unexplained.is_empty();
         for checker in &mut self.checks {
             if has_cluster {
                 checker.check.finish(end, &self.model, &mut checker.findings);

@@ -37,6 +37,7 @@ impl Measure {
             Measure::Records(Anomaly::Reordered) => "records reordered",
             Measure::Records(Anomaly::Unread) => "records never read",
             Measure::Records(Anomaly::Aborted) => "aborted records read",
+            Measure::Records(Anomaly::Unavailable) => "partitions or processes left unavailable",
             Measure::Records(Anomaly::Damaged) => "records corrupted",
             Measure::Records(Anomaly::Failed) => "failed or unknown sends",
             Measure::Dropped => "records unsent or deleted early",

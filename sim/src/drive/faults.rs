@@ -167,11 +167,11 @@ impl<'a> FaultScheduler<'a> {
                 let is_true = resolver.holds(condition, &self.memory);
                 (!std::mem::replace(&mut state.was_true, is_true) && is_true, *once, *within_us)
             }
-            PlannedTrigger::After { condition, within_us, .. } => (
-                condition.as_ref().is_none_or(|condition| resolver.holds(condition, &self.memory)),
-                true,
-                *within_us,
-            ),
+            PlannedTrigger::After { condition, once, within_us, .. } => {
+                let is_true =
+                    condition.as_ref().is_none_or(|condition| resolver.holds(condition, &self.memory));
+                (!std::mem::replace(&mut state.was_true, is_true) && is_true, *once, *within_us)
+            }
             PlannedTrigger::On { .. } => return false,
         };
         state.attempts += u32::from(is_due);

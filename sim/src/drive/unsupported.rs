@@ -14,6 +14,9 @@ pub fn unsupported_features(plan: &Plan) -> Vec<String> {
     if plan.members.iter().any(|member| plan.standby.contains(&member.host)) {
         all.push("group members that start later need a simulated cluster: leave their table out".into());
     }
+    if !plan.restart_policies.is_empty() {
+        all.push("a [[restart_policy]] needs a simulated cluster: leave it out".into());
+    }
     if plan.faults.iter().any(|fault| fault.is_chaos) {
         all.push("random faults ([chaos]) need a simulated cluster: use `every` and `random(brokers)`, or pass --no-faults".into());
     }
@@ -57,6 +60,9 @@ fn targets_only_clients(target: &Target) -> bool {
 fn unsupported_reason(fault: &PlannedFault) -> Option<&'static str> {
     use Operation::{AddPartitions, DeleteRecords, DeleteTopic, RecreateTopic};
     match (&fault.trigger, &fault.action) {
+        _ if fault.is_permanent => {
+            Some("every fault on a real cluster is undone at the end: give `for` a duration")
+        }
         (PlannedTrigger::On { .. }, _) => {
             Some("clients cannot observe events inside a node: use `at` or `when` instead of `on`")
         }

@@ -119,7 +119,7 @@ impl BaseScenario {
     /// Returns a scenario file that injects these faults and heals everything after `length`.
     pub fn file(&self, name: &str, faults: &str, length: Micros) -> String {
         format!(
-            "name = \"{}/{name}\"\ntime_limit = \"1h\"\n{}\n{faults}\n[[phase]]\nname = \"run\"\nfor = \"{length}\"\n\n[expect]\nunfired = \"accepted\"\n",
+            "name = \"{}/{name}\"\ntime_limit = \"1h\"\n{}\n{faults}\n[[phase]]\nname = \"run\"\nfor = \"{length}\"\n\n[[phase]]\nname = \"settle\"\nheal = \"all\"\n\n[expect]\nunfired = \"accepted\"\n",
             self.name, self.text
         )
     }

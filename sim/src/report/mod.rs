@@ -56,6 +56,7 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.defects = plan.defects.clone();
     report.faults = outcome.stats.faults.clone();
     report.unfired_faults = outcome.unfired.clone();
+    report.operations = outcome.operations.clone();
     report.goals = outcome.reach.clone();
     report.checks = findings::checks(outcome);
     report.permitted_anomalies = findings::permitted_losses(outcome);

@@ -112,6 +112,7 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
             format!("fault {fault} answers {api:?} with {error}; {applied} by {broker}")
         }
         WorldEvent::FaultHealed { id, n } => format!("fault {id}#{n} ends"),
+        WorldEvent::OutOfService { .. } => "stays out of service".to_owned(),
         WorldEvent::PhaseStarted { name } => format!("phase {name}"),
     };
     (Info, what)

@@ -15,7 +15,8 @@ pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
     let mut warnings: Vec<String> = of_file.collect();
     warnings.extend(outcome.warnings.iter().cloned());
     warnings.extend(outcome.failure.clone());
-    for (host, at, reason) in &outcome.stats.halts {
+    let is_listed = |host: &String| outcome.operations.exits.iter().any(|exit| exit.host == *host);
+    for (host, at, reason) in outcome.stats.halts.iter().filter(|(host, ..)| !is_listed(host)) {
         warnings.push(format!("{host} halted at {}: {reason}", reports::time::seconds(at.0)));
     }
     for phase in outcome.phases.iter().filter(|phase| phase.end.is_some() && !phase.is_met) {

@@ -1,7 +1,7 @@
 //! The outcome of a run: all the data that a report is built from.
 
 use broker::time::Instant;
-use reports::model::{EndReason, Goal, UnfiredFault};
+use reports::model::{EndReason, Goal, Operations, UnfiredFault};
 use scenarios::model::Level;
 
 use super::{Conclusion, RunStats};
@@ -41,6 +41,8 @@ pub struct Outcome {
     pub unsettled: Vec<String>,
     /// The faults that never fired.
     pub unfired: Vec<UnfiredFault>,
+    /// The processes that exited, and the faults that were kept, undone or cut short.
+    pub operations: Operations,
     /// The number of random faults that were skipped because they would have exceeded the plan's limits.
     pub skipped_faults: u64,
     /// Statistics on fired faults, panics and clients.

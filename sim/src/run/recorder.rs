@@ -133,7 +133,7 @@ impl Recorder {
         let number = self.fingerprint.event(at, host, &data);
         self.line(number, at, host, || format!("{data:?}"));
         self.view.observe(host, &data);
-        self.nemesis.observe(&self.view, host, &data);
+        self.nemesis.observe(&self.view, at, host, &data);
         if let Some(mut strategy) = self.strategy.take() {
             strategy.observe(&self.run_state(at), host, &data);
             self.strategy = Some(strategy);
@@ -253,6 +253,7 @@ fn describe(input: &Input) -> String {
 /// Returns the host that a fault event is attributed to, if the fault has exactly one target.
 fn event_host(data: &WorldEvent) -> Option<HostId> {
     match data {
+        WorldEvent::OutOfService { host, .. } => Some(*host),
         WorldEvent::FaultFired { targets, .. } if targets.len() == 1 => targets.first().copied(),
         _ => None,
     }

@@ -196,13 +196,14 @@ pub(super) fn build_outcome(
     let is_settled = recorder.nemesis.is_settled();
     let unsettled = recorder.nemesis.unsettled(&recorder.view);
     let is_cut_short = recorder.nemesis.ended_while_progressing() || end_reason == EndReason::StopRequested;
+    let is_impaired = recorder.nemesis.is_impaired_permanently(&recorder.view);
     let check_results = recorder.checker.finish(&FinalState {
         is_settled,
         is_unsettled_by_cause: recorder.nemesis.is_unsettled_by_cause(),
         is_drained: end_reason == EndReason::Settled
             && (is_settled || recorder.nemesis.is_unsettled_by_cause())
             && recorder.view.drained_except_blocked(),
-        settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
+        settle_started: settle.filter(|_| !is_cut_short && !is_impaired).map(|phase| phase.start),
         at: end.at,
         reason: unsettled.first().cloned().unwrap_or_else(|| end_reason.to_string()),
         logs: Arc::new(logs),
@@ -212,13 +213,17 @@ pub(super) fn build_outcome(
         recorder.stats.on_metadata_lost(event);
     }
     let unfired = recorder.nemesis.unfired(&recorder.view);
+    let operations = recorder.nemesis.operations();
     let plan = recorder.plan;
+    let mut warnings = approximation_warnings(&plan);
+    warnings.extend(is_impaired.then(|| liveness_warning(unsettled.first())));
     let reach: Vec<Goal> = goals(&plan, &check_results);
     let conclusion = check_run(&Evidence {
         expect: &plan.expect,
         named_checks: &plan.named_checks,
         findings: &check_results.findings,
         unfired: &unfired,
+        cut_short: &operations.cut_short,
         reach: &reach,
         phases: &phases,
         panics: &recorder.stats.panics,
@@ -239,16 +244,22 @@ pub(super) fn build_outcome(
         phases,
         unsettled,
         unfired,
+        operations,
         skipped_faults: recorder.nemesis.skipped(),
         stats: recorder.stats,
         check_results,
         reach,
         conclusion,
-        warnings: approximation_warnings(&plan),
+        warnings,
         trace: options.trace_until.map(|_| recorder.trace),
         plan,
     };
     (outcome, recorder.lines)
+}
+
+fn liveness_warning(unsettled: Option<&String>) -> String {
+    let state = unsettled.map(|state| format!(" (at the end, {state})")).unwrap_or_default();
+    format!("the liveness checks for a healed cluster were not applied, because of a permanent fault{state}")
 }
 
 fn goals(plan: &Plan, check_results: &CheckResults) -> Vec<Goal> {

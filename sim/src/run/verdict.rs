@@ -17,6 +17,8 @@ pub struct Evidence<'a> {
     pub findings: &'a [Finding],
     /// The faults that never fired.
     pub unfired: &'a [UnfiredFault],
+    /// What the end of a phase cut short, one sentence each.
+    pub cut_short: &'a [String],
     /// The coverage goals, and whether each was reached.
     pub reach: &'a [Goal],
     /// The phases of the run.
@@ -135,6 +137,7 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     for fault in evidence.unfired.iter().filter(|_| !evidence.expect.accepts_unfired) {
         missing.push(format!("fault `{}` had no effect: {}", fault.id, fault.detail));
     }
+    missing.extend(evidence.cut_short.iter().filter(|_| !evidence.expect.accepts_unfired).cloned());
     for goal in evidence.reach.iter().filter(|goal| !goal.reached) {
         missing.push(format!(
             "goal {} not reached: expected {}, seen {}",

@@ -78,6 +78,7 @@ fn good() -> Seen {
 
 fn conclude_seen(seen: &Seen) -> Conclusion {
     check_run(&Evidence {
+        cut_short: &[],
         expect: &seen.expect,
         named_checks: &[DURABLE.to_owned()],
         findings: &seen.findings,

@@ -146,10 +146,15 @@ impl FaultGenerator<'_> {
             },
             1 => Trigger::When { once: !self.rng.one_in(4), condition: self.condition(), within },
             2 => Trigger::on(self.trigger_point()),
-            3 if has_earlier => Trigger::After { fault: self.earlier_id(), condition: None, within },
-            4 if has_earlier => {
-                Trigger::After { fault: self.earlier_id(), condition: Some(self.condition()), within }
+            3 if has_earlier => {
+                Trigger::After { fault: self.earlier_id(), condition: None, once: true, within }
             }
+            4 if has_earlier => Trigger::After {
+                fault: self.earlier_id(),
+                condition: Some(self.condition()),
+                once: true,
+                within,
+            },
             5 if has_earlier => {
                 Trigger::On { after: Some(self.earlier_id()), point: self.trigger_point(), within }
             }

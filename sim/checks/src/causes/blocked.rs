@@ -13,7 +13,7 @@ use engine::trace::Blocked;
 use super::cause::{BlockReason, Carryover, Cause};
 use super::quotas::{CONSUMER_RATE, PRODUCER_RATE};
 use super::taint::Consequence;
-use super::{Causes, Taint};
+use super::{Causes, Taint, permanent};
 use crate::anomaly::{Reader, Scope, Subject};
 use crate::model::{LogModel, Model};
 use crate::{GroupSpec, ProducerSpec};
@@ -28,15 +28,15 @@ pub(super) struct Blocking {
 }
 
 impl Blocking {
-    fn permanent(taint: Taint) -> Blocking {
+    pub fn permanent(taint: Taint) -> Blocking {
         Blocking { taint, is_permanent: true }
     }
 
-    fn temporary(taint: Taint) -> Blocking {
+    pub fn temporary(taint: Taint) -> Blocking {
         Blocking { taint, is_permanent: false }
     }
 
-    fn derive(&self, scope: Scope) -> Blocking {
+    pub fn derive(&self, scope: Scope) -> Blocking {
         Blocking { taint: self.taint.derive(scope), ..*self }
     }
 }
@@ -65,7 +65,7 @@ impl Causes {
     /// Returns everything that is blocked now.
     pub(super) fn blocks(&self, model: &Model) -> Vec<Blocking> {
         let config = model.config();
-        let mut all = Vec::new();
+        let mut all = permanent::partition_blocks(model);
         if !model.has_had_controller() {
             all.extend(blocked_by_setting(&config.quorum_blocking_setting, Subject::Quorum));
         }
@@ -87,6 +87,8 @@ impl Causes {
             all.extend(self.group_blocks(&name.as_str().into(), spec, &all, model));
         }
         all.extend(self.poison.blocks().chain(self.deployments.blocks(model)).map(Blocking::permanent));
+        // After the groups, because the other members must take over from one that stays down.
+        all.extend(permanent::host_blocks(model));
         for (key, taint) in &self.groups.stuck {
             let is_over = matches!(taint.cause, Cause::TopicReplaced(_, Carryover::LeaderEpoch))
                 && !model.is_below_deleted_topic_epoch(&key.1);
@@ -259,7 +261,13 @@ pub(super) fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Mo
     let mut blocked = Blocked::default();
     let partition = |log: &usize| model.log(*log).id.partition.clone();
     for block in blocks {
+        let is_host_loss = matches!(block.taint.cause, Cause::Blocked(BlockReason::OutOfService(_)));
         match &block.taint.scope.subject {
+            Subject::Quorum => blocked.is_quorum_lost |= is_host_loss,
+            Subject::Log(log) if is_host_loss => {
+                blocked.unwritable.insert(partition(log));
+                blocked.unreadable.extend((block.taint.scope.range.start < 0).then(|| partition(log)));
+            }
             Subject::Client(host) => _ = blocked.clients.insert(*host),
             Subject::Group(group) => {
                 blocked.groups.insert(group.to_string());

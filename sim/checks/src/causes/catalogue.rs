@@ -251,6 +251,16 @@ pub const CAUSES: &[CauseRow] = &[
         source: "",
     },
     CauseRow {
+        kind: Blocked,
+        recorded_when: "Hosts stay out of service in the settle phase: after a permanent fault, in a crash loop, \
+            or with `restart = false`.",
+        scope: "Those hosts, the partitions that stay offline, the uncommitted offsets of those below \
+            `min.insync.replicas`, a lost quorum, and the groups and transactions that need them.",
+        closes: "Never.",
+        explains: "Permanent unavailability, unresolved sends, unread records",
+        source: "KIP-595, KIP-966",
+    },
+    CauseRow {
         kind: MetadataLost,
         recorded_when: "A voter's disk was replaced, and the voter has not fetched the committed metadata \
             again.",

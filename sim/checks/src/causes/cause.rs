@@ -242,11 +242,24 @@ pub enum Expiry {
     EpochStart,
 }
 
+/// What follows when hosts stay out of service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum HostLoss {
+    /// The host itself does nothing, for this reason.
+    Host(String),
+    /// A partition or the metadata quorum cannot recover.
+    Outage(crate::model::PermanentOutage),
+    /// The topic of a coordinator cannot be created.
+    InternalTopic,
+}
+
 /// What keeps a client from making progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BlockReason {
     /// A setting under which no progress is possible, and the change that would fix it.
     Setting { setting: String, remedy: String },
+    /// Hosts stay out of service, with this effect.
+    OutOfService(HostLoss),
     /// This feature is at level 0.
     FeatureOff(&'static str),
     /// This quota, in bytes per second (KIP-13).

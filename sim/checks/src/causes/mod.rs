@@ -27,6 +27,7 @@
 //! | `resets.rs` | how far `auto.offset.reset` can move a group |
 //! | `groups.rs` | offset resets, early commits, expired offsets, stale coordinators and re-created topics |
 //! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
+//! | `permanent.rs` | what cannot recover because hosts stay out of service |
 //! | `blocked.rs` | clients that cannot make progress |
 
 mod aborts;
@@ -40,6 +41,7 @@ mod deployments;
 mod exits;
 mod forks;
 mod groups;
+mod permanent;
 mod planned;
 mod poison;
 mod quotas;

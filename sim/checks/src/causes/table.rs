@@ -2,7 +2,7 @@
 
 use reports::model::Anomaly as Harm;
 
-use super::cause::{AbortReason, Cause, ClientSetting, Expiry, QueryRule, StaleRole};
+use super::cause::{AbortReason, BlockReason, Cause, ClientSetting, Expiry, QueryRule, StaleRole};
 use crate::anomaly::AnomalyKind::{self, *};
 
 /// A kind of anomaly, and how a report lists it. `None`: it is only counted, because it harms no application
@@ -97,6 +97,10 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
             &[&[(Reordered, REORDERED), (Conflict, None), (Exited, None)], NO_PROGRESS]
         }
         Cause::NoEligibleLeader { .. } => &[&[(Lost, LOST), (OutputNotDelivered, None)], NO_PROGRESS],
+        Cause::Blocked(BlockReason::OutOfService(_)) => &[
+            &[(Unavailable, Some(Harm::Unavailable)), (Unresolved, FAILED), (OutputNotDelivered, None)],
+            NO_PROGRESS,
+        ],
         Cause::Blocked(_) => &[&[(Unresolved, FAILED), (Exited, None)], NO_PROGRESS],
         Cause::MetadataLost { .. } => &[&[(Lost, LOST), (Incomplete, None)]],
         Cause::DiskDamaged => &[&[(Damaged, Some(Harm::Damaged))]],

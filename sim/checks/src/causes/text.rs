@@ -7,7 +7,7 @@ use streams::reference::DifferenceCause;
 
 use super::cause::{
     AbortReason, BlockReason, Carryover, Cause, ClientSetting, CopyLimit, Delay, DeletionTarget, Expiry,
-    Limit, LossReason, LossRemedy, QueryRule, ResetTrigger, RetentionRule, SendFailure, StaleRole,
+    HostLoss, Limit, LossReason, LossRemedy, QueryRule, ResetTrigger, RetentionRule, SendFailure, StaleRole,
     StorageFailure,
 };
 use super::taint::{Consequence, Taint};
@@ -367,6 +367,7 @@ fn expired(expiry: Expiry) -> CauseDescription {
 fn blocked(block: &BlockReason) -> CauseDescription {
     match block {
         BlockReason::Setting { setting, remedy } => text(setting, remedy),
+        BlockReason::OutOfService(loss) => host_loss(loss),
         BlockReason::FeatureOff(name) => text(format!("{name}=0"), format!("{name}=1")),
         BlockReason::Quota(name, rate) => text(format!("{name}={rate}"), format!("a larger {name}")),
         BlockReason::PoisonRecord { group, partition, offset, reaction } => {
@@ -386,6 +387,34 @@ fn blocked(block: &BlockReason) -> CauseDescription {
         BlockReason::StaticAssignment => text(STALE_ASSIGNMENT.0, STALE_ASSIGNMENT.1),
         BlockReason::OutputDeleted(topic) => without_remedy(format!("deletion of {topic} by request")),
         BlockReason::Exited(error) => without_remedy(error),
+    }
+}
+
+fn host_loss(loss: &HostLoss) -> CauseDescription {
+    use crate::model::PermanentOutage::{BelowMinIsr, NoQuorum, Offline};
+    const REASSIGN: &str = "reassigning the replicas before the brokers stop";
+    match loss {
+        HostLoss::Host(reason) if reason.contains(reports::model::ProcessExit::PROBE) => {
+            text(reason, "a probe that waits longer")
+        }
+        HostLoss::Host(reason) => without_remedy(reason),
+        HostLoss::Outage(Offline) => {
+            text("offline, because no replica that may become leader returns", REASSIGN)
+        }
+        HostLoss::Outage(BelowMinIsr(min_isr)) => text(
+            format!(
+                "no write is committed, because fewer than min.insync.replicas={min_isr} replicas remain"
+            ),
+            REASSIGN,
+        ),
+        HostLoss::Outage(NoQuorum) => text(
+            "no majority of the controllers remains, so no leader or ISR can change",
+            "keeping a majority of the controllers",
+        ),
+        HostLoss::InternalTopic => text(
+            "too few brokers remain to create the coordinator's internal topic",
+            "a lower replication factor for that topic",
+        ),
     }
 }
 

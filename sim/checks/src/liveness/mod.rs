@@ -8,7 +8,7 @@
 //! |---|---|
 //! | `clients.rs` | `writes-resolve`, `groups-converge` |
 //! | `failover.rs` | `leader-elected`, `partitions-reassigned` |
-//! | `overall.rs` | `liveness` |
+//! | `overall.rs`, `permanent.rs` | `liveness` |
 //! | `partitions.rs` | `brokers-unfenced`, `isr-proposals-resolve`, `replicas-converge`, `reassignment-completes`, `isr-full` |
 //! | `quorum.rs` | `metadata-converges`, `quorum-leader-elected`, `quorum-progress`, `voter-changes-complete`, `prospective-leaves` |
 
@@ -16,6 +16,7 @@ mod clients;
 mod failover;
 mod overall;
 mod partitions;
+mod permanent;
 mod quorum;
 
 pub use clients::{GroupsConverge, WritesResolve};

@@ -48,6 +48,7 @@ impl Liveness {
                 let anomaly = stalled(end, started, end.at.saturating_since(started), scopes, &description);
                 // No application depends on the verifier, but an open transaction blocks every reader.
                 let is_harm = log.leaderless.is_none()
+                    && !(consumer.is_verifier && model.permanent_outage(log).is_some())
                     && (!consumer.is_verifier || model.first_unstable_offset(log).is_some());
                 let (kind, evidence) = if is_harm {
                     (AnomalyKind::Unread, Vec::new())
@@ -87,6 +88,7 @@ impl Check for Liveness {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        super::permanent::report_unavailable(model, findings);
         let Some(started) = end.settle_started else { return };
         findings.examined = model.logs().count() as u64 + 1;
         findings.evaluations = findings.examined;

@@ -144,7 +144,8 @@ fn replica_conditions(index: usize, log: &LogModel, end: &EndOfRun, model: &Mode
         )
     });
     let (committed, end) = (log.committed.end(), expected.end());
-    let uncommitted = (committed < end).then(|| {
+    // `liveness` reports a partition that cannot commit because hosts stay out of service.
+    let uncommitted = (committed < end && model.permanent_outage(log).is_none()).then(|| {
         format!("the high watermark of {} is {committed}, expected the log end offset {end}", log.id)
     });
     replicas.chain(uncommitted.map(|description| Condition::unmet(Some(index), description))).collect()
@@ -249,13 +250,13 @@ impl Check for ReassignmentCompletes {
                     "the reassignment of {id} is still adding replicas {adding:?} and removing {removing:?}"
                 ),
             ));
-            report_if_unmet(
-                Condition { log: Some(log), problem },
-                GRACE_PERIOD,
-                vec![Subject::Log(log).whole()],
-                end,
-                findings,
-            );
+            // A reassignment waits for its new replicas, and for an ISR that is no smaller than before.
+            let replicas = partition
+                .iter()
+                .flat_map(|state| state.replicas.iter().filter(|node| !state.removing.contains(node)));
+            let hosts = replicas.filter_map(|node| model.host_of(*node)).map(Subject::Client);
+            let scopes = hosts.chain([Subject::Log(log)]).map(Subject::whole).collect();
+            report_if_unmet(Condition { log: Some(log), problem }, GRACE_PERIOD, scopes, end, findings);
         }
         report_unmet((0..self.completed).map(|_| Condition::met(None)), end, findings);
     }

@@ -189,6 +189,13 @@ impl Model {
             WorldEvent::Started { .. } => {
                 self.record_evidence(event, None, format!("{} starts", self.name(id)));
             }
+            WorldEvent::OutOfService { failure, .. } => {
+                let fault = host.faults.last().cloned();
+                let since = fault.unwrap_or_else(|| {
+                    ContributingEvent::event(event, format!("{} stays down", self.name(id)))
+                });
+                self.out_of_service.insert(id, super::OutOfService { since, failure: failure.clone() });
+            }
             WorldEvent::SyncsLost => {
                 self.logs.iter_mut().filter(|log| !log.id.is_metadata()).for_each(|log| log.damage(id, 0))
             }

@@ -30,6 +30,7 @@ mod evidence;
 mod faults;
 mod logs;
 mod offset_expiry;
+mod permanent;
 mod rejection;
 mod replica;
 mod settings;
@@ -53,6 +54,7 @@ pub use compacted::{Compacted, RecordStatus};
 pub use evidence::{ContributingEvent, EvidenceStep, StepState};
 pub use faults::is_instant;
 pub use offset_expiry::OffsetExpiryTracker;
+pub use permanent::{OutOfService, PermanentOutage};
 pub use rejection::Rejection;
 pub use replica::{
     AppendedBatch, CommittedLoss, EpochAppends, Fork, LogModel, LostTail, Replica, UncleanElection,
@@ -90,6 +92,7 @@ pub struct Model {
     min_isr_changed: Option<(String, Instant)>,
     settings: Settings,
     faults: Faults,
+    out_of_service: VecMap<HostId, OutOfService>,
     disturbances: disturbances::Disturbances,
     topics: Topics,
     clients: Clients,
@@ -126,6 +129,7 @@ impl Model {
             unclean: UncleanRules::default(),
             min_isr_changed: None,
             faults: Faults::default(),
+            out_of_service: VecMap::new(),
             disturbances: disturbances::Disturbances::default(),
             topics: Topics::default(),
             clients: Clients::new(count),

@@ -1,6 +1,6 @@
 //! The active fault effects, and how to undo them.
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::time::Instant;
 
 use crate::plan::HostId;
@@ -31,11 +31,25 @@ struct ActiveEffect {
     isolated: Vec<HostId>,
 }
 
+impl ActiveEffect {
+    /// Returns the machines that this effect has crashed or shut down.
+    fn stopped(&self) -> impl Iterator<Item = HostId> {
+        self.undo.iter().filter_map(|undo| match undo {
+            Undo::Start(host) | Undo::StartWhenDown(host) => Some(*host),
+            _ => None,
+        })
+    }
+}
+
 /// All active fault effects, in the order of injection.
 #[derive(Debug, Clone, Default)]
 pub struct ActiveFaults {
     active_effects: Vec<ActiveEffect>,
     healed: Vec<(String, u32)>,
+    /// The ids of the faults that no heal undoes.
+    permanent: VecSet<String>,
+    /// Machines that have failed, and that their restart policy starts rather than a heal.
+    supervised: VecSet<HostId>,
     /// Standby machines that have never run or were replaced, and stay down until a fault starts them.
     standby: Vec<HostId>,
     /// Machines that are shutting down and will be restarted once they are down.
@@ -106,12 +120,14 @@ impl ActiveFaults {
         control: &mut dyn Control,
         mut choose: impl FnMut(&ActiveEffect) -> bool,
     ) -> bool {
-        let (chosen, rest): (Vec<ActiveEffect>, Vec<ActiveEffect>) =
-            std::mem::take(&mut self.active_effects).into_iter().partition(|effect| choose(effect));
+        let (chosen, rest): (Vec<ActiveEffect>, Vec<ActiveEffect>) = std::mem::take(&mut self.active_effects)
+            .into_iter()
+            .partition(|effect| choose(effect) && !self.permanent.contains(&effect.fault));
         self.active_effects = rest;
         for effect in &chosen {
             for undo in &effect.undo {
                 match undo {
+                    Undo::Start(host) | Undo::StartIfHalted(host) if self.must_stay_down(*host) => false,
                     Undo::Start(host) => control.start(*host),
                     Undo::StartIfHalted(host) => {
                         let others = [Undo::Start, Undo::StartWhenDown, Undo::StartIfHalted];
@@ -136,6 +152,9 @@ impl ActiveFaults {
 
     /// Starts a machine now if it is down, otherwise as soon as it is.
     pub(super) fn start_when_down(&mut self, host: HostId, control: &mut dyn Control) -> bool {
+        if self.must_stay_down(host) {
+            return false;
+        }
         let is_down = control.state(host) == HostState::Down;
         if !is_down && !self.pending_restarts.contains(&host) {
             self.pending_restarts.push(host);
@@ -155,6 +174,7 @@ impl ActiveFaults {
 
     /// Records that a machine was started by other means, so that no fault keeps it down any more.
     pub(super) fn started(&mut self, host: HostId) {
+        self.supervised.remove(&host);
         self.standby.retain(|standby| *standby != host);
         self.pending_restarts.retain(|pending_restarts| *pending_restarts != host);
         for effect in &mut self.active_effects {
@@ -176,5 +196,70 @@ impl ActiveFaults {
     pub(super) fn is_impaired(&self, host: HostId, control: &dyn Control) -> bool {
         (control.state(host) != HostState::Up && !self.is_standby(host))
             || self.active_effects.iter().any(|effect| effect.isolated.contains(&host))
+    }
+}
+
+// Permanent faults, and machines that no heal may start.
+impl ActiveFaults {
+    /// Excludes a fault that has fired from every heal.
+    pub(super) fn make_permanent(&mut self, fault: &str) {
+        self.permanent.insert(fault.to_owned());
+        let stopped: Vec<HostId> = self.stopped_by(fault).collect();
+        self.pending_restarts.retain(|host| !stopped.contains(host));
+    }
+
+    /// Records that a machine's restart policy decides when it starts again.
+    pub(super) fn leave_to_supervisor(&mut self, host: HostId) {
+        self.supervised.insert(host);
+    }
+
+    pub(super) fn is_active(&self, fault: &str) -> bool {
+        self.active_effects.iter().any(|effect| effect.fault == fault)
+    }
+
+    /// Returns the machines that this fault keeps down.
+    pub(super) fn stopped_by(&self, fault: &str) -> impl Iterator<Item = HostId> {
+        let effects = self.active_effects.iter().filter(move |effect| effect.fault == fault);
+        effects.flat_map(ActiveEffect::stopped).filter(|host| !self.supervised.contains(host))
+    }
+
+    fn permanent_effects(&self) -> impl Iterator<Item = &ActiveEffect> {
+        self.active_effects.iter().filter(|effect| self.permanent.contains(&effect.fault))
+    }
+
+    /// Returns whether a permanent fault withholds this action.
+    pub(super) fn is_withheld(&self, undo: Undo) -> bool {
+        self.permanent_effects().any(|effect| effect.undo.contains(&undo))
+    }
+
+    pub(super) fn is_stopped_permanently(&self, host: HostId) -> bool {
+        self.is_withheld(Undo::Start(host)) || self.is_withheld(Undo::StartWhenDown(host))
+    }
+
+    /// Returns whether healing another fault must not start this machine.
+    pub(super) fn must_stay_down(&self, host: HostId) -> bool {
+        self.supervised.contains(&host) || self.is_stopped_permanently(host)
+    }
+
+    /// Returns the machines that permanent faults keep down, paused or isolated.
+    pub(super) fn permanently_impaired(&self, control: &dyn Control) -> Vec<HostId> {
+        let mut hosts = Vec::new();
+        for effect in self.permanent_effects() {
+            for undo in &effect.undo {
+                match *undo {
+                    Undo::Heal(_) => hosts.extend(&effect.isolated),
+                    Undo::Start(host)
+                    | Undo::StartWhenDown(host)
+                    | Undo::StartIfHalted(host)
+                    | Undo::Resume(host) => hosts.extend((!control.state(host).is_running()).then_some(host)),
+                }
+            }
+        }
+        hosts
+    }
+
+    /// Returns whether a permanent fault of the network, a disk or a clock is in effect.
+    pub(super) fn has_permanent_impairment(&self) -> bool {
+        self.permanent_effects().flat_map(|effect| &effect.undo).any(|undo| matches!(undo, Undo::Heal(_)))
     }
 }

@@ -67,19 +67,8 @@ fn of_operand(operand: &Operand) -> Change {
 
 /// Collects the times (in microseconds) at which a condition can change through time alone.
 pub(super) fn time_marks(condition: &Condition, marks: &mut Vec<u64>) {
-    match condition {
-        Condition::And(parts) | Condition::Or(parts) => parts.iter().for_each(|part| time_marks(part, marks)),
-        Condition::Not(inner) => time_marks(inner, marks),
-        Condition::Compare { left, right, .. } => {
-            for (one, other) in [(left, right), (right, left)] {
-                if let (Operand::Measure(Measure::Time), Operand::Duration(time)) = (one, other) {
-                    // `time() > t` becomes true one tick later.
-                    marks.extend([time.0, time.0 + 1]);
-                }
-            }
-        }
-        Condition::Event(_) | Condition::Drained | Condition::AllIsrFull => {}
-    }
+    // `time() > t` becomes true one tick later.
+    marks.extend(condition.times().into_iter().flat_map(|time| [time.0, time.0 + 1]));
 }
 
 fn set(ids: impl Iterator<Item = u32>) -> OperandValue {

@@ -1,27 +1,27 @@
 //! Advances a run through its phases and injects faults when they are due.
 
-use broker::io::Input;
-use broker::node::CONTROLLED_SHUTDOWN_TIMEOUT;
+mod restarts;
+mod results;
+mod settle;
+mod unfinished;
+
+use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
-use reports::model::{UnfiredFault, UnfiredReason};
+use reports::model::{Operations, UnfiredReason};
 use scenarios::model::{Condition, FaultAction, Heal, Operation, PhaseEnd, PhaseKind};
 
 use super::active_faults::ActiveFaults;
 use super::condition::{ConditionContext, depends_on, time_marks};
+use super::exits::ExitLog;
 use super::injection::{Injection, InjectionOutcome, SuppressedFaults};
 use super::points::ObservedEvent;
 use super::rolling::RollingRestart;
+use super::supervisor::Supervisor;
 use super::trigger::{TriggerInput, TriggerState};
 use super::{Bindings, Change, ClusterView, PhaseRecord, heal, resolve};
 use crate::plan::{FaultScope, HostId, Plan, PlannedPhase, PlannedPoint, PlannedTrigger, usual_range};
 use crate::trace::{EventData, WorldEvent};
 use crate::world::Control;
-
-/// How long after the last progress a client or replica still counts as making progress. Source: ours.
-const PROGRESS_WINDOW: Duration = Duration::from_secs(20);
-/// The minimum length of the final recovery (settle) phase, so that the cluster notices what was healed at
-/// its start. Source: ours.
-const MIN_SETTLE_TIME: Duration = Duration::from_secs(3);
 
 /// The fault scheduler: advances a run through its phases, and injects and heals the planned faults.
 pub struct Director {
@@ -38,6 +38,14 @@ pub struct Director {
     expiries: Vec<(Instant, usize, u32)>,
     /// The rolling restarts in progress.
     rolling: Vec<RollingRestart>,
+    /// The hosts that have a restart policy.
+    supervisors: VecMap<HostId, Supervisor>,
+    probe_kills: u32,
+    exits: ExitLog,
+    /// The faults that the settle phase kept, undid or cut short.
+    operations: Operations,
+    /// Until when the default run phase, which is otherwise over, waits for producers to send their `records`.
+    awaits_producers_until: Option<Instant>,
     phases: Vec<PhaseRecord>,
     first_run: Option<Instant>,
     /// The longest time that a group's application takes to process one poll.
@@ -88,6 +96,11 @@ impl Director {
             active_faults: ActiveFaults::with_standby(&plan.standby),
             expiries: Vec::new(),
             rolling: Vec::new(),
+            supervisors: Supervisor::all(plan),
+            probe_kills: 0,
+            exits: ExitLog::default(),
+            operations: Operations::default(),
+            awaits_producers_until: None,
             phases: Vec::new(),
             first_run: None,
             max_processing_time: max_processing_time(plan),
@@ -176,6 +189,10 @@ impl Director {
             self.record_healed(now);
         }
         self.advance_rolling_restarts(view, now, control);
+        self.supervise(view, now, control);
+        if self.settle_start().is_some() {
+            self.report_out_of_service(view, control);
+        }
         // After a fault fires, the view must be updated before anything else is decided in this event.
         if !self.inject_next(view, now, control) {
             self.end_phase_if_over(view, now, control);
@@ -207,8 +224,11 @@ impl Director {
         }
     }
 
-    /// Checks a node's event against the triggers that wait for events. `view` must already include it.
-    pub fn observe(&mut self, view: &ClusterView, host: Option<HostId>, data: &EventData) {
+    /// Passes an event to the restart policies and the triggers. `view` must already include it.
+    pub fn observe(&mut self, view: &ClusterView, now: Instant, host: Option<HostId>, data: &EventData) {
+        if let Some(host) = host {
+            self.observe_process(host, data, now);
+        }
         let is_watching = self.watches_points || !self.events.is_empty();
         if self.is_ended || !is_watching {
             return;
@@ -267,12 +287,8 @@ impl Director {
             }
         }
         if phase.kind == PhaseKind::Settle {
-            let what = phase.heal.as_ref().unwrap_or(&Heal::All);
-            self.cancel(what, now, control);
-            heal::undo(what, &self.plan, view, &mut self.active_faults, control);
-            self.expiries.clear();
-            let producers = self.plan.producers.iter();
-            producers.for_each(|producer| control.deliver(producer.host, Input::ShutdownRequested));
+            self.note_cut_work(view, now);
+            self.begin_settle(phase.heal.as_ref(), view, control);
         } else if let Some(what) = &phase.heal {
             self.cancel(what, now, control);
             heal::undo(what, &self.plan, view, &mut self.active_faults, control);
@@ -299,11 +315,6 @@ impl Director {
         let events = &self.current_events;
         let context = ConditionContext { plan: &self.plan, view, bindings: &self.bindings, events, now };
         let met = |condition| context.holds(condition);
-        // At its timeout a cluster counts as healthy if clients are blocked only for permitted reasons.
-        let is_healthy = || {
-            let is_busy = self.is_operator_busy() && !view.has_partition_without_eligible_leader();
-            view.drained_except_blocked() && view.all_isr_full() && !is_busy
-        };
         let (is_over, is_met) = match &phase.end {
             PhaseEnd::For { length } if phase.kind == PhaseKind::Settle => {
                 let is_over = is_past(length.0);
@@ -322,12 +333,21 @@ impl Director {
             PhaseEnd::AfterFaults { quiet, at_most } => {
                 let quiet_since = self.faults_over_since(record.start);
                 let is_quiet = quiet_since.is_some_and(|at| now >= at + Duration::from_micros(quiet.0));
-                (is_quiet || now.as_micros() >= at_most.0, true)
+                let is_over = is_quiet || now.as_micros() >= at_most.0;
+                self.awaits_producers_until = self.sending_deadline(view).filter(|at| is_over && now < *at);
+                (is_over && self.awaits_producers_until.is_none(), true)
             }
         };
         if !is_over {
             return;
         }
+        // At its timeout a cluster counts as healthy if clients are blocked only for permitted reasons.
+        let is_healthy = || {
+            let is_busy = self.is_operator_busy()
+                && !view.has_partition_without_eligible_leader()
+                && !view.has_node_out_of_service();
+            view.drained_except_blocked() && view.all_isr_full() && !is_busy
+        };
         let is_settle = phase.kind == PhaseKind::Settle;
         (self.is_settled, self.is_unsettled_by_cause) =
             (is_settle && is_met, is_settle && !is_met && is_healthy());
@@ -337,45 +357,11 @@ impl Director {
         self.enter_phase(self.phases.len(), view, now, control);
     }
 
-    /// Returns the deadline of the settle phase that began at `start`. It is extended while clients and
-    /// replicas make progress, until producers' delivery timeouts expire, and until a broker whose controlled
-    /// shutdown is not approved exits on its own.
-    fn settle_deadline(&self, start: Instant) -> Instant {
-        let start = start.max(self.last_shutdown_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT));
-        (start + self.settle_timeout()).max(self.progress_deadline())
-    }
-
-    /// Returns how long the cluster may take to recover at the end of a run while nothing makes progress.
-    fn settle_timeout(&self) -> Duration {
-        let delivery = if self.is_delivering { self.max_delivery_timeout } else { Duration::ZERO };
-        self.max_processing_time + delivery + Duration::from_micros(self.plan.settle_within_us)
-    }
-
-    /// Returns the time after which clients and replicas count as stalled, unless they make further progress.
-    /// Applications with a processing time get longer, since they may have a backlog.
-    fn progress_deadline(&self) -> Instant {
-        self.last_progress.1
-            + if self.max_processing_time.is_zero() { PROGRESS_WINDOW } else { self.settle_timeout() }
-    }
-
-    /// Returns whether the cluster state can be trusted after healing. A just-healed cluster may only look
-    /// healthy: until a restarted broker registers, the metadata describes its previous log. A controller
-    /// that was removed from the voters resigns when that is committed, so another must have taken over.
-    fn is_stable(&self, view: &ClusterView, start: Instant, now: Instant) -> bool {
-        let is_node = |host| self.plan.node_id(host).is_some() && !self.active_faults.is_standby(host);
-        let mut nodes = self.plan.hosts().filter(|(host, _)| is_node(*host));
-        now >= start.max(self.last_shutdown_at) + MIN_SETTLE_TIME
-            && (view.is_metadata_lost()
-                || nodes.all(|(host, _)| view.is_in_service(host))
-                    && view.active_controller().is_some()
-                    && !self.is_operator_busy())
-    }
-
     /// Returns when the last scripted fault ended, or the phase start if that is later; `None` while one is
     /// pending.
     fn faults_over_since(&self, phase_start: Instant) -> Option<Instant> {
         let faults = self.plan.faults.iter().enumerate();
-        let mut scripted = faults.filter(|(_, fault)| !fault.is_chaos && fault.scope == FaultScope::Run);
+        let mut scripted = faults.filter(|(_, fault)| !fault.is_chaos);
         let is_held = |index| {
             self.expiries.iter().any(|(_, fault, _)| *fault == index)
                 || self.rolling.iter().any(|rolling| rolling.fault == index)
@@ -500,6 +486,11 @@ impl Director {
                     self.bindings.insert(name.to_owned(), targets.clone());
                 }
                 self.active_faults.add(&fault.id, n, undo, isolated);
+                if fault.is_permanent {
+                    self.active_faults.make_permanent(&fault.id);
+                } else if fault.hold_us.is_none() && matches!(fault.action, FaultAction::Crash { .. }) {
+                    targets.iter().for_each(|host| self.on_failure(*host, now));
+                }
                 if let FaultAction::Operate { operation: Operation::Unregister { .. }, .. } = fault.action {
                     self.active_faults.record_unregistered(&fault.id, n, &targets);
                 }
@@ -589,6 +580,7 @@ impl Director {
     /// Advances the rolling restarts.
     fn advance_rolling_restarts(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
         for mut rolling in std::mem::take(&mut self.rolling) {
+            rolling.skip_removed(&self.active_faults);
             if rolling.step(view, now, &mut self.active_faults, control) {
                 self.complete_rolling_restart(&rolling, now);
             } else {
@@ -644,7 +636,12 @@ impl Director {
         let mut interest = Change::NONE;
         let mut wakes = vec![Instant(self.plan.time_limit_us)];
         wakes.extend(self.other_wake);
-        if !self.rolling.is_empty() || self.active_faults.has_pending_restart() {
+        wakes.extend(self.awaits_producers_until);
+        wakes.extend(self.supervisors.values().filter_map(Supervisor::wake));
+        if !self.rolling.is_empty()
+            || !self.supervisors.is_empty()
+            || self.active_faults.has_pending_restart()
+        {
             interest = interest.union(Change::HOSTS).union(Change::METADATA);
             wakes.extend(self.rolling.iter().filter_map(RollingRestart::wake));
         }
@@ -652,7 +649,7 @@ impl Director {
             interest = interest.union(watch.interest(fault));
             wakes.extend(watch.wake(fault, now));
         }
-        if self.is_operator_busy() {
+        if self.is_operator_busy() || self.awaits_producers_until.is_some() {
             interest = interest.union(Change::CLIENTS);
         }
         wakes.extend(self.expiries.iter().map(|(at, _, _)| *at));
@@ -667,7 +664,7 @@ impl Director {
                     wakes.extend(marks.into_iter().map(Instant).filter(|at| *at > now));
                     wakes.extend(within.map(|within| from(record.start, within.0)));
                     wakes.push(self.settle_deadline(record.start));
-                    wakes.push(record.start.max(self.last_shutdown_at) + MIN_SETTLE_TIME);
+                    wakes.push(self.earliest_settle_end(record.start));
                 }
                 PhaseEnd::AfterFaults { quiet, at_most } => {
                     wakes.push(Instant(at_most.0));
@@ -684,87 +681,6 @@ impl Director {
             control.wake_at(at);
         }
         self.wake = next.or(Some(Instant(u64::MAX)));
-    }
-
-    // ---- results ----
-
-    /// Returns the phases that have started, in order.
-    pub fn phases(&self) -> &[PhaseRecord] {
-        &self.phases
-    }
-
-    /// Returns whether the cluster recovered in the final (settle) phase: by default, all ISRs are full and
-    /// all records are read.
-    pub fn is_settled(&self) -> bool {
-        self.is_settled
-    }
-
-    /// Returns the reasons why the cluster has not recovered by the end of the run, one line each.
-    pub fn unsettled(&self, view: &ClusterView) -> Vec<String> {
-        if self.is_settled {
-            return Vec::new();
-        }
-        let at_work =
-            self.plan.faults.iter().enumerate().filter(|(index, _)| self.pending_operations.contains(index));
-        let tasks =
-            at_work.map(|(_, fault)| format!("the admin operation of {} is still in progress", fault.id));
-        view.unsettled().into_iter().chain(tasks).collect()
-    }
-
-    /// Returns whether the failure to recover at the end of the run is expected: only clients with a known
-    /// cause, such as a quota, are blocked, or the run's time limit came before the recovery timeout.
-    pub fn is_unsettled_by_cause(&self) -> bool {
-        self.is_unsettled_by_cause
-    }
-
-    /// Returns whether the run ended while clients or replicas were still making progress.
-    pub fn ended_while_progressing(&self) -> bool {
-        self.ended_while_progressing
-    }
-
-    /// Returns whether the run ended at the plan's time limit.
-    pub fn hit_time_limit(&self) -> bool {
-        self.hit_time_limit
-    }
-
-    /// Returns the number of random faults that were skipped because they would have exceeded the plan's
-    /// limits.
-    pub fn skipped(&self) -> u64 {
-        self.skipped
-    }
-
-    /// Returns the faults that never had an effect, in plan order. Random faults that had no target or came
-    /// too late are omitted, because scenarios do not rely on them.
-    pub fn unfired(&self, view: &ClusterView) -> Vec<UnfiredFault> {
-        let mut unfired = Vec::new();
-        for (index, (fault, watch)) in self.plan.faults.iter().zip(&self.triggers).enumerate() {
-            // A message fault that intercepted nothing had no effect.
-            let is_empty =
-                watch.fired > 0 && only_intercepts(&fault.action) && view.intercepted(&fault.id) == 0;
-            let operator_failure = match &watch.refusal {
-                Some(_) => Some(UnfiredReason::Rejected),
-                None => self.pending_operations.contains(&index).then_some(UnfiredReason::Unfinished),
-            };
-            let did = watch.fired > 0 && !is_empty && operator_failure.is_none();
-            if did || (fault.is_chaos && !(self.is_inert && watch.attempts > 0)) {
-                continue;
-            }
-            let missed = operator_failure.or(watch.missed).unwrap_or(UnfiredReason::ConditionUnmet);
-            let reason = if is_empty { UnfiredReason::NoEffect } else { missed };
-            let detail = match reason {
-                _ if is_empty => "the fault fired, but no matching message was sent".to_owned(),
-                UnfiredReason::Rejected => watch.refusal.clone().unwrap_or_default(),
-                UnfiredReason::Unfinished => {
-                    "the admin operation was still in progress when the run ended".to_owned()
-                }
-                UnfiredReason::ConditionUnmet => format!("the trigger never fired: {}", fault.trigger),
-                UnfiredReason::NoTarget => "the fault was due, but no host matched its target".to_owned(),
-                UnfiredReason::NoEffect => "the fault was due, but changed nothing".to_owned(),
-            };
-            let (kind, trigger) = (fault.action.keyword().to_owned(), Some(fault.trigger.to_string()));
-            unfired.push(UnfiredFault { id: fault.id.clone(), kind, trigger, reason, detail });
-        }
-        unfired
     }
 }
 
@@ -800,16 +716,4 @@ fn events_of(plan: &Plan) -> Vec<PlannedPoint> {
         condition.visit_events(&mut |point| events.push(point.clone()));
     }
     events
-}
-
-/// Returns whether this fault type only intercepts messages and has no effect otherwise.
-fn only_intercepts(action: &FaultAction) -> bool {
-    matches!(
-        action,
-        FaultAction::Hold { .. }
-            | FaultAction::Drop { .. }
-            | FaultAction::Error(_)
-            | FaultAction::MetadataLag { .. }
-            | FaultAction::Fence { .. }
-    )
 }

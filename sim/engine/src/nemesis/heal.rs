@@ -3,7 +3,7 @@
 use scenarios::model::Heal;
 
 use super::ClusterView;
-use super::active_faults::ActiveFaults;
+use super::active_faults::{ActiveFaults, Undo};
 use super::injection::{Injection, InjectionOutcome};
 use crate::plan::Plan;
 use crate::trace::CrashMode;
@@ -24,8 +24,8 @@ pub(super) fn heal(injection: &mut Injection<'_>, heal: &Heal) -> InjectionOutco
     }
 }
 
-/// Undoes active faults. With `All`, also starts or resumes machines that are down or paused for any reason.
-/// Returns whether there was anything to undo.
+/// Undoes active faults. With `All`, also starts or resumes machines that are down or paused for any reason
+/// other than a permanent fault or a restart policy. Returns whether there was anything to undo.
 pub(super) fn undo(
     heal: &Heal,
     plan: &Plan,
@@ -40,8 +40,14 @@ pub(super) fn undo(
                 active_faults.release_all(control) | restart_unregistered(view, active_faults, control);
             for (host, _) in plan.hosts().filter(|(host, _)| !active_faults.is_standby(*host)) {
                 has_changed |= match control.state(host) {
-                    HostState::Down => control.start(host),
-                    HostState::Paused => control.resume(host),
+                    HostState::Down => {
+                        !active_faults.must_stay_down(host)
+                            && !active_faults.is_withheld(Undo::StartIfHalted(host))
+                            && control.start(host)
+                    }
+                    HostState::Paused => {
+                        !active_faults.is_withheld(Undo::Resume(host)) && control.resume(host)
+                    }
                     HostState::Up | HostState::Starting => false,
                 };
             }
@@ -62,7 +68,9 @@ pub(super) fn restart_unregistered(
         return false;
     }
     for host in view.brokers_to_restart() {
-        if control.crash(host, CrashMode::Process) && control.start(host) {
+        let is_kept =
+            active_faults.must_stay_down(host) || active_faults.is_withheld(Undo::StartIfHalted(host));
+        if !is_kept && control.crash(host, CrashMode::Process) && control.start(host) {
             active_faults.record_restart(host, now);
             has_changed = true;
         }

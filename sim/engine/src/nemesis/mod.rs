@@ -11,6 +11,8 @@
 //! | `target.rs` | resolves target expressions to hosts |
 //! | `condition.rs` | evaluates conditions |
 //! | `director.rs` | [`Director`]: runs phases and injects due faults |
+//! | `director/` | its settle phase, restarts, unfinished work and results |
+//! | `supervisor.rs`, `exits.rs` | the restart policy and liveness probe of a process; the log of exits |
 //! | `record.rs` | [`PhaseRecord`]: the record of a phase |
 //! | `points.rs` | the node events at which `on` can trigger a fault |
 //! | `trigger.rs` | decides when one fault is due |
@@ -28,6 +30,7 @@ mod change;
 mod cluster;
 mod condition;
 mod director;
+mod exits;
 mod hardware;
 mod heal;
 mod injection;
@@ -37,6 +40,7 @@ mod points;
 mod process;
 mod record;
 mod rolling;
+mod supervisor;
 mod target;
 mod trigger;
 mod update;

@@ -126,6 +126,19 @@ impl RollingRestart {
         }
     }
 
+    /// Returns the machines that have not been started again yet.
+    pub fn unfinished(&self) -> impl Iterator<Item = HostId> {
+        let current = self.current.filter(|(_, stage)| matches!(stage, Stage::Stopping | Stage::Down(_)));
+        let replaced = self.update.iter().flat_map(RollingUpdate::unfinished);
+        current.map(|(host, _)| host).into_iter().chain(self.remaining.iter().copied()).chain(replaced)
+    }
+
+    /// Leaves out the machines that a permanent fault has stopped.
+    pub fn skip_removed(&mut self, active_faults: &ActiveFaults) {
+        self.remaining.retain(|host| !active_faults.is_stopped_permanently(*host));
+        self.current.take_if(|(host, _)| active_faults.is_stopped_permanently(*host));
+    }
+
     /// Returns the next time at which an action is due.
     pub fn wake(&self) -> Option<Instant> {
         if let Some(update) = &self.update {

@@ -137,10 +137,7 @@ impl TriggerState {
             }
             PlannedTrigger::When { condition, once, .. } => {
                 let is_true = trigger_input.context.holds(condition);
-                let is_due = is_true && !self.was_true;
-                self.was_true = is_true;
-                self.is_over = (is_due && *once) || (!is_due && self.attempts == 0 && is_past(self.deadline));
-                is_due
+                self.has_become_true(is_true, *once, is_past(self.deadline))
             }
             PlannedTrigger::On { after, within_us, .. } => {
                 if after.is_some() {
@@ -152,15 +149,22 @@ impl TriggerState {
                 self.is_over = is_due || is_past(self.deadline);
                 is_due
             }
-            PlannedTrigger::After { condition, within_us, .. } => {
+            PlannedTrigger::After { condition, once, within_us, .. } => {
                 let Some(after) = trigger_input.after else { return false };
                 self.deadline = within_us.map(|within| later(after, within));
-                let is_due =
+                let is_true =
                     condition.as_ref().is_none_or(|condition| trigger_input.context.holds(condition));
-                self.is_over = is_due || is_past(self.deadline);
-                is_due
+                self.has_become_true(is_true, *once, is_past(self.deadline))
             }
         }
+    }
+
+    /// Returns whether the condition has just become true. `is_late`: the wait for the first time is over.
+    fn has_become_true(&mut self, is_true: bool, once: bool, is_late: bool) -> bool {
+        let is_due = is_true && !self.was_true;
+        self.was_true = is_true;
+        self.is_over = (is_due && once) || (!is_due && self.attempts == 0 && is_late);
+        is_due
     }
 
     /// Handles a node event and returns whether the fault's injection point has been reached. `after`: the
@@ -184,7 +188,9 @@ impl TriggerState {
 
     /// Handles the end of a node event: a condition that held only because of it can trigger again.
     pub fn on_event_end(&mut self, fault: &PlannedFault, context: &ConditionContext<'_>) {
-        if let PlannedTrigger::When { condition, .. } = &fault.trigger {
+        if let PlannedTrigger::When { condition, .. }
+        | PlannedTrigger::After { condition: Some(condition), .. } = &fault.trigger
+        {
             let mut has_event = false;
             condition.visit_events(&mut |_| has_event = true);
             self.was_true &= !has_event || context.holds(condition);

@@ -86,6 +86,14 @@ impl RollingUpdate {
         true
     }
 
+    /// Returns the members that have not been stopped or started yet.
+    pub fn unfinished(&self) -> impl Iterator<Item = HostId> {
+        self.0.iter().filter_map(|step| match step {
+            Step::Start(host) | Step::Stop(host) => Some(*host),
+            _ => None,
+        })
+    }
+
     /// Returns the next time at which a step is due.
     pub fn wake(&self) -> Option<Instant> {
         if let Some(Step::WaitUntil(at)) = self.0.front() { Some(*at) } else { None }

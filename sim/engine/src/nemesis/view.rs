@@ -3,12 +3,14 @@
 //! | file | contents |
 //! |---|---|
 //! | `distance.rs` | how close the cluster is to losing committed records |
+//! | `processes.rs` | hosts that stay out of service, and the work that clients have left |
 //! | `queries.rs` | queries |
 //! | `settled.rs` | whether the cluster is healthy and all records are read |
 //! | `state_hash.rs` | a hash of the state that ignores absolute offsets, epochs and times |
 //! | `writers.rs` | the read-process-write applications |
 
 mod distance;
+mod processes;
 mod queries;
 mod settled;
 mod state_hash;
@@ -105,6 +107,11 @@ pub struct ClusterView {
     operator_results: Vec<OperatorResult>,
     /// Machines that are not in service from the start.
     standby: VecSet<HostId>,
+    /// Machines that the settle phase does not bring back.
+    out_of_service: VecSet<HostId>,
+    /// The number of records that each producer with a `records` limit has passed to `send`, unless a fault has
+    /// shut it down.
+    sent: VecMap<HostId, u64>,
     partitions: VecMap<TopicPartition, Partition>,
     /// Brokers that are requesting controlled shutdown.
     shutting_down: VecSet<HostId>,
@@ -224,6 +231,13 @@ impl ClusterView {
 
             operator_results: Vec::new(),
             standby: plan.standby.iter().copied().collect(),
+            out_of_service: VecSet::new(),
+            sent: plan
+                .producers
+                .iter()
+                .filter(|one| one.records.is_some())
+                .map(|one| (one.host, 0))
+                .collect(),
             partitions: VecMap::new(),
             shutting_down: VecSet::new(),
             quorum_epoch: 0,
@@ -432,6 +446,11 @@ impl ClusterView {
     }
 
     fn client(&mut self, host: HostId, event: &HistoryEvent) -> Change {
+        if let HistoryEvent::Sent { .. } | HistoryEvent::Refused { .. } = event
+            && let Some(sent) = self.sent.get_mut(&host)
+        {
+            *sent += 1;
+        }
         match event {
             HistoryEvent::Sent { .. } => {
                 *self.in_flight.entry(host).or_default() += 1;
@@ -447,6 +466,7 @@ impl ClusterView {
                     }
                 }
             }
+            HistoryEvent::Refused { .. } => {}
             HistoryEvent::Failed { values, .. } => self.resolved(host, values.len() as u64),
             HistoryEvent::CaughtUp { partition, .. } if self.has_stale_topic_id(host, partition) => {
                 return Change::NONE;
@@ -499,7 +519,6 @@ impl ClusterView {
             | HistoryEvent::Derived { .. }
             | HistoryEvent::Positioned { .. }
             | HistoryEvent::SentAgain { .. }
-            | HistoryEvent::Refused { .. }
             | HistoryEvent::Blocked { .. }
             | HistoryEvent::Processed { .. }
             | HistoryEvent::OffsetsCommitted { .. }
@@ -624,6 +643,9 @@ impl ClusterView {
             *self.recovering.entry(node).or_default() |= *mode != CrashMode::Process;
         }
         match (data, host) {
+            (WorldEvent::FaultFired { kind, targets, .. }, _) if kind == "shutdown" => {
+                self.sent.retain(|host, _| !targets.contains(host))
+            }
             (WorldEvent::LogDirWiped { .. }, Some(host)) => {
                 self.recovering.extend(self.node_of(host).map(|node| (node, true)))
             }
@@ -658,6 +680,7 @@ impl ClusterView {
             | WorldEvent::BufferLost { .. }
             | WorldEvent::LogDirWiped { .. }
             | WorldEvent::BatchDamaged { .. } => return Change::HOSTS,
+            WorldEvent::OutOfService { host, .. } => _ = self.out_of_service.insert(*host),
             WorldEvent::Started { .. } | WorldEvent::Resumed | WorldEvent::Paused => {}
         }
         if host.is_some() { Self::HOST_CHANGE } else { Change::NONE }

@@ -161,6 +161,7 @@ impl Plan {
             members,
             phases: scenario.phases.iter().map(phase).collect(),
             faults: scenario.faults.iter().map(|fault| scripted(fault, seed)).collect(),
+            restart_policies: scenario.restart_policies.clone(),
             limits,
             checks: levels(scenario),
             named_checks: named_checks(scenario),
@@ -538,7 +539,8 @@ fn scripted(fault: &scenarios::model::Fault, seed: Seed) -> PlannedFault {
             from_us: None,
             within_us: within.map(|within| within.0),
         },
-        Trigger::After { fault, condition, within } => PlannedTrigger::After {
+        Trigger::After { fault, condition, once, within } => PlannedTrigger::After {
+            once: *once,
             fault: fault.clone(),
             condition: condition.clone(),
             within_us: within.map(|within| within.0),
@@ -553,6 +555,7 @@ fn scripted(fault: &scenarios::model::Fault, seed: Seed) -> PlannedFault {
         },
         trigger,
         action: fault.action.clone(),
+        is_permanent: fault.is_permanent,
         hold_us: fault.duration.as_ref().map(|duration| micros("for", duration)),
         stream,
     }

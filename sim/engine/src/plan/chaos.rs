@@ -141,6 +141,7 @@ impl FaultGenerator<'_> {
                 is_chaos: true,
                 scope: FaultScope::AfterStart,
                 action,
+                is_permanent: false,
                 hold_us: lasts.then(|| sample(hold, &mut rng).max(1)),
             });
         }

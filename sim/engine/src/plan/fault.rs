@@ -26,6 +26,9 @@ pub struct PlannedFault {
     pub action: FaultAction,
     /// The duration in microseconds after which the fault is undone automatically.
     pub hold_us: Option<u64>,
+    /// Whether no heal undoes the fault.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_permanent: bool,
 }
 
 impl PlannedFault {
@@ -58,8 +61,8 @@ pub enum PlannedTrigger {
     /// When the condition becomes true.
     When { condition: Condition, once: bool, within_us: Option<u64> },
     /// Fires once the fault with the id `fault` has completed: immediately, or with a `condition`, the first
-    /// time that it is true afterwards.
-    After { fault: String, condition: Option<Condition>, within_us: Option<u64> },
+    /// time that it is true afterwards. Unless `once`, also each later time that it becomes true.
+    After { fault: String, condition: Option<Condition>, once: bool, within_us: Option<u64> },
     /// When the injection point occurs on a node; with `after` only once that fault has completed, and with
     /// `from_us` not before that time.
     On {

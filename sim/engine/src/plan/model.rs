@@ -66,6 +66,9 @@ pub struct Plan {
     pub phases: Vec<PlannedPhase>,
     /// The faults, in order of precedence at equal times: scripted ones in file order, then random ones.
     pub faults: Vec<PlannedFault>,
+    /// The restart policies. Of several that name a host, the last applies.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restart_policies: Vec<scenarios::model::RestartPolicy>,
     /// The limits that random faults must respect.
     pub limits: ChaosLimits,
     /// How strictly each correctness check is enforced, by check id.

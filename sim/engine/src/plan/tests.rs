@@ -19,6 +19,7 @@ pub(crate) fn scenario() -> Scenario {
         refs: Vec::new(),
         seed: None,
         time_limit: minutes(10),
+        restart_policies: Vec::new(),
         defects: Vec::new(),
         params: BTreeMap::new(),
         cluster: Cluster {
@@ -118,6 +119,7 @@ fn fault(id: &str, at: Value<Micros>) -> Fault {
         trigger: Trigger::At { at },
         action: FaultAction::Crash { target: Target::Broker(0), mode: CrashMode::Process, bind: None },
         duration: None,
+        is_permanent: false,
         span,
         trigger_span: span,
         action_span: span,

@@ -17,4 +17,10 @@ pub struct Blocked {
     pub reads: VecSet<(String, TopicPartition)>,
     /// Partitions in which a transaction stays open.
     pub open_transactions: VecSet<TopicPartition>,
+    /// Partitions whose high watermark cannot advance, because hosts stay out of service.
+    pub unwritable: VecSet<TopicPartition>,
+    /// Those of the unwritable partitions that cannot be read to their end either.
+    pub unreadable: VecSet<TopicPartition>,
+    /// Whether too many voters stay out of service for the metadata quorum to have a leader.
+    pub is_quorum_lost: bool,
 }

@@ -67,6 +67,9 @@ pub enum WorldEvent {
     ErrorInjected { fault: String, api: ApiKey, error: String, is_applied: bool, broker: HostId },
     /// The machine stopped with these records in its producer's buffer. No broker can have appended them.
     BufferLost { values: Vec<Value> },
+    /// The settle phase does not bring this host back: a permanent fault keeps it down, paused or isolated, or
+    /// it is not restarted after the `failure`.
+    OutOfService { host: HostId, failure: Option<String> },
 }
 
 /// One event of a run.

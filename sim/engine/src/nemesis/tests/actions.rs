@@ -172,7 +172,7 @@ fn is_known(fixture: &mut Fixture, broker: i32, is_fenced: bool) {
 #[test]
 fn a_rolling_restart_waits_for_each_broker_to_be_back_in_service() {
     let roll = fault("roll", at(10), rolling(RollingMode::Process));
-    let after = PlannedTrigger::After { fault: "roll".into(), condition: None, within_us: None };
+    let after = PlannedTrigger::After { fault: "roll".into(), condition: None, once: true, within_us: None };
     let mut fixture = Fixture::new(vec![roll, fault("after", after, crash(Target::Broker(0)))]);
     for broker in 0..3 {
         is_known(&mut fixture, broker, true);

@@ -59,6 +59,7 @@ fn fault(id: &str, trigger: PlannedTrigger, action: FaultAction) -> PlannedFault
         trigger,
         action,
         hold_us: None,
+        is_permanent: false,
     }
 }
 
@@ -144,7 +145,7 @@ impl Fixture {
 
     fn observe(&mut self, host: Option<HostId>, data: EventData) {
         self.view.observe(host, &data);
-        self.director.observe(&self.view, host, &data);
+        self.director.observe(&self.view, self.world.now(), host, &data);
         self.settle_down();
     }
 

@@ -13,7 +13,7 @@ fn elect(refused: Option<&str>) -> FaultAction {
 }
 
 fn after(id: &str) -> PlannedTrigger {
-    PlannedTrigger::After { fault: id.to_owned(), condition: None, within_us: None }
+    PlannedTrigger::After { fault: id.to_owned(), condition: None, once: true, within_us: None }
 }
 
 fn report(fixture: &mut Fixture, fault: &str, refused: Option<&str>) {

@@ -58,7 +58,8 @@ fn after_waits_for_the_hold_to_be_over_and_then_for_its_condition() {
     let mut first = fault("first", at(10), crash(Target::Broker(0)));
     first.hold_us = Some(5 * SECOND);
     let acked = compare(Measure::AckedSince("first".into()), Compare::GreaterOrEqual, Operand::Int(50));
-    let trigger = PlannedTrigger::After { fault: "first".into(), condition: Some(acked), within_us: None };
+    let trigger =
+        PlannedTrigger::After { fault: "first".into(), condition: Some(acked), once: true, within_us: None };
     let mut fixture = Fixture::new(vec![fault("second", trigger, crash(Target::Broker(1))), first]);
     fixture.ack(1_000);
     fixture.wait(12);
@@ -78,7 +79,8 @@ fn a_leader_that_was_just_killed_does_not_run_in_the_same_event() {
         Compare::Equal,
         Operand::State(NodeState::Running),
     );
-    let after = PlannedTrigger::After { fault: "first".into(), condition: Some(runs), within_us: None };
+    let after =
+        PlannedTrigger::After { fault: "first".into(), condition: Some(runs), once: true, within_us: None };
     let leader = || crash(Target::Leader(orders(0)));
     let mut fixture = Fixture::new(vec![fault("first", at(10), leader()), fault("second", after, leader())]);
     fixture.wait(11);

@@ -51,12 +51,13 @@ fn all_ready(
 }
 
 impl ClusterView {
-    /// Returns whether every expected partition has a leader and all its replicas in the committed ISR.
+    /// Returns whether every expected partition has a leader and all its replicas in the committed ISR, as far
+    /// as the hosts that stay out of service allow.
     pub fn all_isr_full(&self) -> bool {
         self.is_metadata_lost
+            || self.is_quorum_lost()
             || all_ready(&self.last_unsettled.isr, &self.expected, |partition, replicas| {
-                self.partition(partition)
-                    .is_some_and(|state| state.leader.is_some() && state.isr.len() >= replicas)
+                self.partition(partition).is_some_and(|state| self.has_best_isr(partition, state, replicas))
             })
     }
 
@@ -86,8 +87,12 @@ impl ClusterView {
             let end = self.readable_end(partition, blocked);
             end.is_some_and(|end| self.is_read_to(end, self.caught_up_offset(*reader, partition), partition))
                 || blocked.clients.contains(reader)
+                || blocked.unreadable.contains(partition)
         };
         let is_committed = |partition: &TopicPartition, _| {
+            if blocked.unwritable.contains(partition) {
+                return self.is_quorum_lost() || self.is_replicated(partition);
+            }
             let led =
                 self.leader_replica(partition).filter(|replica| replica.log_end == replica.high_watermark);
             led.is_some_and(|leader| !self.has_pending_truncation(partition, leader.log_end))
@@ -120,6 +125,16 @@ impl ClusterView {
         late.is_none()
     }
 
+    /// Returns whether every ISR member has the leader's log, if there is a leader.
+    fn is_replicated(&self, partition: &TopicPartition) -> bool {
+        let Some(state) = self.partition(partition).filter(|state| state.leader.is_some()) else {
+            return true;
+        };
+        self.leader_replica(partition).is_some_and(|leader| {
+            state.isr.iter().all(|node| self.log_end(partition, self.host_of(*node)) == Some(leader.log_end))
+        })
+    }
+
     /// Returns whether an ISR member's log extends beyond the leader's log `end`, so that it must still
     /// truncate.
     fn has_pending_truncation(&self, partition: &TopicPartition, end: Offset) -> bool {
@@ -145,7 +160,10 @@ impl ClusterView {
     /// to it or is blocked on it.
     fn has_read(&self, group: &GroupReads, partition: &TopicPartition, blocked: &Blocked) -> bool {
         let is_blocked = blocked.reads.iter().any(|(name, one)| *name == group.name && one == partition);
-        if is_blocked || !group.topics.iter().any(|topic| **topic == *partition.topic) {
+        if is_blocked
+            || blocked.unreadable.contains(partition)
+            || !group.topics.iter().any(|topic| **topic == *partition.topic)
+        {
             return true;
         }
         let Some(end) = self.readable_end(partition, blocked) else { return false };
@@ -185,12 +203,14 @@ impl ClusterView {
     /// Returns the reasons why the cluster is not drained and healthy, one line each.
     pub fn unsettled(&self) -> Vec<String> {
         let (mut lines, blocked) = (Vec::new(), &self.blocked[0]);
-        for (partition, replicas) in &self.expected {
+        for (partition, replicas) in
+            self.expected.iter().filter(|(one, _)| !blocked.unreadable.contains(*one))
+        {
             let ends = (self.high_watermark(partition, None), self.log_end(partition, None));
             match self.partition(partition) {
                 None => lines.push(format!("{partition} does not exist")),
                 Some(state) if state.leader.is_none() => lines.push(format!("{partition} has no leader")),
-                Some(state) if state.isr.len() < *replicas => {
+                Some(state) if !self.has_best_isr(partition, state, *replicas) => {
                     lines.push(format!(
                         "{partition}: {} of {replicas} replicas are in the ISR",
                         state.isr.len()
@@ -199,7 +219,7 @@ impl ClusterView {
                 Some(_) if self.leader_replica(partition).is_none() => {
                     lines.push(format!("the elected leader of {partition} has not become leader yet"));
                 }
-                Some(_) if ends.0 != ends.1 => {
+                Some(_) if ends.0 != ends.1 && !blocked.unwritable.contains(partition) => {
                     lines.push(format!(
                         "{partition}: the high watermark is {:?}, the log ends at {:?}",
                         ends.0, ends.1
@@ -220,7 +240,7 @@ impl ClusterView {
         for (host, partition) in self.readers.iter().filter(|(host, _)| !blocked.clients.contains(host)) {
             let end = self.high_watermark(partition, None).unwrap_or(0);
             let read = self.caught_up_offset(*host, partition);
-            if !self.is_read_to(end, read, partition) {
+            if !self.is_read_to(end, read, partition) && !blocked.unreadable.contains(partition) {
                 lines.push(format!("{}: {partition} is read up to {read} of {end}", self.name(*host)));
             }
         }
@@ -232,7 +252,9 @@ impl ClusterView {
             let unread = self.expected.keys().filter(|partition| !self.has_read(group, partition, blocked));
             lines.extend(unread.map(|one| format!("group {}: {one} is not read to its end", group.name)));
         }
-        for (node, host) in self.cluster.nodes().filter(|(_, host)| !self.is_standby(*host)) {
+        for (node, host) in
+            self.cluster.nodes().filter(|(_, host)| !self.is_standby(*host) && !self.is_out_of_service(*host))
+        {
             let state = self.state(host);
             if state != NodeState::Running {
                 lines.push(format!("node {node} is {}", state.name()));

@@ -1,0 +1,55 @@
+//! Process exits, and what became of the scenario's faults at the end of the run.
+
+use serde::{Deserialize, Serialize};
+
+/// The processes that exited, and the faults that were kept, undone or cut short.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Operations {
+    /// The fatal errors and liveness probe kills, one entry for each host and error, oldest first.
+    pub exits: Vec<ProcessExit>,
+    /// The ids of the faults that the settle phase left in place.
+    pub permanent_faults: Vec<String>,
+    /// The ids of the scripted faults that the settle phase undid without the scenario asking for it.
+    pub healed_by_settle: Vec<String>,
+    /// What the end of a phase cut short, one sentence each. It makes the run inconclusive unless the
+    /// scenario accepts unfired faults.
+    pub cut_short: Vec<String>,
+}
+
+impl Operations {
+    /// Returns whether there is nothing to report.
+    pub fn is_empty(&self) -> bool {
+        *self == Operations::default()
+    }
+}
+
+/// The exits of one node or client with one error.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ProcessExit {
+    /// The name of the node or client.
+    pub host: String,
+    /// Kafka's name for the error, e.g. `UNRELEASED_INSTANCE_ID`, or `liveness probe`.
+    pub error: String,
+    /// The details of the first exit, if there are any.
+    pub detail: Option<String>,
+    /// The time of each exit.
+    pub times_us: Vec<u64>,
+    /// How many of these exits were followed by a restart.
+    pub restarts: u64,
+    /// Whether the settle phase restarted the process, which has no restart policy.
+    pub restarted_by_settle: bool,
+    /// Whether its restart policy saw the process fail at least three times in a row.
+    pub crash_loop: bool,
+}
+
+impl ProcessExit {
+    /// The `error` of a process that its liveness probe killed, and the id of that kill among the faults.
+    pub const PROBE: &str = "liveness probe";
+
+    /// Returns whether the last exit was followed by no restart.
+    pub fn is_final(&self) -> bool {
+        self.restarts < self.times_us.len() as u64
+    }
+}

@@ -1,0 +1,96 @@
+//! Renders process exits, permanent faults and outages, and the faults that the settle phase undid.
+
+use std::collections::BTreeSet;
+
+use super::style::{Style, Tone, counted};
+use crate::model::{Anomaly, ProcessExit, Report};
+use crate::time::seconds;
+
+/// The most items that a list names.
+const MAX_LISTED: usize = 4;
+
+/// Returns the most serious exit for the verdict line: `app-1 exited with UNRELEASED_INSTANCE_ID`.
+pub(super) fn headline(report: &Report) -> Option<String> {
+    let exits = &report.operations.exits;
+    let exit = exits.iter().find(|exit| exit.crash_loop).or(exits.first())?;
+    let hosts: Vec<&str> =
+        exits.iter().filter(|other| other.error == exit.error).map(|other| other.host.as_str()).collect();
+    let crash_loop = if exit.crash_loop { " in a crash loop" } else { "" };
+    Some(format!("{}{crash_loop}", exited(&list(&hosts), exit)))
+}
+
+/// Summarises what never recovers: `3 partitions and broker-2 stay unavailable`.
+pub(super) fn unavailable_total(report: &Report) -> Option<String> {
+    let all = report.permitted_anomalies.iter().filter(|loss| loss.anomaly == Anomaly::Unavailable);
+    let locations: BTreeSet<&str> = all.map(|loss| loss.partition.as_str()).collect();
+    let (partitions, mut names): (Vec<&str>, Vec<&str>) = locations.iter().partition(|one| one.contains('/'));
+    let count = counted(partitions.len() as u64, "partition");
+    if !partitions.is_empty() {
+        names.insert(0, &count);
+    }
+    (!names.is_empty()).then(|| stay_unavailable(&names, locations.len()))
+}
+
+/// Says that the named partitions or hosts, `count` in all, never recover.
+pub(super) fn stay_unavailable(names: &[&str], count: usize) -> String {
+    format!("{} {} unavailable", list(names), if count == 1 { "stays" } else { "stay" })
+}
+
+/// Renders a line for each exit, one for the permanent faults and one for those that the settle phase undid.
+pub(super) fn section(report: &Report, style: &Style) -> String {
+    let operations = &report.operations;
+    let mut lines: Vec<String> = operations.exits.iter().take(MAX_LISTED).map(describe_exit).collect();
+    if let more @ 1.. = operations.exits.len().saturating_sub(MAX_LISTED) {
+        lines.push(format!("{} in report.json", counted(more as u64, "more exit")));
+    }
+    if let Some(faults) = describe_faults(report, &operations.permanent_faults) {
+        lines.push(format!("never undone: {faults}"));
+    }
+    if let Some(faults) = describe_faults(report, &operations.healed_by_settle) {
+        lines.push(format!("undone by the settle phase: {faults}; for = \"forever\" keeps a fault"));
+    }
+    lines.iter().map(|line| style.wrapped("  ! ", Tone::Warning, line)).collect()
+}
+
+fn exited(hosts: &str, exit: &ProcessExit) -> String {
+    match exit.error.as_str() {
+        ProcessExit::PROBE => format!("the liveness probe killed {hosts}"),
+        error => format!("{hosts} exited with {error}"),
+    }
+}
+
+fn describe_exit(exit: &ProcessExit) -> String {
+    let detail = exit.detail.as_ref().map(|detail| format!(" ({detail})")).unwrap_or_default();
+    let when = match exit.times_us[..] {
+        [] => String::new(),
+        [only] => format!(" at {}", seconds(only)),
+        [first, .., last] => {
+            format!(" {} times from {} to {}", exit.times_us.len(), seconds(first), seconds(last))
+        }
+    };
+    let end = match (exit.is_final(), exit.crash_loop) {
+        (true, true) => ", and still in a crash loop at the end",
+        (true, false) => ", and down at the end",
+        _ if exit.restarted_by_settle => ": without a [[restart_policy]] it was down until the settle phase",
+        (false, true) => " in a crash loop",
+        (false, false) => "",
+    };
+    format!("{}{when}{detail}; {}{end}", exited(&exit.host, exit), counted(exit.restarts, "restart"))
+}
+
+/// Lists the last firing of each of these faults.
+fn describe_faults(report: &Report, ids: &[String]) -> Option<String> {
+    let faults = ids.iter().filter_map(|id| report.faults.iter().rfind(|fault| fault.id == *id));
+    let descriptions: Vec<&str> = faults.map(|fault| fault.description.as_str()).collect();
+    (!descriptions.is_empty()).then(|| list(&descriptions))
+}
+
+fn list(items: &[&str]) -> String {
+    match items {
+        _ if items.len() > MAX_LISTED => {
+            format!("{} and {} more", items[..MAX_LISTED].join(", "), items.len() - MAX_LISTED)
+        }
+        [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => items.concat(),
+    }
+}

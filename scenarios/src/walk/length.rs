@@ -1,0 +1,124 @@
+//! The default length of the run phase and the default time limit. Both grow to fit what the file describes.
+
+use super::fault::longest;
+use crate::model::{
+    Condition, Fault, FaultAction, Micros, PhaseEnd, PhaseKind, Scenario, Target, Trigger, Value,
+};
+
+/// The shortest default time limit.
+const MIN_TIME_LIMIT: Micros = Micros::from_secs(600);
+/// What the default time limit leaves for the `start` and `settle` phases.
+const START_AND_SETTLE_TIME: Micros = Micros::from_secs(420);
+/// How long a trigger without `within` is waited for.
+const DEFAULT_WAIT: Micros = Micros::from_secs(60);
+/// The time allowed for an admin operation that another fault waits for, and the least for a rolling restart.
+const OPERATION_TIME: Micros = Micros::from_secs(300);
+/// The time allowed for one host of a rolling restart to stop and to return to service.
+const HOST_RESTART_TIME: Micros = Micros::from_secs(90);
+/// The number of restarts at the longest delay that the default time limit allows for.
+const RESTARTS: u64 = 12;
+
+/// Sets the latest end of the default run phase, and the time limit: `time_limit`, or else one that fits.
+pub(super) fn fit(scenario: &mut Scenario, time_limit: Option<Micros>) {
+    let last_fault_end = last_fault_end(scenario);
+    for phase in &mut scenario.phases {
+        if let PhaseEnd::AfterFaults { quiet, at_most } = &mut phase.end {
+            *at_most = last_fault_end.saturating_add(*quiet);
+        }
+    }
+    scenario.time_limit = time_limit.unwrap_or_else(|| default_time_limit(scenario, last_fault_end));
+}
+
+fn default_time_limit(scenario: &Scenario, last_fault_end: Micros) -> Micros {
+    let script = last_fault_end.max(sending_time(scenario).saturating_mul(2));
+    let phases = scenario.phases.iter().filter(|phase| phase.kind == PhaseKind::Run || phase.span.is_some());
+    let phases = phases.map(|phase| match &phase.end {
+        PhaseEnd::For { length } | PhaseEnd::Until { within: Some(length), .. } => *length,
+        PhaseEnd::Until { condition, within: None } => script.max(latest_time(condition)),
+        PhaseEnd::AfterFaults { at_most, .. } => script.max(*at_most),
+    });
+    let restarts = scenario
+        .restart_policies
+        .iter()
+        .map(|policy| policy.delay(u32::MAX).saturating_add(policy.startup_limit()).saturating_mul(RESTARTS));
+    phases.chain(restarts.max()).fold(START_AND_SETTLE_TIME, Micros::saturating_add).max(MIN_TIME_LIMIT)
+}
+
+/// Returns the time that the slowest producer needs for its `records`.
+fn sending_time(scenario: &Scenario) -> Micros {
+    let times = scenario.producers.iter().filter_map(|producer| {
+        let interval = Micros(producer.rate.min()?.interval_us());
+        Some(interval.saturating_mul(producer.records?))
+    });
+    times.max().unwrap_or_default()
+}
+
+fn latest_time(condition: &Condition) -> Micros {
+    condition.times().into_iter().max().unwrap_or_default()
+}
+
+/// Returns the latest simulated time by which all scripted faults complete, ignoring phases.
+fn last_fault_end(scenario: &Scenario) -> Micros {
+    let faults = &scenario.faults;
+    let durations: Vec<Micros> = faults.iter().map(|fault| duration(fault, scenario)).collect();
+    // `after` may refer to a later fault, so iterate once per fault to resolve every chain.
+    let mut ends = vec![Micros(0); faults.len()];
+    for _ in 0..faults.len() {
+        for (index, fault) in faults.iter().enumerate() {
+            let before = fault.trigger.after().and_then(|id| faults.iter().position(|other| other.id == id));
+            let fired = last_firing(&fault.trigger, before.map_or(Micros(0), |before| ends[before]));
+            ends[index] = fired.saturating_add(durations[index]);
+        }
+    }
+    ends.into_iter().max().unwrap_or_default()
+}
+
+/// Returns the latest time at which a trigger fires, if the fault that it waits for completes at `from`.
+fn last_firing(trigger: &Trigger, from: Micros) -> Micros {
+    match trigger {
+        Trigger::At { at } => at.max().unwrap_or_default(),
+        Trigger::Every { every, jitter, count } => {
+            let period = every.max().unwrap_or_default().saturating_add(*jitter);
+            period.saturating_mul(u64::from(count.unwrap_or(1)))
+        }
+        Trigger::After { condition: None, .. } => from,
+        Trigger::On { within, .. } => from.saturating_add(within.unwrap_or(DEFAULT_WAIT)),
+        Trigger::When { condition, within, .. }
+        | Trigger::After { condition: Some(condition), within, .. } => match within {
+            Some(within) => from.saturating_add(*within),
+            None => from.max(latest_time(condition)).saturating_add(DEFAULT_WAIT),
+        },
+    }
+}
+
+/// Returns the time allowed for one firing of a fault. The phase ends early if it completes sooner.
+fn duration(fault: &Fault, scenario: &Scenario) -> Micros {
+    let is_awaited = || scenario.faults.iter().any(|other| other.trigger.after() == Some(fault.id.as_str()));
+    match &fault.action {
+        FaultAction::RollingRestart { target, gap, down, .. } => {
+            let each = HOST_RESTART_TIME.saturating_add(*gap).saturating_add(*down);
+            each.saturating_mul(max_hosts(target, scenario)).max(OPERATION_TIME)
+        }
+        FaultAction::Operate { .. } if is_awaited() => OPERATION_TIME,
+        _ => longest(&fault.duration),
+    }
+}
+
+/// Returns an upper bound on the number of hosts in a target.
+fn max_hosts(target: &Target, scenario: &Scenario) -> u64 {
+    let (cluster, most) = (&scenario.cluster, |count: &Value<u32>| u64::from(count.max().unwrap_or(0)));
+    let of = |target: &Target| max_hosts(target, scenario);
+    match target {
+        Target::Union(a, b) => of(a) + of(b),
+        Target::Minus(all, _) | Target::Intersection(all, _) | Target::Random { of: all, .. } => of(all),
+        Target::Bound(_) => of(&(Target::nodes() + Target::Clients)),
+        Target::Controllers => cluster.controllers.as_ref().map_or(3, most) + most(&cluster.observers),
+        Target::Clients | Target::Members(_) => {
+            let declared =
+                super::names::client_names(scenario).into_iter().map(|(_, count)| u64::from(count));
+            // The simulator may add a consumer for each topic.
+            declared.sum::<u64>() + scenario.topics.len() as u64
+        }
+        _ => most(&cluster.brokers) + most(&cluster.standby),
+    }
+}

@@ -1,0 +1,111 @@
+//! What hosts that stay out of service block: themselves, partitions, the quorum, and the clients of those.
+
+use broker::ids::Offset;
+use broker::time::Duration;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use engine::plan::HostId;
+
+use super::Taint;
+use super::blocked::Blocking;
+use super::cause::{BlockReason, Cause, HostLoss};
+use crate::anomaly::{Scope, Subject};
+use crate::model::{LogModel, Model, PermanentOutage};
+
+/// The longest `delivery.timeout.ms` that the settle phase waits out for a partition that cannot recover.
+const MAX_AWAITED_DELIVERY: Duration = Duration::from_secs(300);
+
+/// Returns a cause that the selected hosts are responsible for; `None` if none of them is out of service.
+fn taint(loss: HostLoss, scope: Scope, selects: impl Fn(HostId) -> bool, model: &Model) -> Option<Taint> {
+    let hosts = || model.out_of_service().filter(|(host, _)| selects(*host));
+    let opened = hosts().map(|(_, state)| state.since.event).max()?;
+    let taint = Taint::new(Cause::Blocked(BlockReason::OutOfService(loss)), scope, opened);
+    Some(taint.with_responsible(hosts().map(|(_, state)| state.since.clone())))
+}
+
+fn quorum(model: &Model) -> Option<Taint> {
+    let is_controller = |host| model.controllers().any(|one| one == host);
+    let loss = HostLoss::Outage(PermanentOutage::NoQuorum);
+    taint(loss, Subject::Quorum.whole(), is_controller, model).filter(|_| model.is_quorum_lost_permanently())
+}
+
+/// Returns the cause for a partition that cannot recover. Below `min.insync.replicas`, what is committed must
+/// still be read, unless a new leader's high watermark is stuck below the start of its epoch (KIP-207).
+fn partition(index: usize, log: &LogModel, model: &Model) -> Option<Taint> {
+    let (outage, state) = (model.permanent_outage(log)?, log.partition.as_ref()?);
+    if outage == PermanentOutage::NoQuorum {
+        return Some(quorum(model)?.derive(Subject::Log(index).whole()));
+    }
+    let (committed, leader) = (log.committed.end(), model.leader_of(log).and_then(|host| log.replica(host)));
+    let is_readable =
+        leader.is_some_and(|one| one.high_watermark >= committed.max(log.epoch_start.unwrap_or(0)));
+    let scope = Subject::Log(index).over(if is_readable { committed } else { Offset::MIN }..Offset::MAX);
+    let is_replica = |host| model.node_of(host).is_some_and(|node| state.replicas.contains(&node));
+    taint(HostLoss::Outage(outage), scope, is_replica, model)
+}
+
+/// Returns the partitions that cannot recover, and the producers and stream applications that need them.
+pub(super) fn partition_blocks(model: &Model) -> Vec<Blocking> {
+    let (config, mut all) = (model.config(), Vec::new());
+    if model.out_of_service().next().is_none() {
+        return all;
+    }
+    for (index, log) in model.logs() {
+        let Some(block) = partition(index, log, model).map(Blocking::permanent) else { continue };
+        let topic = &*log.id.partition.topic;
+        for producer in &config.producers {
+            let id = producer.transactional_id.as_ref();
+            let never_expires = id.is_some() || producer.limits.delivery_timeout > MAX_AWAITED_DELIVERY;
+            if producer.topic == topic && never_expires
+                || id.and_then(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id)) == Some(index)
+            {
+                all.push(block.derive(Subject::Client(producer.host).whole()));
+            }
+        }
+        for (name, stream) in &config.streams {
+            if stream.topology.topics.iter().any(|one| *one.name == *topic) {
+                all.push(block.derive(Subject::Group(name.as_str().into()).whole()));
+            }
+        }
+        all.push(block);
+    }
+    all
+}
+
+/// Returns the hosts that are out of service, the groups that have no member or coordinator left, and a lost
+/// quorum, without which any client may be blocked.
+pub(super) fn host_blocks(model: &Model) -> Vec<Blocking> {
+    let (config, mut all) = (model.config(), Vec::new());
+    if model.out_of_service().next().is_none() {
+        return all;
+    }
+    let of_host = |host: HostId| {
+        let (_, state) = model.out_of_service().find(|(other, _)| *other == host)?;
+        let reason = state.failure.clone().unwrap_or_else(|| format!("{} never returns", model.name(host)));
+        taint(HostLoss::Host(reason), Subject::Client(host).whole(), |other| other == host, model)
+    };
+    all.extend(model.out_of_service().filter_map(|(host, _)| of_host(host)).map(Blocking::permanent));
+    if let Some(quorum) = quorum(model) {
+        let hosts =
+            config.producers.iter().map(|one| one.host).chain(config.consumers.iter().map(|one| one.host));
+        let groups = config.groups.keys().map(|name| Subject::Group(name.as_str().into()));
+        let clients = hosts.map(Subject::Client).chain(groups);
+        all.extend(clients.map(|client| Blocking::temporary(quorum.derive(client.whole()))));
+        all.push(Blocking::permanent(quorum));
+    }
+    for (name, spec) in &config.groups {
+        let group = || Subject::Group(name.as_str().into()).whole();
+        let is_empty = spec.members.iter().all(|host| !model.is_running(*host) || of_host(*host).is_some());
+        let lost = spec.members.iter().filter_map(|member| of_host(*member));
+        let last = lost.max_by_key(|taint| taint.opened).filter(|_| is_empty);
+        all.extend(last.map(|taint| Blocking::permanent(taint.derive(group()))));
+        let writers = config.producers.iter().filter(|one| spec.members.contains(&one.host));
+        let mut ids = writers.filter_map(|one| one.transactional_id.as_ref());
+        if model.offsets_log(name).is_none()
+            || ids.any(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id).is_none())
+        {
+            let is_node = |host| model.node_of(host).is_some();
+            all.extend(taint(HostLoss::InternalTopic, group(), is_node, model).map(Blocking::temporary));
+        }
+    }
+    all
+}

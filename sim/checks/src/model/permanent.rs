@@ -1,0 +1,73 @@
+//! The hosts that stay out of service at the end of a run, and what cannot recover without them.
+
+use broker::ids::NodeId;
+use engine::plan::HostId;
+
+use super::{ContributingEvent, LogModel, Model};
+
+/// A host that stays down, paused or isolated.
+#[derive(Debug, Clone)]
+pub struct OutOfService {
+    /// The fault or event that took the host out of service.
+    pub since: ContributingEvent,
+    /// The failure that keeps the host down, unless the scenario removed it.
+    pub failure: Option<String>,
+}
+
+/// The reason why a partition never accepts writes again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PermanentOutage {
+    /// Every replica that may be elected is out of service.
+    Offline,
+    /// Fewer replicas remain than this `min.insync.replicas`.
+    BelowMinIsr(i32),
+    /// The partition needs a new leader or ISR, and the metadata quorum is lost.
+    NoQuorum,
+}
+
+impl Model {
+    /// Returns the hosts that the settle phase does not bring back.
+    pub fn out_of_service(&self) -> impl Iterator<Item = (HostId, &OutOfService)> {
+        self.out_of_service.iter().map(|(host, state)| (*host, state))
+    }
+
+    /// Returns whether the settle phase does not bring this node back.
+    pub fn is_node_out_of_service(&self, node: NodeId) -> bool {
+        self.host_of(node).is_some_and(|host| self.out_of_service.contains_key(&host))
+    }
+
+    /// Returns whether the metadata quorum has no leader and never will: for each remaining voter, at least
+    /// half of the voters that it knows are out of service.
+    pub fn is_quorum_lost_permanently(&self) -> bool {
+        let can_lead = |host: HostId| {
+            let voters = self.voters(host);
+            let lost = voters.iter().filter(|voter| self.is_node_out_of_service(**voter)).count();
+            // A node that is booting has not reported its voters yet.
+            !self.out_of_service.contains_key(&host) && (voters.is_empty() || 2 * lost < voters.len())
+        };
+        !self.out_of_service.is_empty()
+            && !self.controllers().any(can_lead)
+            && self.cluster.controller().is_none_or(|host| !self.is_running(host))
+    }
+
+    /// Returns why a partition cannot become writable without the hosts that are out of service, if so.
+    pub fn permanent_outage(&self, log: &LogModel) -> Option<PermanentOutage> {
+        let state = log.partition.as_ref().filter(|_| !log.is_deleted && !log.id.is_metadata())?;
+        let is_lost = |node: &NodeId| self.is_node_out_of_service(*node);
+        if self.is_quorum_lost_permanently() {
+            let is_intact = state.isr.iter().all(|node| self.is_serving(*node) && !is_lost(node));
+            return (!is_intact || !self.is_writable(log)).then_some(PermanentOutage::NoQuorum);
+        }
+        if state.leader.is_none() {
+            // The last known leader is a candidate only if there is no other (KIP-966).
+            let others = [&state.isr[..], &state.elr[..]].concat();
+            let candidates = if others.is_empty() { &state.last_known_elr[..] } else { &others[..] };
+            return (!candidates.is_empty() && candidates.iter().all(is_lost))
+                .then_some(PermanentOutage::Offline);
+        }
+        let remaining =
+            state.replicas.iter().filter(|node| !is_lost(node) || state.isr.contains(node)).count();
+        let is_too_few = (remaining as i32) < state.min_isr.min(state.replicas.len() as i32);
+        is_too_few.then_some(PermanentOutage::BelowMinIsr(state.min_isr))
+    }
+}

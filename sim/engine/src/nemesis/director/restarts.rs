@@ -1,0 +1,106 @@
+//! Records process exits, and carries out what restart policies and liveness probes decide.
+
+use broker::io::Input;
+use broker::time::{Duration, Instant};
+use reports::model::ProcessExit;
+
+use super::Director;
+use crate::history::HistoryEvent;
+use crate::nemesis::ClusterView;
+use crate::nemesis::supervisor::Action;
+use crate::plan::HostId;
+use crate::trace::{CrashMode, EventData, StopKind, WorldEvent};
+use crate::world::{Control, HostState};
+
+impl Director {
+    /// Notes the starts, exits and progress of a process.
+    pub(super) fn observe_process(&mut self, host: HostId, data: &EventData, now: Instant) {
+        match data {
+            EventData::World(WorldEvent::Started { .. }) => self
+                .exits
+                .started(host, self.settle_start().is_some() && !self.supervisors.contains_key(&host)),
+            EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
+                if !kind.is_controlled_shutdown() =>
+            {
+                self.exits.record(host, self.plan.host_name(host), reason, now);
+                self.on_failure(host, now);
+            }
+            EventData::World(WorldEvent::Stopped { .. }) => {
+                self.supervisors.get_mut(&host).into_iter().for_each(|one| one.on_stop())
+            }
+            EventData::Client(
+                HistoryEvent::Polled { .. } | HistoryEvent::Processed { .. } | HistoryEvent::Acked { .. },
+            ) => self.supervisors.get_mut(&host).into_iter().for_each(|one| one.on_progress()),
+            _ => {}
+        }
+    }
+
+    /// Hands a process that has failed over to its restart policy, if it has one.
+    ///
+    /// A real supervisor never gives up. The run must end, so a crash loop counts as permanent once a process
+    /// fails that was started after the settle timeout had passed without progress.
+    pub(super) fn on_failure(&mut self, host: HostId, now: Instant) {
+        let timeout = Duration::from_micros(self.plan.settle_within_us);
+        let last_chance = self.settle_start().map(|start| start.max(self.last_progress.1) + timeout);
+        let is_removed =
+            self.active_faults.is_standby(host) || self.active_faults.is_stopped_permanently(host);
+        let Some(supervisor) = self.supervisors.get_mut(&host).filter(|_| !is_removed) else { return };
+        supervisor.on_failure(now, last_chance);
+        self.active_faults.leave_to_supervisor(host);
+        if let Some(exit) = self.exits.last_of(host) {
+            exit.crash_loop |= supervisor.is_in_crash_loop();
+        }
+    }
+
+    /// Runs the probes and restarts that are due.
+    pub(super) fn supervise(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
+        let hosts: Vec<HostId> =
+            self.supervisors.keys().copied().filter(|_| self.first_run.is_some()).collect();
+        for host in hosts {
+            self.note_start(host, now, control);
+            let state = control.state(host);
+            match self.supervisors.get_mut(&host).and_then(|one| one.step(host, state, view, now)) {
+                Some(Action::Restart) if !self.active_faults.is_standby(host) => {
+                    control.start(host);
+                    self.note_start(host, now, control);
+                }
+                Some(Action::Kill(reason)) if control.crash(host, CrashMode::Process) => {
+                    self.record_kill(host, &reason, now)
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Tells a supervisor that its process runs, whoever started it.
+    fn note_start(&mut self, host: HostId, now: Instant, control: &mut dyn Control) {
+        let Some(supervisor) = self.supervisors.get_mut(&host) else { return };
+        if control.state(host) == HostState::Down || !supervisor.on_running(now) {
+            return;
+        }
+        let healed = |n| WorldEvent::FaultHealed { id: ProcessExit::PROBE.to_owned(), n };
+        self.pending_events.extend(supervisor.kill.take().map(healed));
+        self.exits.started(host, false);
+        self.active_faults.started(host);
+        self.record_healed(now);
+        if self.settle_start().is_some() && self.plan.producers.iter().any(|one| one.host == host) {
+            control.deliver(host, Input::ShutdownRequested);
+        }
+    }
+
+    /// Records a kill by a probe as an exit, and as a fault so that checks and timelines see its reason.
+    fn record_kill(&mut self, host: HostId, reason: &str, now: Instant) {
+        self.probe_kills += 1;
+        let (name, n) = (self.plan.host_name(host), self.probe_kills);
+        self.exits.record(host, name, reason, now);
+        self.pending_events.push(WorldEvent::FaultFired {
+            id: ProcessExit::PROBE.to_owned(),
+            n,
+            kind: "crash".to_owned(),
+            what: format!("the liveness probe kills {name}"),
+            targets: vec![host],
+        });
+        self.supervisors.get_mut(&host).into_iter().for_each(|one| one.kill = Some(n));
+        self.on_failure(host, now);
+    }
+}

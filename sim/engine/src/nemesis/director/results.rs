@@ -1,0 +1,111 @@
+//! What the director reports at the end of a run.
+
+use reports::model::{Operations, UnfiredFault, UnfiredReason};
+use scenarios::model::FaultAction;
+
+use super::Director;
+use crate::nemesis::{ClusterView, PhaseRecord};
+
+impl Director {
+    /// Returns the exits of processes, and the faults that were kept, undone or cut short.
+    pub fn operations(&self) -> Operations {
+        Operations { exits: self.exits.all.clone(), ..self.operations.clone() }
+    }
+
+    /// Returns whether a fault of the network, a disk or a clock was never undone, or the metadata quorum is
+    /// lost. Kafka then guarantees no recovery of the running hosts.
+    pub fn is_impaired_permanently(&self, view: &ClusterView) -> bool {
+        self.active_faults.has_permanent_impairment() || view.is_quorum_lost()
+    }
+
+    /// Returns the phases that have started, in order.
+    pub fn phases(&self) -> &[PhaseRecord] {
+        &self.phases
+    }
+
+    /// Returns whether the cluster recovered in the final (settle) phase: by default, all ISRs are full and
+    /// all records are read.
+    pub fn is_settled(&self) -> bool {
+        self.is_settled
+    }
+
+    /// Returns the reasons why the cluster has not recovered by the end of the run, one line each.
+    pub fn unsettled(&self, view: &ClusterView) -> Vec<String> {
+        if self.is_settled {
+            return Vec::new();
+        }
+        let at_work =
+            self.plan.faults.iter().enumerate().filter(|(index, _)| self.pending_operations.contains(index));
+        let tasks =
+            at_work.map(|(_, fault)| format!("the admin operation of {} is still in progress", fault.id));
+        view.unsettled().into_iter().chain(tasks).collect()
+    }
+
+    /// Returns whether the failure to recover at the end of the run is expected: only clients with a known
+    /// cause, such as a quota, are blocked, or the run's time limit came before the recovery timeout.
+    pub fn is_unsettled_by_cause(&self) -> bool {
+        self.is_unsettled_by_cause
+    }
+
+    /// Returns whether the run ended while clients or replicas were still making progress.
+    pub fn ended_while_progressing(&self) -> bool {
+        self.ended_while_progressing
+    }
+
+    /// Returns whether the run ended at the plan's time limit.
+    pub fn hit_time_limit(&self) -> bool {
+        self.hit_time_limit
+    }
+
+    /// Returns the number of random faults that were skipped because they would have exceeded the plan's
+    /// limits.
+    pub fn skipped(&self) -> u64 {
+        self.skipped
+    }
+
+    /// Returns the faults that never had an effect, in plan order. Random faults that had no target or came
+    /// too late are omitted, because scenarios do not rely on them.
+    pub fn unfired(&self, view: &ClusterView) -> Vec<UnfiredFault> {
+        let mut unfired = Vec::new();
+        for (index, (fault, watch)) in self.plan.faults.iter().zip(&self.triggers).enumerate() {
+            // A message fault that intercepted nothing had no effect.
+            let is_empty =
+                watch.fired > 0 && only_intercepts(&fault.action) && view.intercepted(&fault.id) == 0;
+            let operator_failure = match &watch.refusal {
+                Some(_) => Some(UnfiredReason::Rejected),
+                None => self.pending_operations.contains(&index).then_some(UnfiredReason::Unfinished),
+            };
+            let did = watch.fired > 0 && !is_empty && operator_failure.is_none();
+            if did || (fault.is_chaos && !(self.is_inert && watch.attempts > 0)) {
+                continue;
+            }
+            let missed = operator_failure.or(watch.missed).unwrap_or(UnfiredReason::ConditionUnmet);
+            let reason = if is_empty { UnfiredReason::NoEffect } else { missed };
+            let detail = match reason {
+                _ if is_empty => "the fault fired, but no matching message was sent".to_owned(),
+                UnfiredReason::Rejected => watch.refusal.clone().unwrap_or_default(),
+                UnfiredReason::Unfinished => {
+                    "the admin operation was still in progress when the run ended".to_owned()
+                }
+                UnfiredReason::ConditionUnmet => format!("the trigger never fired: {}", fault.trigger),
+                UnfiredReason::NoTarget => "the fault was due, but no host matched its target".to_owned(),
+                UnfiredReason::NoEffect => "the fault was due, but changed nothing".to_owned(),
+            };
+            let (kind, trigger) = (fault.action.keyword().to_owned(), Some(fault.trigger.to_string()));
+            unfired.push(UnfiredFault { id: fault.id.clone(), kind, trigger, reason, detail });
+        }
+        unfired
+    }
+}
+
+/// Returns whether this fault type only intercepts messages and has no effect otherwise.
+fn only_intercepts(action: &FaultAction) -> bool {
+    matches!(
+        action,
+        FaultAction::Hold { .. }
+            | FaultAction::Drop { .. }
+            | FaultAction::Error(_)
+            | FaultAction::MetadataLag { .. }
+            | FaultAction::Fence { .. }
+    )
+}

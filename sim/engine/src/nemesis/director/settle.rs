@@ -1,0 +1,135 @@
+//! The settle phase: which faults it undoes, which hosts it does not wait for, and how long it waits.
+
+use broker::io::Input;
+use broker::node::CONTROLLED_SHUTDOWN_TIMEOUT;
+use broker::time::{Duration, Instant};
+use scenarios::model::{FaultAction, Heal, PhaseKind};
+
+use super::Director;
+use crate::nemesis::{ClusterView, heal};
+use crate::trace::WorldEvent;
+use crate::world::Control;
+
+/// How long after the last progress a client or replica still counts as making progress. Source: ours.
+const PROGRESS_WINDOW: Duration = Duration::from_secs(20);
+/// The minimum length of the final recovery (settle) phase, so that the cluster notices what was healed at
+/// its start. Source: ours.
+const MIN_SETTLE_TIME: Duration = Duration::from_secs(3);
+
+impl Director {
+    /// Returns when the settle phase began, if it has.
+    pub(super) fn settle_start(&self) -> Option<Instant> {
+        self.phases.last().filter(|phase| phase.kind == PhaseKind::Settle).map(|phase| phase.start)
+    }
+
+    /// Undoes the faults in `heal` and stops the producers. Without `heal`, undoes all faults except those that
+    /// stopped a node without `for`.
+    pub(super) fn begin_settle(
+        &mut self,
+        heal: Option<&Heal>,
+        view: &ClusterView,
+        control: &mut dyn Control,
+    ) {
+        if heal.is_none() {
+            self.note_cut_durations(control.now());
+            self.keep_stopped_nodes();
+        }
+        let active = self.active_scripted_faults();
+        let what = heal.unwrap_or(&Heal::All);
+        self.cancel(what, control.now(), control);
+        heal::undo(what, &self.plan, view, &mut self.active_faults, control);
+        self.expiries.clear();
+        let producers = self.plan.producers.iter();
+        producers.for_each(|producer| control.deliver(producer.host, Input::ShutdownRequested));
+        let (kept, undone) = active.into_iter().partition(|id| self.active_faults.is_active(id));
+        self.operations.permanent_faults = kept;
+        self.operations.healed_by_settle = if heal.is_none() { undone } else { Vec::new() };
+    }
+
+    /// Returns the ids of the scripted faults that are in effect and that no restart policy is about to undo.
+    fn active_scripted_faults(&self) -> Vec<String> {
+        let is_producer = |host| self.plan.producers.iter().any(|one| one.host == host);
+        let active = self.plan.faults.iter().filter(|fault| match &fault.action {
+            // The settle phase stops the producers anyway.
+            FaultAction::Crash { .. } | FaultAction::Shutdown { .. } => {
+                self.active_faults.stopped_by(&fault.id).any(|host| !is_producer(host))
+            }
+            // A fault on a single message is over once it has caught it.
+            FaultAction::Drop { what, .. } if what.nth.is_some() => false,
+            _ => self.active_faults.is_active(&fault.id),
+        });
+        active.filter(|fault| !fault.is_chaos).map(|fault| fault.id.clone()).collect()
+    }
+
+    fn keep_stopped_nodes(&mut self) {
+        for fault in self.plan.faults.iter().filter(|fault| !fault.is_chaos && fault.hold_us.is_none()) {
+            if matches!(fault.action, FaultAction::Crash { .. } | FaultAction::Shutdown { .. })
+                && self.active_faults.stopped_by(&fault.id).any(|host| self.plan.node_id(host).is_some())
+            {
+                self.active_faults.make_permanent(&fault.id);
+            }
+        }
+    }
+
+    /// Reports each host that will not return to service, once.
+    pub(super) fn report_out_of_service(&mut self, view: &ClusterView, control: &dyn Control) {
+        let given_up = self.supervisors.iter().filter(|(_, one)| one.has_given_up());
+        let mut hosts: Vec<_> = given_up.map(|(host, _)| *host).collect();
+        hosts.extend(self.active_faults.permanently_impaired(control));
+        broker::collections::sort(&mut hosts);
+        hosts.dedup();
+        for host in hosts.into_iter().filter(|host| !view.is_out_of_service(*host)) {
+            let failure = self.exits.last_of(host).map(|exit| match exit.crash_loop {
+                true => format!("crash loop ({})", exit.error),
+                false => format!("no restart after its exit ({})", exit.error),
+            });
+            let is_given_up = self.supervisors.get(&host).is_some_and(|one| one.has_given_up());
+            let failure = failure.or(is_given_up.then(|| "no restart after its crash".to_owned()));
+            self.pending_events.push(WorldEvent::OutOfService { host, failure });
+        }
+    }
+
+    /// Returns the earliest time at which the settle phase that began at `start` may end.
+    pub(super) fn earliest_settle_end(&self, start: Instant) -> Instant {
+        let restarts = self.supervisors.values().filter_map(|one| one.restart_time());
+        restarts.fold(start.max(self.last_shutdown_at), Instant::max) + MIN_SETTLE_TIME
+    }
+
+    /// Returns the deadline of the settle phase that began at `start`. It is extended while clients and
+    /// replicas make progress, until producers' delivery timeouts expire, and until a broker whose controlled
+    /// shutdown is not approved exits on its own. It counts from the last restart by a restart policy.
+    pub(super) fn settle_deadline(&self, start: Instant) -> Instant {
+        let start = start.max(self.last_shutdown_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT));
+        let probed =
+            self.supervisors.values().map(|one| one.restart_time().unwrap_or(start) + one.startup_limit());
+        let start = probed.fold(start, Instant::max);
+        (start + self.settle_timeout()).max(self.progress_deadline())
+    }
+
+    /// Returns how long the cluster may take to recover at the end of a run while nothing makes progress.
+    fn settle_timeout(&self) -> Duration {
+        let delivery = if self.is_delivering { self.max_delivery_timeout } else { Duration::ZERO };
+        self.max_processing_time + delivery + Duration::from_micros(self.plan.settle_within_us)
+    }
+
+    /// Returns the time after which clients and replicas count as stalled, unless they make further progress.
+    /// Applications with a processing time get longer, since they may have a backlog.
+    pub(super) fn progress_deadline(&self) -> Instant {
+        self.last_progress.1
+            + if self.max_processing_time.is_zero() { PROGRESS_WINDOW } else { self.settle_timeout() }
+    }
+
+    /// Returns whether the cluster state can be trusted after healing. A just-healed cluster may only look
+    /// healthy: until a restarted broker registers, the metadata describes its previous log. A controller
+    /// that was removed from the voters resigns when that is committed, so another must have taken over.
+    pub(super) fn is_stable(&self, view: &ClusterView, start: Instant, now: Instant) -> bool {
+        let is_node = |host| self.plan.node_id(host).is_some() && !self.active_faults.is_standby(host);
+        let mut nodes = self.plan.hosts().filter(|(host, _)| is_node(*host));
+        now >= self.earliest_settle_end(start)
+            && (view.is_metadata_lost()
+                || view.is_quorum_lost()
+                || nodes.all(|(host, _)| view.is_in_service(host) || view.is_out_of_service(host))
+                    && view.has_lasting_controller()
+                    && !self.is_operator_busy())
+    }
+}

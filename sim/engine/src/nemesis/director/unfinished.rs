@@ -1,0 +1,76 @@
+//! What the scenario asks for and is not done yet: the default phase waits for it, and other phases report it.
+
+use broker::time::Instant;
+use reports::time::seconds;
+use scenarios::model::Micros;
+
+use super::Director;
+use crate::nemesis::ClusterView;
+use crate::plan::{PlannedProducer, PlannedTrigger};
+
+/// What a producer gets for its `records` beyond twice the time that its rate implies, in microseconds.
+/// Source: ours.
+const SENDING_MARGIN_US: u64 = 60_000_000;
+
+impl Director {
+    /// Returns the running producers that have not sent their `records` yet, each with that number.
+    fn unfinished_producers(&self, view: &ClusterView) -> impl Iterator<Item = (&PlannedProducer, u64)> {
+        let limited = self.plan.producers.iter().filter_map(|one| Some((one, one.records?)));
+        limited.filter(|(one, records)| view.sent(one.host).is_some_and(|sent| sent < *records))
+    }
+
+    /// Returns until when the default run phase waits for producers to send their `records`.
+    pub(super) fn sending_deadline(&self, view: &ClusterView) -> Option<Instant> {
+        let times =
+            self.unfinished_producers(view).map(|(one, records)| one.interval_us.saturating_mul(records));
+        Some(Instant(times.max()?.saturating_mul(2).saturating_add(self.first_run?.0 + SENDING_MARGIN_US)))
+    }
+
+    /// Notes the rolling restarts, repetitions and producers that the settle phase cuts short.
+    pub(super) fn note_cut_work(&mut self, view: &ClusterView, now: Instant) {
+        let (mut cut, at) = (Vec::new(), seconds(now.0));
+        for rolling in &self.rolling {
+            let left: Vec<&str> = rolling.unfinished().map(|host| self.plan.host_name(host)).collect();
+            if !left.is_empty() {
+                let (id, left) = (&self.plan.faults[rolling.fault].id, left.join(", "));
+                cut.push(format!(
+                    "rolling restart `{id}` was cut short at {at}, before it had restarted {left}"
+                ));
+            }
+        }
+        for (fault, watch) in self.plan.faults.iter().zip(&self.triggers) {
+            if let PlannedTrigger::Every { count: Some(count), .. } = fault.trigger
+                && (1..count).contains(&watch.attempts)
+            {
+                cut.push(format!(
+                    "fault `{}` was cut short after {} of {count} firings",
+                    fault.id, watch.attempts
+                ));
+            }
+        }
+        for (producer, records) in self.unfinished_producers(view) {
+            let (name, sent) = (self.plan.host_name(producer.host), view.sent(producer.host).unwrap_or(0));
+            cut.push(format!("producer {name} was cut short at {at}, after {sent} of {records} records"));
+        }
+        self.operations.cut_short.extend(cut);
+    }
+
+    /// Notes the faults whose `for` has not elapsed. One that repeats until its phase ends is cut short only
+    /// if it has never completed.
+    pub(super) fn note_cut_durations(&mut self, now: Instant) {
+        for (index, fault) in self.plan.faults.iter().enumerate().filter(|(_, fault)| !fault.is_chaos) {
+            let is_endless = matches!(
+                fault.trigger,
+                PlannedTrigger::Every { count: None, .. }
+                    | PlannedTrigger::When { once: false, .. }
+                    | PlannedTrigger::After { once: false, .. }
+            );
+            let is_running = self.expiries.iter().any(|(_, other, _)| *other == index);
+            if is_running && !(is_endless && self.triggers[index].completed.is_some()) {
+                let (id, at, length) = (&fault.id, seconds(now.0), Micros(fault.hold_us.unwrap_or(0)));
+                let text = format!("fault `{id}` was cut short at {at}, before it had lasted {length}");
+                self.operations.cut_short.push(text);
+            }
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! The restart policy and the liveness probe of one process.
+//!
+//! Differs from Kubernetes: a failed probe kills the process at once, without SIGTERM and a grace period.
+
+use broker::collections::VecMap;
+use broker::time::{Duration, Instant};
+use reports::model::ProcessExit;
+use scenarios::model::{Micros, RestartPolicy};
+
+use super::ClusterView;
+use crate::plan::{HostId, Plan};
+use crate::world::HostState;
+
+/// The number of consecutive failures that make a crash loop. Source: ours.
+const CRASH_LOOP_FAILURES: u32 = 3;
+
+/// The supervisor of one process.
+#[derive(Debug)]
+pub(super) struct Supervisor {
+    policy: RestartPolicy,
+    state: State,
+    /// The number of failures since the process last ran for `reset_after`.
+    failures: u32,
+    /// The time of the last start.
+    started_at: Instant,
+    /// The number of the probe kill that the process has not restarted from yet.
+    pub kill: Option<u32>,
+}
+
+#[derive(Debug)]
+enum State {
+    /// Not started yet, or stopped by the scenario.
+    Stopped,
+    Running(ProbeState),
+    /// Failed, and to be restarted at this time, if at all.
+    Failed(Option<Instant>),
+}
+
+#[derive(Debug, Default)]
+struct ProbeState {
+    next: Option<Instant>,
+    failures: u32,
+    /// For a node, whether it has served since its start; for a client, whether it has made progress since the
+    /// last probe.
+    is_alive: bool,
+}
+
+/// What a supervisor asks to be done to its process.
+pub(super) enum Action {
+    Restart,
+    /// Kill it, with this exit reason.
+    Kill(String),
+}
+
+fn later(from: Instant, by: Micros) -> Instant {
+    Instant(from.0.saturating_add(by.0))
+}
+
+impl Supervisor {
+    /// Returns a supervisor for each host that has a restart policy.
+    pub fn all(plan: &Plan) -> VecMap<HostId, Supervisor> {
+        let is_verifier =
+            |host: &HostId| plan.consumers.iter().any(|one| one.host == *host && one.is_verifier);
+        let mut all = VecMap::new();
+        for policy in &plan.restart_policies {
+            for host in plan.static_members(&policy.target).into_iter().filter(|host| !is_verifier(host)) {
+                let (policy, state, started_at) = (policy.clone(), State::Stopped, Instant::ZERO);
+                all.insert(host, Supervisor { policy, state, failures: 0, started_at, kill: None });
+            }
+        }
+        all
+    }
+
+    /// Notes that a client has received, processed or written records.
+    pub fn on_progress(&mut self) {
+        if let State::Running(probe) = &mut self.state {
+            probe.is_alive = true;
+        }
+    }
+
+    /// Notes that the process has stopped, for any reason.
+    pub fn on_stop(&mut self) {
+        if !self.has_failed() {
+            self.state = State::Stopped;
+        }
+    }
+
+    /// Schedules the restart after a failure. A crash loop is given up if the process that failed was started
+    /// at or after `last_chance`.
+    pub fn on_failure(&mut self, now: Instant, last_chance: Option<Instant>) {
+        let was_stable = now >= later(self.started_at, self.policy.reset_after);
+        self.failures = if was_stable { 1 } else { self.failures + 1 };
+        let gives_up = self.is_in_crash_loop() && last_chance.is_some_and(|at| self.started_at >= at);
+        let restarts = self.policy.restart && !gives_up;
+        self.state = State::Failed(restarts.then(|| later(now, self.policy.delay(self.failures))));
+    }
+
+    /// Notes the start of the process, if it is not known yet. Returns whether it follows a failure.
+    pub fn on_running(&mut self, now: Instant) -> bool {
+        let had_failed = self.has_failed();
+        if !matches!(self.state, State::Running(_)) {
+            // The view learns of a start only after this instant.
+            let next = self.policy.probe.as_ref().map(|probe| later(now, probe.initial_delay.max(Micros(1))));
+            (self.state, self.started_at) =
+                (State::Running(ProbeState { next, ..ProbeState::default() }), now);
+        }
+        had_failed
+    }
+
+    /// Runs the probe if it is due, and returns what must be done now.
+    pub fn step(
+        &mut self,
+        host: HostId,
+        state: HostState,
+        view: &ClusterView,
+        now: Instant,
+    ) -> Option<Action> {
+        let probe = match &mut self.state {
+            State::Failed(Some(at)) if now >= *at => return Some(Action::Restart),
+            State::Running(probe) => probe,
+            _ => return None,
+        };
+        let (settings, is_node) = (self.policy.probe.as_ref()?, view.node_of(host).is_some());
+        probe.is_alive |= is_node && now > self.started_at && view.is_in_service(host);
+        probe.next.filter(|next| now >= *next)?;
+        let problem = match state {
+            HostState::Paused => Some("paused"),
+            _ if probe.is_alive => None,
+            _ if is_node => Some("not serving yet"),
+            _ => view.has_waiting_records(host).then_some("no progress with records waiting"),
+        };
+        probe.next = Some(later(now, settings.period));
+        probe.is_alive &= is_node;
+        probe.failures = if problem.is_some() { probe.failures + 1 } else { 0 };
+        let problem = problem.filter(|_| probe.failures >= settings.failure_threshold)?;
+        let age = reports::time::seconds(now.0 - self.started_at.0);
+        Some(Action::Kill(format!("{}: {problem}, {age} after its start", ProcessExit::PROBE)))
+    }
+
+    /// Returns whether the process is down after a failure.
+    pub fn has_failed(&self) -> bool {
+        matches!(self.state, State::Failed(_))
+    }
+
+    /// Returns whether the process has failed and will not be restarted.
+    pub fn has_given_up(&self) -> bool {
+        matches!(self.state, State::Failed(None))
+    }
+
+    pub fn is_in_crash_loop(&self) -> bool {
+        self.failures >= CRASH_LOOP_FAILURES
+    }
+
+    /// Returns the time of the pending restart, or else of the last one after a failure.
+    pub fn restart_time(&self) -> Option<Instant> {
+        match self.state {
+            State::Failed(Some(at)) => Some(at),
+            _ => (self.failures > 0).then_some(self.started_at),
+        }
+    }
+
+    /// Returns how long the probe lets a process start.
+    pub fn startup_limit(&self) -> Duration {
+        Duration::from_micros(self.policy.startup_limit().0)
+    }
+
+    /// Returns the time of the next probe or restart.
+    pub fn wake(&self) -> Option<Instant> {
+        match self.state {
+            State::Stopped => None,
+            State::Running(ProbeState { next: at, .. }) | State::Failed(at) => at,
+        }
+    }
+}

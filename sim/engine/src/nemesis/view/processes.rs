@@ -1,0 +1,72 @@
+//! The hosts that stay out of service, and the work that clients have left.
+
+use broker::ids::{NodeId, TopicPartition};
+use broker::trace::PartitionSnapshot;
+
+use super::ClusterView;
+use crate::plan::HostId;
+use crate::trace::HostState;
+
+impl ClusterView {
+    /// Returns whether the settle phase does not bring this host back.
+    pub fn is_out_of_service(&self, host: HostId) -> bool {
+        self.out_of_service.contains(&host)
+    }
+
+    /// Returns whether the settle phase does not bring every node back.
+    pub fn has_node_out_of_service(&self) -> bool {
+        self.out_of_service.iter().any(|host| self.node_of(*host).is_some())
+    }
+
+    /// Returns whether too many voters stay out of service for the metadata quorum to have a leader.
+    pub fn is_quorum_lost(&self) -> bool {
+        self.blocked[0].is_quorum_lost
+    }
+
+    /// Returns whether a node is out of service and its process does not run.
+    fn is_gone(&self, node: NodeId) -> bool {
+        self.host_of(node)
+            .is_some_and(|host| self.is_out_of_service(host) && self.cluster.state(host) != HostState::Up)
+    }
+
+    /// Returns whether there is an active controller, and neither it nor its majority is gone.
+    pub fn has_lasting_controller(&self) -> bool {
+        let gone = self.voters().iter().filter(|voter| self.is_gone(**voter)).count();
+        self.active_controller().is_some_and(|node| !self.is_gone(node)) && 2 * gone < self.voters().len()
+    }
+
+    /// Returns whether a partition that should have this many replicas has a leader, and an ISR of exactly those
+    /// that can be in it. Also true if it can never have a leader.
+    pub(super) fn has_best_isr(
+        &self,
+        partition: &TopicPartition,
+        state: &PartitionSnapshot,
+        replicas: usize,
+    ) -> bool {
+        if state.leader.is_none() {
+            return self.blocked[0].unreadable.contains(partition);
+        }
+        let lost = || self.out_of_service.iter().filter_map(|host| self.node_of(*host));
+        let absent = lost().filter(|node| state.replicas.contains(node) && !state.isr.contains(node)).count();
+        state.isr.len() + absent >= replicas
+            && !lost().any(|node| self.is_gone(node) && state.isr.contains(&node))
+    }
+
+    /// Returns how many records a producer has sent; `None` if it has no limit, is down or was shut down.
+    pub fn sent(&self, host: HostId) -> Option<u64> {
+        self.sent.get(&host).copied().filter(|_| self.cluster.state(host) != HostState::Down)
+    }
+
+    /// Returns whether a client has unacknowledged records, or unread ones in a partition that it should read.
+    /// A restarted group member counts as having its previous assignment until it gets a new one.
+    pub fn has_waiting_records(&self, host: HostId) -> bool {
+        let own = self.readers.iter().filter(|(reader, _)| *reader == host).map(|(_, partition)| partition);
+        let is_unread = |partition: &TopicPartition| {
+            let polled = self.farthest.get(partition).and_then(|readers| readers.get(&host)).copied();
+            let position = self.caught_up_offset(host, partition).max(polled.unwrap_or(0));
+            self.last_stable_offset(partition, None).is_some_and(|end| position < end)
+        };
+        self.in_flight.get(&host).is_some_and(|records| *records > 0)
+            || own.chain(self.assignments.get(&host).into_iter().flatten()).any(is_unread)
+    }
+}
