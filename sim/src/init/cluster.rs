@@ -204,7 +204,11 @@ fn groups(description: &mut ClusterDescription, coordinator: &mut ClusterClient)
         }
         group.config = description.import_configs(Section::Consumer, group.config);
         match description.groups.iter().position(|known| known.id == group.id) {
-            Some(at) => group.config.extend(description.groups.remove(at).config),
+            Some(at) => {
+                let known = description.groups.remove(at);
+                group.is_librdkafka = known.is_librdkafka;
+                group.config.extend(known.config);
+            }
             None => {
                 // The group has committed offsets in the real cluster but none in the simulation.
                 group.config.insert("auto.offset.reset".into(), "earliest".into());

@@ -69,6 +69,7 @@ pub(super) struct Broker {
 #[derive(Debug, Default)]
 pub(super) struct Producer {
     pub topic: Option<String>,
+    pub is_librdkafka: bool,
     pub config: ConfigMap,
 }
 
@@ -87,6 +88,7 @@ pub(super) struct Group {
     pub id: String,
     pub members: usize,
     pub is_static: bool,
+    pub is_librdkafka: bool,
     /// The subscribed topics; empty if unknown.
     pub topics: BTreeSet<String>,
     pub config: ConfigMap,
@@ -205,21 +207,28 @@ impl ClusterDescription {
         unread.map_or(Ok(()), |name| Err(FileError::Unread(name)))
     }
 
-    pub(super) fn add_producer(&mut self, topic: Option<String>, mut settings: ConfigMap) {
+    pub(super) fn add_producer(
+        &mut self,
+        topic: Option<String>,
+        mut settings: ConfigMap,
+        is_librdkafka: bool,
+    ) {
         // The real id is often made from variables, and only has to be unique.
         if let Some(id) = settings.get_mut("transactional.id").filter(|id| !id.is_empty()) {
             *id = format!("producer-{}", self.producers.len());
         }
         let config = self.import_configs(Section::Producer, settings);
-        self.producers.push(Producer { topic, config });
+        self.producers.push(Producer { topic, is_librdkafka, config });
     }
 
     /// Adds a group of `members` consumers, or one consumer if there is no `group.id`.
-    pub(super) fn add_consumer(&mut self, members: usize, mut settings: ConfigMap) {
+    pub(super) fn add_consumer(&mut self, members: usize, mut settings: ConfigMap, is_librdkafka: bool) {
         let (id, is_static) = (settings.remove("group.id"), settings.remove("group.instance.id").is_some());
         let config = self.import_configs(Section::Consumer, settings);
         match id.map(|id| id.replace('$', "group")) {
-            Some(id) => self.groups.push(Group { id, members, is_static, config, ..Group::default() }),
+            Some(id) => {
+                self.groups.push(Group { id, members, is_static, is_librdkafka, config, ..Group::default() })
+            }
             None => self.consumers.push(config),
         }
     }

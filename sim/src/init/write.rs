@@ -98,6 +98,7 @@ fn clients(description: &ClusterDescription) -> String {
             .map(|(name, value)| (name, if name == "client.rack" { sanitize(value) } else { value.clone() }));
         table(title, settings).trim_start().to_owned()
     };
+    let library = |is_librdkafka: bool| if is_librdkafka { "client = \"librdkafka\"\n" } else { "" };
     for producer in &description.producers {
         let own = description.topics.iter().find(|topic| Some(&topic.name) == producer.topic.as_ref());
         let topic = own.map_or(topic.clone(), |own| json!(own.name));
@@ -105,6 +106,7 @@ fn clients(description: &ClusterDescription) -> String {
         out += &format!(
             "\n[[producer]]\ntopic = {topic}\nrate = \"50/s\"\nkeys = {{ dist = \"uniform\", n = 1000 }}\n"
         );
+        out += library(producer.is_librdkafka);
         out += table("producer.config", &producer.config).trim_start();
     }
     for config in &description.consumers {
@@ -122,6 +124,7 @@ fn clients(description: &ClusterDescription) -> String {
             group.members.max(1),
             group.is_static
         );
+        out += library(group.is_librdkafka);
         out += &format!("topics = {topics}\n{}", of_reader("group.config", &group.config));
     }
     out

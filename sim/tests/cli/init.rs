@@ -119,6 +119,15 @@ fn an_assumption_keeps_risky_settings() {
 }
 
 #[test]
+fn librdkafka_is_recognised_by_its_config_names() {
+    let both = "request.required.acks=1\ngroup.id=g\nauto.offset.reset=smallest";
+    let expected = "producer.0.client=librdkafka producer.0.config.acks=1 group.0.client=librdkafka
+        group.0.config.auto.offset.reset=earliest";
+    assert_imports(&[("a", both)], &[], expected);
+    assert_imports(&[("a", "acks=1")], &[], "producer.0.client=- group=-");
+}
+
+#[test]
 fn spring_listeners_commit_after_processing() {
     let expected = "producer.0.topic=invoices producer.0.config.acks=1 producer.0.config.linger.ms=50
         group.0.id=invoicing group.0.members=4 group.0.config.auto.offset.reset=earliest

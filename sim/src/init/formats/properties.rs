@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use broker::collections::sort;
-use scenarios::catalogue::Section;
+use scenarios::catalogue::{Section, librdkafka};
 use scenarios::model::ConfigMap;
 
 use super::letters;
@@ -75,6 +75,8 @@ pub fn read(description: &mut ClusterDescription, file: &str, settings: ConfigMa
             remedy: "describe those clients in the scenario",
         });
     }
+    let translated = from_librdkafka(&settings);
+    let (is_librdkafka, settings) = (translated.is_some(), translated.unwrap_or(settings));
     let section = classify(file, &settings)?;
     if section == Section::Broker {
         return if description.hints.has_all_brokers {
@@ -84,9 +86,7 @@ pub fn read(description: &mut ClusterDescription, file: &str, settings: ConfigMa
         };
     }
     for name in ["acks", "enable.idempotence", "enable.auto.commit", "auto.offset.reset"] {
-        if settings.keys().any(|key| {
-            key != name && !key.starts_with("request.required") && letters(key).ends_with(&letters(name))
-        }) {
+        if settings.keys().any(|key| key != name && letters(key).ends_with(&letters(name))) {
             return Err(FileError::Unread(name));
         }
     }
@@ -99,12 +99,34 @@ pub fn read(description: &mut ClusterDescription, file: &str, settings: ConfigMa
             let mut settings = settings.clone();
             settings.retain(|name, _| !is_only(other, own, name));
             match own {
-                Section::Producer => description.add_producer(None, settings),
-                _ => description.add_consumer(1, settings),
+                Section::Producer => description.add_producer(None, settings, is_librdkafka),
+                _ => description.add_consumer(1, settings, is_librdkafka),
             }
         }
     }
     Ok(())
+}
+
+/// Returns a client's configs with Java's names and values, if one of them exists only in librdkafka.
+fn from_librdkafka(settings: &ConfigMap) -> Option<ConfigMap> {
+    let has = |section: Section, name: &str| LANGUAGE.configs.find(section, name).is_some();
+    let is_own = |name: &String| {
+        ["partitioner", "sticky.partitioning.linger.ms", "sasl.username"].contains(&name.as_str())
+            || librdkafka::find(name).is_some()
+                && !has(Section::Transform, name)
+                && !has(Section::Broker, name)
+    };
+    let is_of_broker = |name: &String| {
+        has(Section::Broker, name) && !has(Section::Transform, name) && !librdkafka::is_known(name)
+    };
+    let translate = |(name, value): (&String, &String)| {
+        (
+            librdkafka::java_name(name).to_owned(),
+            librdkafka::java_value(name, value).unwrap_or_else(|_| value.clone()),
+        )
+    };
+    (settings.keys().any(is_own) && !settings.keys().any(is_of_broker))
+        .then(|| settings.iter().map(translate).collect())
 }
 
 /// Classifies a file by the section that knows most of its config names, or by its file name on a tie.

@@ -76,7 +76,7 @@ pub fn read(
     let topic = kafka.remove("template.defaulttopic").filter(|name| !name.contains('$'));
     let producer = client_settings(description, &mut kafka, Section::Producer);
     if !has_listener || topic.is_some() || !producer.is_empty() {
-        description.add_producer(topic, producer);
+        description.add_producer(topic, producer, false);
     }
     if has_listener {
         listener(description, &mut kafka)?;
@@ -242,6 +242,6 @@ fn listener(description: &mut ClusterDescription, kafka: &mut ConfigMap) -> Resu
         description
             .note("listener.ack-mode is not simulated: a commit after processing each poll is assumed");
     }
-    description.add_consumer(members, settings);
+    description.add_consumer(members, settings, false);
     Ok(())
 }
