@@ -8,7 +8,7 @@
 //! Each module may use only the modules to its left; `tests/architecture.rs` enforces the order.
 //!
 //! ```text
-//! language < run < promises < soak < explore < report < triage < page < suite < sweep < serve < remote < init < drive < bench < cli
+//! language < run < promises < remedies < soak < explore < report < triage < page < suite < sweep < serve < remote < init < drive < bench < cli
 //! ```
 //!
 //! | module | purpose |
@@ -16,6 +16,7 @@
 //! | [`language`] | the scenario language, with the names that the simulator implements |
 //! | [`run`] | runs a plan to its outcome; worker pool; determinism check |
 //! | [`promises`] | the guarantees of a configuration, derived without running it |
+//! | [`remedies`] | tests the remedies that a run prints |
 //! | [`soak`] | generates random plans and records their notable results |
 //! | [`explore`] | branches runs to inject short fault sequences during state transitions |
 //! | [`report`] | builds a report from an outcome |
@@ -77,6 +78,7 @@ pub mod init;
 pub mod language;
 pub mod page;
 pub mod promises;
+pub mod remedies;
 pub mod remote;
 pub mod report;
 pub mod run;

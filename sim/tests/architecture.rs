@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 /// The modules, from the lowest layer to the highest.
 const MODULES: &[&str] = &[
     "seed", "config", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "checks",
-    "language", "run", "promises", "soak", "explore", "report", "triage", "page", "suite", "sweep", "serve",
-    "remote", "init", "drive", "bench", "cli",
+    "language", "run", "promises", "remedies", "soak", "explore", "report", "triage", "page", "suite",
+    "sweep", "serve", "remote", "init", "drive", "bench", "cli",
 ];
 /// The modules that the checker may use. It must also work on saved files.
 const CHECKER_USES: [&str; 3] = ["history", "trace", "plan"];

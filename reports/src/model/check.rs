@@ -229,9 +229,12 @@ pub struct PermittedAnomaly {
     pub count: u64,
     /// The setting or condition that permits the anomaly, e.g. `unclean.leader.election.enable=true`.
     pub reason: String,
-    /// The setting that would have prevented the anomaly, e.g. `enable.idempotence=true`; null if none would.
-    #[serde(default)]
-    pub prevented_by: Option<String>,
+    /// For failed sends and unavailable partitions, the root cause of the outage, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage: Option<super::OutageCause>,
+    /// What can be done about the anomaly.
+    #[serde(flatten)]
+    pub advice: super::Advice,
     /// The faults and events that led to the anomaly.
     pub responsible: Vec<ResponsibleEvent>,
 }

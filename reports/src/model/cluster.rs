@@ -90,8 +90,14 @@ pub struct Window {
     pub from_us: u64,
     /// The end of the period, exclusive.
     pub to_us: u64,
-    /// The reason for the unavailability.
+    /// A description of the root cause, or else of the event that began the period.
     pub reason: String,
+    /// What kept the partition from accepting writes for most of the period, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<super::OutageCause>,
+    /// What can be done about the root cause.
+    #[serde(flatten)]
+    pub advice: super::Advice,
 }
 
 /// One committed change of a partition's in-sync replicas.

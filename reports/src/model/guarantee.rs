@@ -12,8 +12,8 @@ pub struct Guarantee {
     pub subject: String,
     /// The kind of failure that the guarantee is about, such as a broker crash.
     pub failure_mode: FailureMode,
-    /// Whether acknowledged records survive the failure without duplicates or reordering. For `node-outage`,
-    /// whether writes, reads and elections remain available.
+    /// Whether acknowledged records survive the failure without duplicates or reordering. For `node-outage`
+    /// and `rack-outage`, whether writes, reads and elections remain available.
     pub holds: bool,
     /// The possible effect, e.g. `records may be lost`; null if the guarantee holds. It names each internal
     /// topic that is at risk, e.g. `__consumer_offsets`.
@@ -66,17 +66,23 @@ pub enum FailureMode {
     ClockSkew,
     /// Clients keep writing to disks of the size that the scenario specifies.
     LimitedDiskSpace,
+    /// All machines of one rack, zone or site are temporarily unavailable.
+    RackOutage,
+    /// All machines of one rack, zone or site lose their disks.
+    RackLoss,
 }
 
 impl FailureMode {
     /// All failure modes, in display order.
-    pub const ALL: [FailureMode; 11] = [
+    pub const ALL: [FailureMode; 13] = [
         FailureMode::BrokerCrash,
         FailureMode::MultipleBrokerCrashes,
         FailureMode::BrokerPowerLoss,
         FailureMode::ClusterPowerLoss,
         FailureMode::DiskLoss,
         FailureMode::NodeOutage,
+        FailureMode::RackOutage,
+        FailureMode::RackLoss,
         FailureMode::ProducerRetry,
         FailureMode::Rebalance,
         FailureMode::LongOutage,
@@ -94,6 +100,8 @@ impl fmt::Display for FailureMode {
             FailureMode::ClusterPowerLoss => "power loss on all brokers",
             FailureMode::DiskLoss => "a disk loss",
             FailureMode::NodeOutage => "a node outage",
+            FailureMode::RackOutage => "a rack outage",
+            FailureMode::RackLoss => "the loss of a rack's disks",
             FailureMode::ProducerRetry => "a producer retry",
             FailureMode::Rebalance => "a group rebalance",
             FailureMode::LongOutage => "a long consumer or replica outage",

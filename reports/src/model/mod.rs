@@ -22,6 +22,7 @@
 //! | `identity.rs` | [`Tool`], [`Scenario`], [`Reproduce`], [`Fingerprint`] | what was run, and how to reproduce it |
 //! | `fault.rs` | [`Fault`], [`UnfiredFault`], [`Goal`] | injected and unfired faults, and goals |
 //! | `cause.rs` | [`CauseKind`] | what can explain an anomaly |
+//! | `advice.rs` | [`OutageCause`], [`Advice`] | root causes and remedies |
 //! | `check.rs` | [`Check`], [`Witness`], [`Anomaly`], [`PermittedAnomaly`] | the results of the checks |
 //! | `operations.rs` | [`Operations`], [`ProcessExit`] | process exits; faults that were kept, undone or cut short |
 //! | `guarantee.rs` | [`Guarantee`] | the guarantees of the configuration |
@@ -33,6 +34,7 @@
 //! | `consistency.rs` | [`Report::contradictions`] | consistency checks for a report |
 //! | `number.rs` | [`Seed`], [`Offset`] | integers that are strings in JSON |
 
+mod advice;
 mod application;
 mod bench;
 mod cause;
@@ -58,6 +60,7 @@ mod suite;
 mod sweep;
 mod verdict;
 
+pub use advice::{Advice, OutageCause};
 pub use application::{DropKind, DroppedRecords, Stall, StallKind, Truncation, WITHIN_LIMITS};
 pub use bench::{BenchReport, Limit, Measurement, Threshold};
 pub use cause::CauseKind;

@@ -3,9 +3,9 @@
 use serde::Serialize;
 
 use crate::model::{CheckLevel, Report, ResponsibleEvent, Step};
-use crate::render::{style::Tone, timeline, verdict, witness};
+use crate::render::{root_causes, style::Tone, timeline, verdict, witness};
 
-/// A violation, a panic or a permitted anomaly.
+/// A violation, a panic, a permitted anomaly or an outage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct Finding {
     kind: Kind,
@@ -31,6 +31,7 @@ enum Kind {
     /// A violation that does not affect the verdict.
     Warning,
     Permitted,
+    Outage,
 }
 
 /// One event that led to a finding.
@@ -64,7 +65,23 @@ pub(super) fn collect(report: &Report) -> Vec<Finding> {
         t_us: panic.t_us,
         steps: Vec::new(),
     });
-    panics.chain(violated(report)).chain(permitted(report)).collect()
+    panics.chain(violated(report)).chain(permitted(report)).chain(outages(report)).collect()
+}
+
+fn outages(report: &Report) -> impl Iterator<Item = Finding> {
+    root_causes::totals(report).into_iter().map(|total| {
+        let began = report.faults.iter().rfind(|fault| fault.fired_at_us <= total.longest.from_us);
+        Finding {
+            kind: Kind::Outage,
+            name: "outage".to_owned(),
+            text: total.text(),
+            partition: total.partitions.first().map(|partition| (*partition).to_owned()),
+            spec: None,
+            event: began.map_or(0, |fault| fault.event),
+            t_us: began.map_or(0, |fault| fault.fired_at_us),
+            steps: Vec::new(),
+        }
+    })
 }
 
 fn violated(report: &Report) -> impl Iterator<Item = Finding> {

@@ -164,12 +164,12 @@ function explanationSection(run) {
 function findingsSection(run) {
   const { findings } = run;
   if (findings.length === 0) return null;
-  const labels = { violated: 'violated', warning: 'violated, does not affect the verdict', permitted: 'permitted by the configuration' };
+  const labels = { violated: 'violated', warning: 'violated, does not affect the verdict', permitted: 'permitted by the configuration', outage: 'write outage' };
   const entry = (finding, index) => make('article', { id: `finding-${index}`, class: `finding ${finding.kind}`, tabindex: -1 },
     make('h3', {}, finding.text),
     make('p', { class: 'details' },
       make('span', {}, labels[finding.kind]),
-      finding.kind === 'permitted' ? null : make('span', {}, finding.name),
+      finding.kind === finding.name ? null : make('span', {}, finding.name),
       finding.spec ? make('span', {}, finding.spec) : null),
     finding.kind === 'warning' && index > 0
       ? make('details', {}, make('summary', {}, counted(finding.steps.length, 'event')), eventList(run, finding.steps))

@@ -51,6 +51,7 @@ mod museum;
 mod named_events;
 mod operations;
 mod outage;
+pub(crate) mod root_causes;
 pub(crate) mod style;
 mod suite;
 pub(crate) mod sweep;

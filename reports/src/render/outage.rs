@@ -25,15 +25,14 @@ impl Outage<'_> {
 /// The shortest wait that is reported. Every producer waits briefly for its first metadata.
 pub(super) const MIN_REPORTED_US: u64 = 1_000_000;
 
-/// Returns the longest write outage of any partition. Its reason is given only for an ISR below
-/// `min.insync.replicas`, because any other condition at the start of the outage may not explain its length.
+/// Returns the longest write outage of any partition.
 pub(super) fn of_writes(report: &Report) -> Option<Outage<'_>> {
     let all = report.availability.iter().flat_map(|(partition, availability)| {
         availability.windows.iter().map(move |window| Outage {
             us: window.to_us - window.from_us,
             from_us: window.from_us,
             partition,
-            reason: Some(window.reason.as_str()).filter(|reason| reason.contains("min.insync.replicas")),
+            reason: window.cause.map(crate::model::OutageCause::label),
         })
     });
     all.max_by_key(|one| (one.us, std::cmp::Reverse(one.partition)))

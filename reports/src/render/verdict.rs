@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::style::{Style, Tone, counted, printable};
 use super::{application, guarantees, operations, outage, witness};
 use crate::model::{
-    Anomaly, Check, CheckLevel, CheckResult, EndReason, FailureMode, Outcome, Report, ResponsibleEvent,
-    UnfiredReason, Verdict,
+    Advice, Anomaly, Check, CheckLevel, CheckResult, EndReason, FailureMode, Outcome, Report,
+    ResponsibleEvent, UnfiredReason, Verdict,
 };
 use crate::time::seconds;
 
@@ -188,12 +188,11 @@ fn metadata_failure(report: &Report, anomaly: Anomaly) -> String {
     }
 }
 
-/// Says whether a setting could have prevented the anomalies. None prevents what an operator or application
-/// requested.
+/// Says whether a setting could have prevented the anomalies. None prevents what an operator requested.
 fn permission(report: &Report) -> &'static str {
-    match report.permitted_anomalies.iter().any(|loss| loss.prevented_by.is_some()) {
-        true => "the configuration allows it",
-        false => "no setting prevents it",
+    match report.permitted_anomalies.iter().all(|loss| loss.advice.is_unavoidable) {
+        true => "no setting prevents it",
+        false => "the configuration allows it",
     }
 }
 
@@ -302,7 +301,7 @@ pub(crate) struct AnomalyTotal<'a> {
     anomaly: Anomaly,
     kind: &'static str,
     reason: &'a str,
-    remedy: Option<&'a str>,
+    advice: &'a Advice,
     count: u64,
     pub partitions: BTreeSet<&'a str>,
     /// The faults and events responsible.
@@ -320,7 +319,7 @@ impl AnomalyTotal<'_> {
             many if self.kind == INTERNAL_RECORD => format!("{many} internal partitions"),
             many => format!("{many} partitions"),
         };
-        let remedy = self.remedy.map(|remedy| format!("; {remedy} prevents it")).unwrap_or_default();
+        let remedy = self.advice.clause();
         let description = match self.count {
             _ if self.anomaly == Anomaly::Unavailable => operations::stay_unavailable(
                 &Vec::from_iter(self.partitions.iter().copied()),
@@ -346,6 +345,9 @@ fn permitted(report: &Report, style: &Style) -> String {
         out.push_str(&style.wrapped("  ~ ", Tone::Warning, &sum.text(report)));
     }
     if verdict_label(report) == PERMITTED {
+        if report.permitted_anomalies.iter().any(|loss| loss.advice == Advice::default()) {
+            out.push_str("    to search for a setting that prevents it: kafkasim explain\n");
+        }
         let found: BTreeSet<Anomaly> = report.permitted_anomalies.iter().map(|loss| loss.anomaly).collect();
         let words: Vec<String> = found.iter().map(|anomaly| format!("\"{anomaly}\"")).collect();
         out.push_str(&format!("    to accept it: [expect] accept = [{}]\n", words.join(", ")));
@@ -357,17 +359,17 @@ fn permitted(report: &Report, style: &Style) -> String {
 pub(crate) fn anomaly_totals(report: &Report) -> Vec<AnomalyTotal<'_>> {
     let mut sums: Vec<AnomalyTotal<'_>> = Vec::new();
     for loss in &report.permitted_anomalies {
-        let (reason, remedy) = (loss.reason.as_str(), loss.prevented_by.as_deref());
+        let (reason, advice) = (loss.reason.as_str(), &loss.advice);
         let kind = record_noun(&loss.partition);
         let same = sums.iter().position(|sum| {
-            (sum.anomaly, sum.kind, sum.reason, sum.remedy) == (loss.anomaly, kind, reason, remedy)
+            (sum.anomaly, sum.kind, sum.reason, sum.advice) == (loss.anomaly, kind, reason, advice)
         });
         let at = same.unwrap_or_else(|| {
             sums.push(AnomalyTotal {
                 anomaly: loss.anomaly,
                 kind,
                 reason,
-                remedy,
+                advice,
                 count: 0,
                 partitions: BTreeSet::new(),
                 causes: Vec::new(),

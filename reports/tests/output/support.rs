@@ -226,7 +226,8 @@ pub fn violation() -> Report {
             ..check("acked-writes-durable", CheckResult::Violated, 2_810, 2_810)
         },
     ];
-    let window = Window { from_us: 40_511_230, to_us: 49_602_240, reason: "leader down".into() };
+    let window =
+        Window { from_us: 40_511_230, to_us: 49_602_240, reason: "leader down".into(), ..Window::default() };
     let availability = Availability {
         leaderless_us: 9_008_803,
         unwritable_us: 9_091_010,
@@ -307,7 +308,11 @@ pub fn permitted_loss() -> Report {
     report.permitted_anomalies = vec![PermittedAnomaly {
         anomaly: Anomaly::Lost,
         cause: Some(kafkasim_reports::model::CauseKind::CommittedSuffixLost),
-        prevented_by: Some("unclean.leader.election.enable=false".into()),
+        outage: None,
+        advice: kafkasim_reports::model::Advice {
+            prevented_by: Some("unclean.leader.election.enable=false".into()),
+            ..Default::default()
+        },
         partition: "orders/0".into(),
         offsets: [Offset(1_204), Offset(1_264)],
         count: 61,

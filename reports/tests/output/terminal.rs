@@ -44,7 +44,7 @@ fn unexpected_permitted_loss() {
     let mut report = support::permitted_loss();
     report.expected.verdict = Verdict::Pass;
     report.outcome = Outcome::Unexpected;
-    report.permitted_anomalies[0].prevented_by = Some("unclean.leader.election.enable=false".into());
+    report.permitted_anomalies[0].advice.prevented_by = Some("unclean.leader.election.enable=false".into());
     let other = kafkasim_reports::model::PermittedAnomaly {
         partition: "orders/1".into(),
         ..report.permitted_anomalies[0].clone()
@@ -221,6 +221,7 @@ fn a_write_outage_without_a_leader_change_has_a_row() {
         from_us: 2_000_000,
         to_us: 48_000_000,
         reason: "no response".to_owned(),
+        ..Default::default()
     };
     report.availability.entry("stalled/0".to_owned()).or_default().windows.push(window);
     let text = render::run(&report, &in_full());

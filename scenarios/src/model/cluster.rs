@@ -30,6 +30,9 @@ table! {
         machine: MachineProfile = one_of(MACHINES) as Word(MACHINES), "jvm", MachineProfile::Jvm;
         /// The broker ids of each rack, by rack name.
         racks: BTreeMap<String, Vec<u32>> = racks() as Map, "{}", BTreeMap::new();
+        /// The dedicated controllers of each rack, by rack name.
+        /// A combined node is in the rack of its broker.
+        controller_racks: BTreeMap<String, Vec<u32>> = controller_racks() as Map, "{}", BTreeMap::new();
         /// Feature levels that the cluster is formatted with.
         /// As with `kafka-storage format --feature`.
         features: BTreeMap<String, i16> = features() as Map, "Kafka's levels", BTreeMap::new();

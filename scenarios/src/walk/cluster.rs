@@ -16,15 +16,28 @@ const PARTITIONS_MAX: u32 = 10_000;
 
 impl Walk<'_> {
     pub(crate) fn racks(&mut self, node: &Node) -> Option<BTreeMap<String, Vec<u32>>> {
+        self.rack_members(node, "racks", Self::refer_broker)
+    }
+
+    pub(crate) fn controller_racks(&mut self, node: &Node) -> Option<BTreeMap<String, Vec<u32>>> {
+        self.rack_members(node, "controller_racks", Self::refer_controller)
+    }
+
+    fn rack_members(
+        &mut self,
+        node: &Node,
+        key: &str,
+        refer: fn(&mut Self, u32, &Node),
+    ) -> Option<BTreeMap<String, Vec<u32>>> {
         let Some(table) = node.as_table() else {
-            self.wrong_type(node, "`racks` is a table of rack names");
+            self.wrong_type(node, &format!("`{key}` is a table of rack names"));
             return None;
         };
         let mut racks = BTreeMap::new();
         for entry in &table.entries {
             for item in entry.node.as_array().unwrap_or_default() {
                 if let Some(id) = self.small_int(item, 0, NODES_MAX) {
-                    self.refer_broker(id, item);
+                    refer(self, id, item);
                 }
             }
             racks.insert(entry.key.clone(), self.ints(&entry.node).unwrap_or_default());

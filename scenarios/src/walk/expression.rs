@@ -115,6 +115,11 @@ impl Walk<'_> {
         self.references.push((Reference::Broker(id), node.span));
     }
 
+    /// Records a reference to a controller, to be resolved later.
+    pub(crate) fn refer_controller(&mut self, id: u32, node: &Node) {
+        self.references.push((Reference::Controller(id), node.span));
+    }
+
     /// Records a reference to a client, to be resolved later.
     pub(crate) fn refer_client(&mut self, name: &str, node: &Node) {
         self.references.push((Reference::Client(name.to_owned()), node.span));

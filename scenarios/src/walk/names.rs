@@ -122,7 +122,8 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             .or(scenario.stream_topics.get(name).copied())
     };
     let faults: Vec<&str> = scenario.faults.iter().map(|fault| fault.id.as_str()).collect();
-    let racks: Vec<&str> = scenario.cluster.racks.keys().map(String::as_str).collect();
+    let without_brokers = cluster.controller_racks.keys().filter(|name| !cluster.racks.contains_key(*name));
+    let racks: Vec<&str> = cluster.racks.keys().chain(without_brokers).map(String::as_str).collect();
     let bindings: Vec<&str> = scenario.faults.iter().filter_map(|fault| fault.action.binding()).collect();
     let clients = client_names(scenario);
     let mut seen = Vec::new();

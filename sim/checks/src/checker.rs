@@ -7,13 +7,13 @@ use engine::trace::Blocked;
 use engine::trace::{EventData, TraceEvent};
 
 use super::anomaly::{Anomaly, AnomalyKind, Subject};
-use super::causes::Causes;
+use super::causes::{Causes, Remedies};
 use super::measure::Meter;
 use super::model::EventView;
 use super::tolerated::ExplainedAnomalies;
 use super::{
     CHECKS, CheckDefinition, CheckResult, CheckerConfig, Coverage, EndOfRun, Finding, Findings, Interest,
-    Level, Measurements, Model, Step, TopicDeletion,
+    Level, Measurements, Model, OutageRemedy, Step, TopicDeletion,
 };
 
 /// The check that reports a quorum which never formed.
@@ -89,6 +89,8 @@ pub struct CheckResults {
     pub coverage: Coverage,
     /// Measurements of failovers, ISR changes, elections and availability.
     pub measurements: Measurements,
+    /// The root causes of the write outages in `measurements`, with their remedies.
+    pub outages: Vec<OutageRemedy>,
     /// The event at which the cluster lost its committed metadata, if it did. Later events were not checked.
     pub metadata_lost_at: Option<u64>,
 }
@@ -255,7 +257,10 @@ impl Checker {
     /// Runs the end-of-run checks and returns all results.
     pub fn finish(mut self, end: &EndOfRun) -> CheckResults {
         self.finish_checks(end);
-        let measurements = self.meter.finish(end, &self.model);
+        let mut measurements = self.meter.finish(end, &self.model);
+        let remedies = Remedies::new(&self.causes, &self.model, &measurements);
+        self.checks.iter_mut().for_each(|checker| checker.tolerated.add_remedies(&remedies));
+        let outages = remedies.explain_outages(&mut measurements.availability);
         for checker in &mut self.checks {
             checker.check.check_measurements(&measurements, end, &self.model, &mut checker.findings);
         }
@@ -271,6 +276,7 @@ impl Checker {
             findings: findings.collect(),
             coverage: self.coverage,
             measurements,
+            outages,
             metadata_lost_at: self.metadata_lost_at,
         }
     }

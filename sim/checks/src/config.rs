@@ -326,6 +326,8 @@ pub struct CheckerConfig {
     pub max_clock_loss: Duration,
     /// The faults that change clocks, by fault id.
     pub clock_faults: BTreeMap<String, ClockFault>,
+    /// What decides whether a remedy is sufficient.
+    pub outline: crate::PlanOutline,
     /// Topic and broker settings.
     pub settings: PlannedSettings,
     /// Whether any producer writes tombstones.

@@ -7,12 +7,12 @@ use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
-use reports::model::{Anomaly as Harm, CauseKind, CheckResult};
+use reports::model::{Anomaly as Harm, CauseKind, CheckResult, OutageCause};
 use scenarios::model::Level;
 
 use crate::anomaly::Anomaly;
 use crate::model::{ContributingEvent, EvidenceStep};
-use crate::{EndOfRun, Model};
+use crate::{EndOfRun, Model, Remedy};
 
 /// A violation of a checked property.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,8 +98,10 @@ pub struct PermittedLoss {
     pub at: Instant,
     /// A description of the cause.
     pub reason: String,
-    /// The setting that would have prevented the anomaly, if there is one.
-    pub prevented_by: Option<String>,
+    /// For failed sends and unavailable partitions, the root cause of the outage.
+    pub outage: Option<OutageCause>,
+    /// What can be done about the anomaly.
+    pub remedy: Remedy,
     /// The faults and events that led to the anomaly, oldest first.
     pub responsible: Vec<ContributingEvent>,
 }

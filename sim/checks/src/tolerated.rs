@@ -8,10 +8,10 @@ use engine::trace::TraceEvent;
 use reports::model::{Anomaly as Harm, CauseKind};
 
 use crate::anomaly::{Anomaly, RecordCount};
-use crate::causes::{ExplainedPart, Taints};
+use crate::causes::{Cause, ExplainedPart, Remedies, Taints};
 use crate::findings::inclusive;
 use crate::model::{ContributingEvent, EvidenceStep};
-use crate::{Findings, Model, PermittedLoss, Violation, WHOLE_TOPIC};
+use crate::{Findings, Model, PermittedLoss, Remedy, Violation, WHOLE_TOPIC};
 
 /// Beyond this many entries, a permitted loss is added to one with the same reason in another partition.
 const MAX_LISTED_LOSSES: usize = 256;
@@ -21,6 +21,8 @@ const MAX_LISTED_LOSSES: usize = 256;
 pub struct ExplainedAnomalies {
     /// The explained anomalies that harm an application.
     pub permitted: Vec<PermittedLoss>,
+    /// The cause of each entry of `permitted`.
+    permitted_by: Vec<Cause>,
     /// How many records or observations were explained.
     pub explained: u64,
     /// The kinds of cause that explained the check's anomalies.
@@ -103,9 +105,18 @@ impl ExplainedAnomalies {
             event: event.event,
             at: event.at,
             reason: text.reason + &anomaly.detail,
-            prevented_by: text.remedy,
+            outage: part.taint.cause.outage(),
+            remedy: Remedy::Unknown,
             responsible,
         });
+        self.permitted_by.resize_with(self.permitted.len(), || part.taint.cause.clone());
+    }
+
+    /// Adds the remedy to each permitted anomaly, at the end of the run.
+    pub fn add_remedies(&mut self, remedies: &Remedies<'_>) {
+        for (loss, cause) in self.permitted.iter_mut().zip(&self.permitted_by) {
+            loss.remedy = remedies.of_cause(cause, &loss.partition.topic);
+        }
     }
 
     /// Adds a loss to the entry that it continues, or as a new one. No kind of harm, reason or record is ever

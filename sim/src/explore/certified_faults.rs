@@ -100,12 +100,18 @@ impl FaultType {
             let targets = hosts.iter().filter_map(|host| host_target(plan, *host));
             targets.map(|target| Step { action: generate(target), duration }).collect()
         };
+        let each_rack = |generate: HostFault, loses_disks: bool| -> Vec<Step> {
+            racks(plan, loses_disks).map(|target| Step { action: generate(target), duration }).collect()
+        };
         let all = Step { action: faults::power_loss(Target::nodes()), duration: Some(Micros::from_secs(1)) };
         let certified_faults = [
             (true, "any 1 crash", Move, each(&machines, faults::crash)),
             (true, "any 1 power loss", Move, each(&machines, faults::power_loss)),
             (true, "loss of any 1 broker's disk", Move, each(&disks, faults::disk_loss)),
             (true, "any 1 machine isolated", Move, each(&machines, faults::isolate)),
+            (true, "any 1 rack isolated", Move, each_rack(faults::isolate, false)),
+            (true, "power loss of any 1 rack", Move, each_rack(faults::power_loss, false)),
+            (true, "loss of any 1 rack's disks", Move, each_rack(faults::disk_loss, true)),
             (true, "power loss of all machines", Move, vec![all]),
             (true, "any 1 Produce response lost", Stay, vec![dropped_response(ApiKey::Produce)]),
             (true, "any 1 response to a group member lost", Stay, dropped_member_responses(plan)),
@@ -138,6 +144,17 @@ impl FaultType {
         };
         possible.map(fault_type).collect()
     }
+}
+
+/// Returns a target for each rack that has a machine to affect. Controllers do not lose their disks.
+fn racks(plan: &Plan, loses_disks: bool) -> impl Iterator<Item = Target> {
+    let is_affected =
+        move |host: &HostId| !plan.standby.contains(host) && (!loses_disks || may_lose_disk(plan, *host));
+    let racks = plan.racks.iter().filter(move |(_, hosts)| hosts.iter().any(is_affected));
+    racks.map(move |(name, _)| match loses_disks {
+        true => Target::Rack(name.clone()) - Target::Controllers,
+        false => Target::Rack(name.clone()),
+    })
 }
 
 /// Returns whether a fault is not covered by the standard fault types, which each affect one machine.

@@ -11,9 +11,11 @@
 //! | `settings.rs` | the effective settings of a topic, a producer, a group and the quorum |
 //! | `rules.rs` | the rules: failure modes, effect, setting responsible and source |
 //! | `storage.rs` | settings and rules for compaction, timestamps and disk space |
+//! | `racks.rs` | rules for the placement of replicas and controllers in racks |
 //! | `operator.rs` | the effect of admin operations on the configuration |
 
 mod operator;
+mod racks;
 mod rules;
 mod settings;
 mod storage;
@@ -61,16 +63,24 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
             *failure_mode != FailureMode::ProducerRetry && !storage::FAILURE_MODES.contains(failure_mode)
         });
         all.extend(modes.map(|failure_mode| {
-            let of_logs = logs.iter().flat_map(|log| rules::broken(rules::LOGS, log, failure_mode));
+            let of_logs = logs.iter().flat_map(|log| of_log(log, failure_mode));
             let of_group = rules::broken(rules::GROUPS, &group, failure_mode);
             promise(&subject, failure_mode, of_logs.chain(of_group).collect())
         }));
     }
     let of_quorum = |failure_mode| {
-        promise("cluster", failure_mode, rules::broken(rules::QUORUM, &Quorum::of(plan), failure_mode))
+        let broken =
+            [rules::QUORUM, racks::QUORUM].map(|all| rules::broken(all, &Quorum::of(plan), failure_mode));
+        promise("cluster", failure_mode, broken.concat())
     };
     all.extend([FailureMode::DiskLoss, FailureMode::NodeOutage].map(of_quorum));
+    all.extend(racks::FAILURE_MODES.map(of_quorum));
+    all.retain(|promise| !plan.racks.is_empty() || !racks::FAILURE_MODES.contains(&promise.failure_mode));
     all
+}
+
+fn of_log(log: &Log, failure_mode: FailureMode) -> Vec<BrokenRule> {
+    [rules::LOGS, racks::LOGS].map(|all| rules::broken(all, log, failure_mode)).concat()
 }
 
 /// Returns the guarantees of a topic, listed separately for writers whose guarantees differ.
@@ -107,11 +117,7 @@ fn of_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee
         *failure_mode != FailureMode::Rebalance && topic_storage.is_exposed_to(*failure_mode, &log.writer)
     });
     let broken = |failure_mode| {
-        [
-            rules::broken(rules::LOGS, &log, failure_mode),
-            rules::broken(storage::RULES, &topic_storage, failure_mode),
-        ]
-        .concat()
+        [of_log(&log, failure_mode), rules::broken(storage::RULES, &topic_storage, failure_mode)].concat()
     };
     modes.map(|failure_mode| promise(&topic.name, failure_mode, broken(failure_mode))).collect()
 }

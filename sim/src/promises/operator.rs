@@ -1,5 +1,8 @@
 //! Applies admin operations to a plan, to find the configuration that results from them.
 
+use std::cmp::Reverse;
+
+use broker::collections::sort_by_key;
 use scenarios::model::{AlterTarget, ConfigMap, Operation, Replicas, Target};
 
 use crate::plan::{HostId, HostKind, Plan};
@@ -9,12 +12,13 @@ pub(super) fn apply(plan: &mut Plan, operation: &Operation) -> bool {
     match operation {
         Operation::Alter { whose: resource, config } => alter(plan, resource, config),
         Operation::Reassign { partition, replicas } => {
-            let count = match replicas {
-                Replicas::Listed(ids) => ids.len(),
-                Replicas::Target(target) => target_size(plan, target),
+            let ids = match replicas {
+                Replicas::Listed(ids) => ids.clone(),
+                Replicas::Target(target) => target_brokers(plan, target),
             };
-            let topics = plan.topics.iter_mut().filter(|topic| topic.name == partition.topic);
-            topics.for_each(|topic| topic.replication_factor = u32::try_from(count).unwrap_or(u32::MAX));
+            for topic in plan.topics.iter_mut().filter(|topic| topic.name == partition.topic) {
+                (topic.replication_factor, topic.assignment) = (ids.len() as u32, Some(vec![ids.clone()]));
+            }
         }
         Operation::UpdateFeature { name, level } => _ = plan.features.insert(name.clone(), *level),
         Operation::RemoveVoter { target } => {
@@ -52,13 +56,17 @@ fn alter(plan: &mut Plan, resource: &AlterTarget, config: &ConfigMap) {
     }
 }
 
-/// Returns the number of machines in a target. A role counts as one machine, and a random target as its
-/// `count`.
-fn target_size(plan: &Plan, target: &Target) -> usize {
-    match target {
-        Target::Random { count, .. } => *count as usize,
-        _ => plan.static_members(target).len().max(1),
+/// Returns the ids of the brokers in a target. A role counts as one broker, and a random target as its
+/// `count`; those are taken from the largest racks, which is the worst case.
+fn target_brokers(plan: &Plan, target: &Target) -> Vec<u32> {
+    let mut hosts = plan.static_members(target);
+    if hosts.is_empty() {
+        hosts = plan.brokers();
+        let rack = |host: &HostId| plan.racks.values().find(|rack| rack.contains(host));
+        sort_by_key(&mut hosts, |host| Reverse(rack(host).map(|rack| (rack.len(), rack[0]))));
+        hosts.truncate(if let Target::Random { count, .. } = target { *count as usize } else { 1 });
     }
+    hosts.into_iter().filter_map(|host| Some(plan.node_id(host)?.0 as u32)).collect()
 }
 
 /// Returns the host in `all` that `target` names. A role cannot be resolved before the run, so it gives the

@@ -9,7 +9,7 @@ use reports::model::CauseKind::{
 };
 use reports::model::FailureMode::{
     self, BrokerCrash, BrokerPowerLoss, ClusterPowerLoss, DiskLoss, MultipleBrokerCrashes, NodeOutage,
-    ProducerRetry, Rebalance,
+    ProducerRetry, RackLoss, RackOutage, Rebalance,
 };
 use reports::model::Guarantee;
 
@@ -89,7 +89,7 @@ const ONE_MACHINE: &[FailureMode] = &[BrokerCrash, BrokerPowerLoss, DiskLoss];
 
 /// The failures that terminate at least one process.
 const CRASHES: &[FailureMode] =
-    &[BrokerCrash, MultipleBrokerCrashes, BrokerPowerLoss, ClusterPowerLoss, DiskLoss];
+    &[BrokerCrash, MultipleBrokerCrashes, BrokerPowerLoss, ClusterPowerLoss, DiskLoss, RackLoss];
 
 /// The rules that detect producer and replication settings that put a guarantee at risk.
 pub(super) const LOGS: &[Rule<Log>] = &[
@@ -101,6 +101,8 @@ pub(super) const LOGS: &[Rule<Log>] = &[
             ClusterPowerLoss,
             DiskLoss,
             NodeOutage,
+            RackOutage,
+            RackLoss,
             ProducerRetry,
         ],
         effect: "may be lost without an error to the producer",
@@ -109,7 +111,16 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         source: "recipe P02",
     },
     Rule {
-        modes: &[BrokerCrash, MultipleBrokerCrashes, BrokerPowerLoss, ClusterPowerLoss, DiskLoss, NodeOutage],
+        modes: &[
+            BrokerCrash,
+            MultipleBrokerCrashes,
+            BrokerPowerLoss,
+            ClusterPowerLoss,
+            DiskLoss,
+            NodeOutage,
+            RackOutage,
+            RackLoss,
+        ],
         effect: "may be lost",
         setting: |log| {
             let is_alone = log.writer.config.acks == Acks::Leader && log.replicas > 1;
@@ -156,7 +167,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         source: "KIP-966, KAFKA-15332",
     },
     Rule {
-        modes: &[DiskLoss],
+        modes: &[DiskLoss, RackLoss],
         effect: "may be lost",
         setting: elr_disabled,
         causes: &[CommittedSuffixLost],

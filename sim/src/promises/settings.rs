@@ -7,6 +7,7 @@ use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{ConfigMap, DiskMode, FaultAction};
 
+use super::racks;
 use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::plan::{Plan, PlannedMember, PlannedTopic, ReplicationKeys, max_timestamp_age};
 use crate::run::topic_spec;
@@ -64,6 +65,8 @@ pub(super) struct Log {
     pub replicas: u32,
     /// `min.insync.replicas`, capped at the replication factor.
     pub min_isr: u32,
+    /// The most replicas of one partition that share a rack.
+    pub most_in_rack: u32,
     /// The names of the configs that set the replication factor and the minimum ISR.
     pub replication_keys: ReplicationKeys,
     /// Whether `unclean.leader.election.enable` is set.
@@ -90,6 +93,7 @@ impl Log {
             records: "records",
             replicas: topic.replication_factor,
             min_isr: u32::try_from(settings.min_isr).unwrap_or(1).clamp(1, topic.replication_factor.max(1)),
+            most_in_rack: racks::most_replicas_in_one_rack(plan, topic) as u32,
             replication_keys: ReplicationKeys::of(&topic.name),
             is_unclean: settings.unclean_elections,
             is_synced: config.flush_messages <= 1,
@@ -198,11 +202,20 @@ impl Group {
 pub(super) struct Quorum {
     /// The number of voters.
     pub voters: usize,
+    /// The most voters that share a rack.
+    pub most_in_rack: usize,
+    /// The number of voters whose rack is not given.
+    pub without_rack: usize,
 }
 
 impl Quorum {
     /// Returns the quorum settings of a plan.
     pub fn of(plan: &Plan) -> Quorum {
-        Quorum { voters: plan.voters().len() }
+        let voters = plan.voters();
+        Quorum {
+            voters: voters.len(),
+            most_in_rack: racks::most_in_one_rack(plan, &voters),
+            without_rack: racks::without_rack(plan, &voters),
+        }
     }
 }

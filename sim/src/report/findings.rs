@@ -136,7 +136,8 @@ fn permitted_loss(
         offsets: [Offset(loss.offsets.0), Offset(loss.offsets.1)],
         count: loss.records,
         reason: loss.reason.clone(),
-        prevented_by: loss.prevented_by.clone(),
+        outage: loss.outage,
+        advice: loss.remedy.advice(),
         responsible,
     }
 }

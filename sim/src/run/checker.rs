@@ -123,6 +123,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         hosts: plan.hosts.iter().map(|host| host.kind.clone()).collect(),
         names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
         levels: plan.checks.clone(),
+        outline: checks::PlanOutline::of(plan),
         topics: btree_map(plan.topics.iter().map(|topic| (topic.name.clone(), topic_spec(plan, topic)))),
         producers: producers(plan),
         consumers: consumers.collect(),

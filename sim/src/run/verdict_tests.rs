@@ -26,7 +26,7 @@ const DURABLE: &str = "acked-writes-durable";
 
 fn finding(check: &'static str, result: CheckResult) -> Finding {
     let (event, at, partition) = (1, Instant::ZERO, TopicPartition::new("orders", 0));
-    let (reason, prevented_by, responsible) = ("acks=1".to_owned(), None, Vec::new());
+    let (reason, responsible) = ("acks=1".to_owned(), Vec::new());
     let loss = PermittedLoss {
         anomaly: Anomaly::Lost,
         cause: reports::model::CauseKind::WeakAck,
@@ -36,7 +36,8 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         event,
         at,
         reason,
-        prevented_by,
+        outage: None,
+        remedy: checks::Remedy::Unknown,
         responsible,
     };
     let violation = Violation {

@@ -4,9 +4,10 @@ use broker::collections::sort;
 use reports::model::{CauseKind, Verdict};
 use serde::{Deserialize, Serialize};
 
-use super::{Kind, RandomScenario, generate, second_opinion};
+use super::{Kind, RandomScenario, file, generate, second_opinion};
 use crate::language::LANGUAGE;
 use crate::plan::{Plan, PlanError};
+use crate::remedies;
 use crate::run::Outcome;
 use crate::seed::Seed;
 
@@ -31,8 +32,8 @@ pub struct Trial {
 /// A problem found in a run. Two with the same [`Problem::cause`] count as the same problem.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// The check that detected the problem first, or `panic`, `second-opinion`, `permitted` or
-    /// `inconclusive`.
+    /// The check that detected the problem first, or `panic`, `second-opinion`, `remedy`, `permitted`
+    /// or `inconclusive`.
     pub check: String,
     /// A one-sentence description.
     pub summary: String,
@@ -92,14 +93,28 @@ pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, TrialError> {
 }
 
 impl Trial {
-    /// Generates the plan for this kind and seed, and runs it.
+    /// Generates the plan for this kind and seed, and runs it. If it passes, runs it again with each
+    /// remedy that it prints.
     pub fn run(kind: Kind, seed: u64) -> Result<Trial, TrialError> {
         let (outcome, disagreement) = second_opinion::run(&plan(kind, seed)?);
         let (exit_code, problem) = (outcome.conclusion.exit_code, Problem::of(&outcome));
         let problem = problem.clone().filter(Problem::is_violation).or(disagreement).or(problem);
+        let problem = if problem.is_none() { failed_remedy(kind, seed, &outcome)? } else { problem };
         let permitted = permitted(&outcome, |_| true);
         Ok(Trial { kind, seed, exit_code, problem, permitted, fingerprint: outcome.fingerprint })
     }
+}
+
+/// Returns the first remedy of a run that does not prevent what it is printed for.
+fn failed_remedy(kind: Kind, seed: u64, outcome: &Outcome) -> Result<Option<Problem>, TrialError> {
+    if remedies::claimed(outcome).is_empty() {
+        return Ok(None);
+    }
+    let parsed =
+        LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &file(kind, seed)).map_err(TrialError::File)?;
+    Ok(remedies::test_all(&parsed, outcome).into_iter().find_map(|test| {
+        Some(Problem { check: "remedy".into(), summary: format!("with {}, {}", test.remedy, test.failure?) })
+    }))
 }
 
 /// Returns each anomaly that one of the wanted causes explains, with its reason, once.

@@ -59,10 +59,10 @@ impl Symptom {
     }
 
     /// Returns the remedy that prevents a permitted anomaly.
-    pub(super) fn remedy(&self) -> Option<&str> {
+    pub(super) fn remedy(&self) -> Option<&checks::Remedy> {
         match &self.seen {
             SymptomKind::Violated(_) => None,
-            SymptomKind::Permitted(loss) => loss.prevented_by.as_deref(),
+            SymptomKind::Permitted(loss) => Some(&loss.remedy).filter(|remedy| !remedy.changes().is_empty()),
         }
     }
 

@@ -1,5 +1,6 @@
 //! End-to-end tests of the `kafkasim` binary: its exit codes, output and files.
 
+mod advice;
 mod certify;
 mod exits;
 mod explore;
@@ -10,6 +11,7 @@ mod jobs;
 mod museum;
 mod output;
 mod page;
+mod promises;
 mod real;
 mod serve;
 mod spellings;

@@ -17,8 +17,8 @@
 //! change clears the eligible leader replicas, as many crashes as the ISR had members are enough.
 
 use broker::collections::sort_by_key;
-use broker::ids::Offset;
-use engine::plan::{HostId, ReplicationKeys};
+use broker::ids::{NodeId, Offset};
+use engine::plan::HostId;
 use engine::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::cause::{Cause, CopyLimit, LossReason, LossRemedy, StorageFailure};
@@ -50,10 +50,16 @@ pub(super) fn unclean_election_allowance(
     responsible.dedup();
     let description = format!("unclean election: broker {leader} leads epoch {}", state.leader_epoch);
     responsible.push(ContributingEvent::event(event, description));
-    Some(LossAllowance {
-        reason: LossReason::UncleanElection { is_requested: !model.enables_unclean(topic) },
-        responsible,
-    })
+    let cannot_lead = |node: &&NodeId| {
+        let replica = model.host_of(**node).and_then(|host| log.replica(host));
+        !model.is_serving(**node) || replica.is_some_and(|replica| replica.unclean_shutdown.is_some())
+    };
+    let copies = state.replicas.iter().filter(cannot_lead).count() + 1;
+    let reason = match model.enables_unclean(topic) {
+        true => LossReason::UncleanElection,
+        false => LossReason::RequestedElection { log: model.index_of(&log.id)?, copies },
+    };
+    Some(LossAllowance { reason, responsible })
 }
 
 /// Returns the reason, other than an unclean election, why the replica on `host` may lack the committed
@@ -116,7 +122,7 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
     let remedy = match (damaged, disks) {
         (0, 0) => LossRemedy::Flush,
         (2.., _) => LossRemedy::FlushOnReliableDisks,
-        _ => remedy_with_copies(log, lossy.len() + unclean.len() * usize::from(is_last_resort) + 1, model),
+        _ => remedy_with_copies(log, lossy.len() + unclean.len() * usize::from(is_last_resort) + 1, model)?,
     };
     let reason = if !has_elr && own.is_last_in_sync.unwrap_or_else(|| log.is_last_candidate(node)) {
         LossReason::LastInSync { has_lost_disk: has_new_disk(log, host, model), remedy }
@@ -152,16 +158,12 @@ fn copies(log: &LogModel, model: &Model) -> CopyLimit {
 
 /// Returns the change that would provide this many copies. Syncing does not protect against a lost disk; only
 /// one more copy does.
-fn remedy_with_copies(log: &LogModel, copies: usize, model: &Model) -> LossRemedy {
-    let kept_by = ReplicationKeys::of(&log.id.partition.topic);
-    let replicas = log.partition.as_ref().map_or(0, |partition| partition.replicas.len());
-    match () {
+fn remedy_with_copies(log: &LogModel, copies: usize, model: &Model) -> Option<LossRemedy> {
+    Some(match () {
         () if log.elr_cleared_by.is_some() => LossRemedy::ChangeLater,
-        () if !model.cluster().has_elr() => LossRemedy::EnableElr(kept_by, copies),
         () if is_reduced(log, model) => LossRemedy::Reassign(copies + 1),
-        () if copies <= replicas => LossRemedy::MinIsr(kept_by, copies),
-        () => LossRemedy::MoreReplicas { kept_by, copies, needs_brokers: copies >= model.broker_count() },
-    }
+        () => LossRemedy::Copies { log: model.index_of(&log.id)?, copies },
+    })
 }
 
 /// Returns whether a reassignment left fewer replicas than both the original replication factor and

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use broker::ids::{Offset, TopicPartition};
 use engine::config::KeyHash;
 use engine::history::Acks;
-use engine::plan::ReplicationKeys;
-use reports::model::CauseKind;
+use reports::model::{CauseKind, OutageCause};
 use scenarios::model::OnFailure;
 
+use super::outages::RootCause;
 use crate::NotIdempotent;
 pub(super) use crate::anomaly::QueryRule;
 
@@ -53,8 +53,11 @@ pub enum Cause {
 /// The reason why the configuration allows a leader to lack committed records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LossReason {
-    /// An unclean election, enabled by the configuration or requested by an operator.
-    UncleanElection { is_requested: bool },
+    /// An unclean election that the configuration enables.
+    UncleanElection,
+    /// An unclean election that an operator requested. With `copies` of each record of the log with this
+    /// index, a complete replica would have been available.
+    RequestedElection { log: usize, copies: usize },
     /// The leader committed records under an old `min.insync.replicas` that had since been raised.
     MinIsrRaised,
     /// The last member of the ISR lost records, without eligible leader replicas.
@@ -91,10 +94,12 @@ pub enum LossRemedy {
     Flush,
     FlushOnReliableDisks,
     ChangeLater,
-    EnableElr(ReplicationKeys, usize),
     Reassign(usize),
-    MinIsr(ReplicationKeys, usize),
-    MoreReplicas { kept_by: ReplicationKeys, copies: usize, needs_brokers: bool },
+    /// This many copies of each committed record of the log with this index.
+    Copies {
+        log: usize,
+        copies: usize,
+    },
 }
 
 /// The retention rule that deleted segments.
@@ -207,8 +212,12 @@ pub enum Limit {
     },
     MaxBlock {
         ms: u128,
+        delay: Option<Delay>,
     },
-    Retries(u32),
+    Retries {
+        retries: u32,
+        delay: Option<Delay>,
+    },
     RequestSize(u64),
     BufferMemory(u64),
     MessageSize,
@@ -219,11 +228,22 @@ pub enum Limit {
     Injected,
 }
 
-/// What kept brokers from accepting records until the delivery timeout.
-#[derive(Debug, Clone, PartialEq, Eq)]
+impl Limit {
+    /// Returns the root cause of the outage in which the limit was reached.
+    pub fn root_cause(&self) -> Option<RootCause> {
+        match self {
+            Limit::DeliveryTimeout { delay: Some(Delay::Outage(root)), .. }
+            | Limit::MaxBlock { delay: Some(Delay::Outage(root)), .. }
+            | Limit::Retries { delay: Some(Delay::Outage(root)), .. } => Some(*root),
+            _ => None,
+        }
+    }
+}
+
+/// What kept brokers from accepting records until a limit was reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Delay {
-    Quota(&'static str, u64),
-    UnderMinIsr { wanted: usize, in_sync: usize },
+    Outage(RootCause),
     TopicDeleted,
 }
 
@@ -279,6 +299,20 @@ pub enum BlockReason {
 }
 
 impl Cause {
+    /// Returns the root cause, if this is a permanent outage or a send that failed in an outage.
+    pub fn outage(&self) -> Option<OutageCause> {
+        use crate::model::PermanentOutage::{BelowMinIsr, NoQuorum, Offline};
+        match self {
+            Cause::SendFailed(failure) => failure.limit.root_cause().map(RootCause::kind),
+            Cause::Blocked(BlockReason::OutOfService(HostLoss::Outage(outage))) => Some(match outage {
+                NoQuorum => OutageCause::NoQuorum,
+                Offline => OutageCause::NoEligibleReplica,
+                BelowMinIsr(_) => OutageCause::BelowMinIsr,
+            }),
+            _ => None,
+        }
+    }
+
     /// Returns the kind of this cause, by which reports and scenarios refer to it.
     pub fn kind(&self) -> CauseKind {
         match self {

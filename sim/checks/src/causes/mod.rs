@@ -24,6 +24,7 @@
 //! | `aborts.rs`, `poison.rs` | aborted transactions of producers, and records that cannot be processed |
 //! | `deployments.rs` | groups whose members differ |
 //! | `refused_members.rs` | static members whose previous session is still open |
+//! | `outages.rs`, `remedies/` | the root causes of outages, and the remedy for each cause |
 //! | `resets.rs` | how far `auto.offset.reset` can move a group |
 //! | `groups.rs` | offset resets, early commits, expired offsets, stale coordinators and re-created topics |
 //! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
@@ -41,11 +42,13 @@ mod deployments;
 mod exits;
 mod forks;
 mod groups;
+mod outages;
 mod permanent;
 mod planned;
 mod poison;
 mod quotas;
 mod refused_members;
+mod remedies;
 mod resets;
 mod retries;
 mod sends;
@@ -65,7 +68,7 @@ use engine::trace::{EventData, TraceEvent};
 
 pub use catalogue::{CAUSES, CauseRow};
 pub use cause::Cause;
-
+pub use remedies::Remedies;
 pub use taint::{ExplainedPart, Taint, Taints};
 
 use crate::{CheckerConfig, EndOfRun, Model, Step};
@@ -88,6 +91,7 @@ pub struct Causes {
     deletions: deletions::Deletions,
     sequences: sequences::Sequences,
     sends: sends::Sends,
+    outages: outages::Outages,
     weak_acks: weak_acks::WeakAcks,
     quotas: quotas::Quotas,
     exits: exits::Exits,
@@ -122,6 +126,7 @@ impl Causes {
     pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
         let (observed, taints) = (Observed { event, step, model }, &mut self.taints);
         taints.next_event();
+        self.outages.observe(observed);
         if let Some(taint) = budget::quorum_taint(observed) {
             self.is_metadata_lost = step.is_quorum_incomplete;
             taints.add_for_current_event(taint);
@@ -148,7 +153,7 @@ impl Causes {
         self.deletions.observe(observed, taints);
         self.groups.observe(observed, taints);
         self.streams.observe(observed, branch, &self.forks, taints);
-        let failure = self.sends.observe(observed, &self.quotas, taints);
+        let failure = self.sends.observe(observed, &self.quotas, &self.outages, taints);
         self.sequences.observe(observed, branch, failure.as_ref(), taints);
         self.aborts.observe(observed, failure.as_ref(), taints);
         if !matches!(event.data, EventData::Node(_)) {

@@ -6,11 +6,12 @@ use broker::config::TopicConfig;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
 use broker::wire::ErrorCode;
-use engine::history::{HistoryEvent, Value, error_name};
+use engine::history::{Acks, HistoryEvent, Value, error_name};
 use engine::plan::HostId;
 use engine::trace::EventData;
 
 use super::cause::{Cause, Delay, Limit, SendFailure};
+use super::outages::{Outages, RootCause};
 use super::quotas::{PRODUCER_RATE, Quotas};
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
@@ -32,6 +33,7 @@ impl Sends {
         &mut self,
         observed: Observed<'_>,
         quotas: &Quotas,
+        outages: &Outages,
         taints: &mut Taints,
     ) -> Option<Cause> {
         let Observed { event, model, .. } = observed;
@@ -39,7 +41,8 @@ impl Sends {
         let (error, limit) = match data {
             HistoryEvent::Failed { partition, error, values, .. } => {
                 let first = *values.first()?;
-                let limits = &model.config().producer_of(first)?.limits;
+                let producer = model.config().producer_of(first)?;
+                let limits = &producer.limits;
                 let limit = match Rejection::of(error) {
                     _ if !is_retriable(error)
                         && observed
@@ -56,12 +59,24 @@ impl Sends {
                     {
                         None
                     }
-                    None => exhausted_limit((host, partition), error, limits, quotas, observed),
+                    None => {
+                        let delay = delay(
+                            producer,
+                            Some(partition),
+                            observed.step.sent_at?,
+                            (quotas, outages),
+                            model,
+                        );
+                        exhausted_limit((host, partition), error, limits, delay, observed)
+                    }
                 };
                 (error, limit?)
             }
             HistoryEvent::Refused { value, error, bytes, .. } => {
-                (error, client_side_limit(host, (*value, *bytes), error, model)?)
+                let (producer, since) =
+                    (model.config().producer_of(*value)?, model.client(host).last_sent_at);
+                let delay = delay(producer, None, since, (quotas, outages), model);
+                (error, client_side_limit(host, (*value, *bytes), error, delay, model)?)
             }
             _ => return None,
         };
@@ -145,7 +160,7 @@ fn exhausted_limit(
     (host, partition): (HostId, &TopicPartition),
     error: &str,
     own: &SendLimits,
-    quotas: &Quotas,
+    delay: Option<Delay>,
     Observed { step, model, .. }: Observed<'_>,
 ) -> Option<Limit> {
     let age = model.elapsed_on(host, step.sent_at?);
@@ -154,10 +169,10 @@ fn exhausted_limit(
     let may_be_split = limits.any(|limit| u64::try_from(limit).is_ok_and(|limit| limit < own.batch_size));
     let oldest = if may_be_split { model.elapsed_on(host, Instant::ZERO) } else { age };
     if oldest >= own.delivery_timeout {
-        let delay = delay(host, partition, quotas, model);
         return Some(Limit::DeliveryTimeout { ms: own.delivery_timeout.as_millis(), delay });
     }
-    (step.retries >= own.retries && is_retriable(error)).then_some(Limit::Retries(own.retries))
+    (step.retries >= own.retries && is_retriable(error))
+        .then_some(Limit::Retries { retries: own.retries, delay })
 }
 
 /// Returns whether a producer with retries left would have sent the batch again after this error.
@@ -170,17 +185,27 @@ fn is_retriable(error: &str) -> bool {
     })
 }
 
-fn delay(host: HostId, partition: &TopicPartition, quotas: &Quotas, model: &Model) -> Option<Delay> {
-    if model.is_topic_deleted(&partition.topic) {
+/// Returns what has kept a producer from writing since an instant: to one partition, or else to its topic.
+fn delay(
+    producer: &ProducerSpec,
+    partition: Option<&TopicPartition>,
+    since: Instant,
+    (quotas, outages): (&Quotas, &Outages),
+    model: &Model,
+) -> Option<Delay> {
+    let topic = partition.map_or(&*producer.topic, |partition| &*partition.topic);
+    if model.is_topic_deleted(topic) {
         return Some(Delay::TopicDeleted);
     }
-    if let Some((rate, _)) = quotas.throttling(host, PRODUCER_RATE, model) {
-        return Some(Delay::Quota(PRODUCER_RATE, *rate));
-    }
-    let state = model.log(model.log_of(partition)?).partition.as_ref()?;
-    let (wanted, in_sync) =
-        (usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len()), state.isr.len());
-    (in_sync < wanted).then_some(Delay::UnderMinIsr { wanted, in_sync })
+    let logs: Vec<usize> = match partition {
+        Some(partition) => model.log_of(partition).into_iter().collect(),
+        None => model.logs_of(topic).filter_map(|log| model.index_of(&log.id)).collect(),
+    };
+    let throttled = || Some(RootCause::Throttled(quotas.throttling(producer.host, PRODUCER_RATE, model)?.0));
+    outages
+        .root_cause(logs, (since, model.now()), producer.acks == Acks::All)
+        .or_else(throttled)
+        .map(Delay::Outage)
 }
 
 /// Returns the limit for which the producer itself may refuse a record.
@@ -188,6 +213,7 @@ fn client_side_limit(
     host: HostId,
     (value, bytes): (Value, Option<u64>),
     error: &str,
+    delay: Option<Delay>,
     model: &Model,
 ) -> Option<Limit> {
     let own = &model.config().producer_of(value)?.limits;
@@ -201,7 +227,7 @@ fn client_side_limit(
         return None;
     }
     let waited = model.elapsed_on(host, model.client(host).last_sent_at);
-    (waited >= own.max_block).then_some(Limit::MaxBlock { ms: own.max_block.as_millis() })
+    (waited >= own.max_block).then_some(Limit::MaxBlock { ms: own.max_block.as_millis(), delay })
 }
 
 /// The exception with which a producer refuses a record that fits into no request.

@@ -673,7 +673,10 @@ mod tests {
                 let result = losing(1, &[(1, modes[0]), (0, modes[1])]);
                 let reason = format!("2 copies were enough for acks=all, and 2 replicas lost their {lost}");
                 let permitted = &result.permitted[0];
-                assert_eq!((&permitted.reason, permitted.prevented_by.as_deref()), (&reason, Some(remedy)));
+                assert_eq!(
+                    (&permitted.reason, permitted.remedy.prevented_by().as_deref()),
+                    (&reason, Some(remedy))
+                );
             }
         }
 
@@ -688,7 +691,7 @@ mod tests {
             let result = trace.verdict("leader-complete");
             let permitted = &result.permitted[0];
             assert_eq!(permitted.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
-            assert_eq!(permitted.prevented_by.as_deref(), Some("a reassignment to 3 replicas"));
+            assert_eq!(permitted.remedy.advice().suggestion.as_deref(), Some("a reassignment to 3 replicas"));
         }
     }
 }

@@ -243,7 +243,12 @@ impl AvailabilityTracker {
         let from = waited_since.map(|waited| waited.max(since).max(last));
         let Some(from) = from.filter(|from| *from < to) else { return };
         self.availability.unwritable_us += micros(to - from);
-        self.availability.windows.push(Window { from_us: from.0, to_us: to.0, reason: reason.to_owned() });
+        self.availability.windows.push(Window {
+            from_us: from.0,
+            to_us: to.0,
+            reason: reason.to_owned(),
+            ..Window::default()
+        });
     }
 
     /// Closes any open interruption, when the topic is deleted or the run ends.

@@ -678,7 +678,7 @@ mod tests {
         let acked = trace.at();
         let (failovers, availability) = measured(trace);
         assert_eq!((failovers.len(), availability.unwritable_us), (0, acked.0 - sent.0));
-        assert_eq!(availability.windows[0].reason, "ISR below min.insync.replicas");
+        assert_eq!(availability.windows[0].cause, Some(reports::model::OutageCause::BelowMinIsr));
     }
 
     #[test]

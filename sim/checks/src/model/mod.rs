@@ -360,11 +360,6 @@ impl Model {
         hosts.filter(move |(_, kind)| can_vote(kind)).map(|(index, _)| HostId(index as u32))
     }
 
-    /// Returns the number of hosts that can hold replicas.
-    pub fn broker_count(&self) -> usize {
-        self.config.hosts.iter().filter(|kind| matches!(kind, HostKind::Node { is_broker: true, .. })).count()
-    }
-
     /// Returns whether a broker is up, registered in its current incarnation, and not fenced.
     pub fn is_serving(&self, node: NodeId) -> bool {
         let is_up = |host| self.cluster.state(host) != HostState::Down;

@@ -312,7 +312,7 @@ mod tests {
         );
         assert_eq!(listed, [(4, late), (2, keyless)]);
         assert!(result.permitted.iter().all(|one| one.anomaly == Harm::Failed));
-        assert_eq!(result.permitted[0].prevented_by.as_deref(), Some("a longer delivery.timeout.ms"));
+        assert_eq!(result.permitted[0].remedy.prevented_by().as_deref(), Some("delivery.timeout.ms=120000"));
     }
 
     #[test]
@@ -344,7 +344,7 @@ mod tests {
     fn a_longer_timeout_is_no_remedy_for_a_deleted_topic() {
         let mut trace = TraceBuilder::started(short_timeout_config());
         trace.send(values(3..5)).delete_topic().wait(5_000).fail("TimeoutException", values(3..5));
-        assert_eq!(trace.verdict(NAME).permitted[0].prevented_by, None);
+        assert_eq!(trace.verdict(NAME).permitted[0].remedy.prevented_by(), None);
     }
 
     #[test]
@@ -352,7 +352,10 @@ mod tests {
         let mut trace = TraceBuilder::started(short_timeout_config());
         trace.elect(Some(0), 0, &[0]).send(values(3..5)).wait(5_000).fail("TimeoutException", values(3..5));
         let reason = trace.verdict(NAME).permitted[0].reason.clone();
-        assert_eq!(reason, "TimeoutException (delivery.timeout.ms=5000); min.insync.replicas=2, 1 in sync");
+        assert_eq!(
+            reason,
+            "ISR below min.insync.replicas=2 (1 in sync, NOT_ENOUGH_REPLICAS), then TimeoutException (delivery.timeout.ms=5000)"
+        );
     }
 
     #[test]

@@ -22,9 +22,8 @@ struct AssignedPartitions {
 #[derive(Debug, Clone, Default)]
 pub struct StaleAssignments(VecMap<Arc<str>, AssignedPartitions>);
 
-/// The (cause, remedy) text reported when static membership leaves new partitions unassigned (KIP-814).
-pub const STALE_ASSIGNMENT: (&str, &str) =
-    ("group.instance.id keeps an assignment that is older than the partition", "group.protocol=consumer");
+/// The reason that is reported when static membership leaves new partitions unassigned (KIP-814).
+pub const STALE_ASSIGNMENT: &str = "group.instance.id keeps an assignment that is older than the partition";
 
 impl StaleAssignments {
     /// Applies a coordinator's event about a group with static members.

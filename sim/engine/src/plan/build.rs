@@ -182,6 +182,14 @@ impl Plan {
             let members = brokers.iter().filter_map(|id| plan.node(NodeId(*id as i32))).collect();
             plan.racks.insert(name.clone(), members);
         }
+        let (controllers, brokers) = (plan.controllers(), plan.brokers());
+        for (name, numbers) in &scenario.cluster.controller_racks {
+            let members = numbers.iter().filter_map(|k| controllers.get(*k as usize));
+            plan.racks
+                .entry(name.clone())
+                .or_default()
+                .extend(members.filter(|host| !brokers.contains(host)));
+        }
         plan.network.links = links(scenario, &plan);
         let random_faults = chaos::random_faults(scenario, &plan, horizon_us(scenario));
         plan.faults.extend(random_faults);

@@ -28,6 +28,7 @@ pub(crate) fn scenario() -> Scenario {
             controllers: None,
             mode: Value::Fixed(Mode::Combined),
             racks: BTreeMap::from([("a".to_string(), vec![0, 1])]),
+            controller_racks: BTreeMap::new(),
             features: BTreeMap::new(),
             standby: Value::Fixed(0),
             observers: Value::Fixed(0),

@@ -66,7 +66,7 @@ pub fn explain(
         check: symptom.check.to_owned(),
         summary: symptom.summary(),
         events: lines::choose(&context, &report, &faults),
-        prevented_by: symptom.remedy().map(str::to_owned),
+        prevented_by: symptom.remedy().and_then(checks::Remedy::prevented_by),
         runs: effort.runs,
         failure_curve: curve,
         critical_event: turn,

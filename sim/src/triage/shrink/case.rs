@@ -60,7 +60,10 @@ impl Case {
             return true;
         }
         Symptom::all(&self.outcome).iter().all(|one| one.find_in(&old.outcome).is_some())
-            && self.symptom.remedy() == old.symptom.remedy()
+            && old
+                .symptom
+                .remedy()
+                .is_none_or(|old| self.symptom.remedy().is_some_and(|new| new.changes_same_setting(old)))
             && self.plan().producers.is_empty() == old.plan().producers.is_empty()
             && broken(self).is_subset(&broken(old))
     }

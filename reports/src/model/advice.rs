@@ -1,0 +1,75 @@
+//! The root causes of outages, and the advice that a report gives.
+
+use serde::{Deserialize, Serialize};
+
+/// The root cause of a period in which a partition accepted no writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum OutageCause {
+    /// No controller is active, so no leader can be elected and no ISR can change.
+    NoQuorum,
+    /// No replica that may become the leader is available.
+    NoEligibleReplica,
+    /// The ISR is smaller than `min.insync.replicas`, so the leader responds with `NOT_ENOUGH_REPLICAS`.
+    BelowMinIsr,
+    /// A broker or a log directory with a replica has failed because its disk is full.
+    DiskFull,
+    /// The disk of an in-sync replica is slow or stalled.
+    SlowDisk,
+    /// A quota throttles the producer.
+    Throttled,
+    /// The leader is down, paused or behind a network fault, and has not been replaced.
+    LeaderUnreachable,
+    /// A follower does not replicate, and has not been removed from the ISR.
+    FollowerUnreachable,
+}
+
+impl OutageCause {
+    /// Returns the cause in a few words.
+    pub fn label(self) -> &'static str {
+        match self {
+            OutageCause::NoQuorum => "no controller quorum",
+            OutageCause::NoEligibleReplica => "no replica eligible to lead",
+            OutageCause::BelowMinIsr => "ISR below min.insync.replicas",
+            OutageCause::DiskFull => "disk full",
+            OutageCause::SlowDisk => "slow disk",
+            OutageCause::Throttled => "throttled",
+            OutageCause::LeaderUnreachable => "leader unreachable",
+            OutageCause::FollowerUnreachable => "in-sync follower unreachable",
+        }
+    }
+}
+
+/// What can be done about an anomaly or an outage. If no field is set, no remedy is known, and
+/// `kafkasim explain` may find one.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Advice {
+    /// The settings that would have prevented it in this run, e.g. `enable.idempotence=true`; null if none
+    /// are known.
+    #[serde(default)]
+    pub prevented_by: Option<String>,
+    /// What happens instead with the settings of `prevented_by`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trade_off: Option<String>,
+    /// A change to the application, the hardware or the procedure that may help. It is not tested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suggestion: Option<String>,
+    /// Whether it is the direct effect of a request, so that no setting prevents it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unavoidable: bool,
+}
+
+impl Advice {
+    /// Returns the advice as the end of a sentence, such as `; acks=all prevents it`. It is empty if there
+    /// is none.
+    pub fn clause(&self) -> String {
+        match (&self.prevented_by, &self.trade_off, &self.suggestion) {
+            (Some(remedy), Some(cost), _) => format!("; {remedy} prevents it, but {cost}"),
+            (Some(remedy), None, _) => format!("; {remedy} prevents it"),
+            (None, _, Some(suggestion)) => format!("; try {suggestion}"),
+            (None, _, None) => String::new(),
+        }
+    }
+}

@@ -1,0 +1,291 @@
+//! The root causes of outages: what kept each partition from accepting writes, and when. They are reported,
+//! and never explain an anomaly.
+
+use std::fmt;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::NodeId;
+use broker::io::DiskError;
+use broker::time::{Duration, Instant};
+use broker::trace::{Observation, PartitionSnapshot};
+use engine::plan::HostId;
+use engine::trace::{EventData, StopKind, WorldEvent};
+use reports::model::OutageCause;
+
+use super::Observed;
+use crate::model::{LogModel, Model};
+
+/// An [`OutageCause`] with the details that its text needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RootCause {
+    NoQuorum {
+        running: usize,
+        voters: usize,
+    },
+    NoEligibleReplica,
+    BelowMinIsr {
+        wanted: usize,
+        in_sync: usize,
+    },
+    DiskFull,
+    SlowDisk,
+    /// The producer's quota, in bytes per second.
+    Throttled(u64),
+    LeaderUnreachable,
+    FollowerUnreachable,
+}
+
+impl RootCause {
+    pub fn kind(self) -> OutageCause {
+        match self {
+            RootCause::NoQuorum { .. } => OutageCause::NoQuorum,
+            RootCause::NoEligibleReplica => OutageCause::NoEligibleReplica,
+            RootCause::BelowMinIsr { .. } => OutageCause::BelowMinIsr,
+            RootCause::DiskFull => OutageCause::DiskFull,
+            RootCause::SlowDisk => OutageCause::SlowDisk,
+            RootCause::Throttled(_) => OutageCause::Throttled,
+            RootCause::LeaderUnreachable => OutageCause::LeaderUnreachable,
+            RootCause::FollowerUnreachable => OutageCause::FollowerUnreachable,
+        }
+    }
+}
+
+impl fmt::Display for RootCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.kind().label())?;
+        match self {
+            RootCause::NoQuorum { running, voters } => write!(f, " ({running} of {voters} voters running)"),
+            RootCause::BelowMinIsr { wanted, in_sync } => {
+                write!(f, "={wanted} ({in_sync} in sync, NOT_ENOUGH_REPLICAS)")
+            }
+            RootCause::Throttled(rate) => write!(f, " (producer_byte_rate={rate})"),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The fault types that can keep a request from reaching the leader.
+const NETWORK_FAULTS: [&str; 4] = ["partition", "link", "hold", "drop"];
+
+/// The history of each partition's availability, and how many nodes failed during the run.
+#[derive(Debug, Default)]
+pub(super) struct Outages {
+    /// By log: each change of what keeps it from accepting writes, oldest first.
+    history: VecMap<usize, Vec<(Instant, Option<RootCause>)>>,
+    /// The targets of the active network faults, by fault id and firing number.
+    network_faults: VecMap<(String, u32), Vec<HostId>>,
+    /// The same for the faults that slow a disk.
+    slow_disks: VecMap<(String, u32), Vec<HostId>>,
+    /// The nodes that have run out of disk space since they last started.
+    full_disks: VecSet<HostId>,
+    /// The brokers that have had an unclean shutdown or lost a log directory.
+    pub unclean_brokers: VecSet<HostId>,
+    /// The brokers that were shut down and have not been started again.
+    pub removed_brokers: VecSet<NodeId>,
+    /// The most brokers that were out of service or out of sync at once.
+    pub most_brokers_out: usize,
+    /// Whether a majority of the voters was ever stopped.
+    pub has_lost_majority: bool,
+}
+
+impl Outages {
+    #[inline]
+    pub fn observe(&mut self, Observed { event, step, model }: Observed<'_>) {
+        if let Some(change) = &step.partition {
+            self.on_partition_changed(change.log, change.before.as_ref(), model);
+        }
+        match (&event.data, event.host) {
+            (EventData::World(data), host) => self.on_world_event(data, host, model),
+            (EventData::Node(Observation::LogDirFailed { reason, .. }), Some(host)) => {
+                self.on_failure(host, reason, model);
+                self.update_all(model);
+            }
+            (EventData::Node(Observation::ControllerActive { .. }), _) => self.update_all(model),
+            _ => {}
+        }
+    }
+
+    /// Returns what kept these logs from accepting writes for most of a period, or `None` if all causes
+    /// together account for less than a quarter of it. `needs_isr` is set for writes with `acks=all`.
+    pub fn root_cause(
+        &self,
+        logs: impl IntoIterator<Item = usize>,
+        (from, to): (Instant, Instant),
+        needs_isr: bool,
+    ) -> Option<RootCause> {
+        let applies = |cause: &RootCause| {
+            needs_isr || !matches!(cause, RootCause::BelowMinIsr { .. } | RootCause::FollowerUnreachable)
+        };
+        let mut times: VecMap<RootCause, Duration> = VecMap::new();
+        for history in logs.into_iter().filter_map(|log| self.history.get(&log)) {
+            let mut end = to;
+            for (since, cause) in history[..history.partition_point(|(at, _)| *at <= to)].iter().rev() {
+                if let Some(cause) = cause.filter(applies) {
+                    *times.entry(cause).or_default() += end - from.max(*since);
+                }
+                end = *since;
+                if end <= from {
+                    break;
+                }
+            }
+        }
+        let total: Duration = times.values().copied().sum();
+        let (cause, _) = times.iter().max_by_key(|(_, time)| **time)?;
+        (total * 4 >= to - from).then_some(*cause)
+    }
+
+    /// Returns whether nothing keeps this log from accepting writes now.
+    pub fn is_available(&self, log: usize) -> bool {
+        self.history.get(&log).and_then(|history| history.last()).is_none_or(|(_, cause)| cause.is_none())
+    }
+
+    fn on_world_event(&mut self, data: &WorldEvent, host: Option<HostId>, model: &Model) {
+        match (data, host.and_then(|host| Some((host, model.node_of(host)?)))) {
+            (WorldEvent::FaultFired { id, n, kind, targets, .. }, _) => {
+                if NETWORK_FAULTS.contains(&kind.as_str()) {
+                    self.network_faults.insert((id.clone(), *n), targets.clone());
+                } else if model.config().outline.slow_disks.contains(id) {
+                    self.slow_disks.insert((id.clone(), *n), targets.clone());
+                }
+            }
+            (WorldEvent::FaultHealed { id, n }, _) => {
+                self.network_faults.remove(&(id.clone(), *n));
+                self.slow_disks.remove(&(id.clone(), *n));
+            }
+            (WorldEvent::Stopped { kind: StopKind::End }, _) => return,
+            (WorldEvent::Stopped { kind }, Some((_, node))) if kind.is_controlled_shutdown() => {
+                self.removed_brokers.extend(is_broker(node, model).then_some(node));
+            }
+            (WorldEvent::Stopped { kind: StopKind::Halt { reason } }, Some((host, _))) => {
+                self.on_failure(host, reason, model)
+            }
+            (WorldEvent::Stopped { .. } | WorldEvent::LogDirWiped { .. }, Some((host, _))) => {
+                self.on_failure(host, "", model)
+            }
+            (WorldEvent::Started { .. }, Some((host, node))) => {
+                self.full_disks.remove(&host);
+                self.removed_brokers.remove(&node);
+            }
+            (WorldEvent::Paused | WorldEvent::Resumed, Some(_)) => {}
+            _ => return,
+        }
+        self.update_all(model);
+        if matches!(data, WorldEvent::Stopped { .. } | WorldEvent::Paused) {
+            let (running, voters) = running_voters(model);
+            self.has_lost_majority |= running * 2 <= voters;
+            self.most_brokers_out = self.most_brokers_out.max(brokers_out(model));
+        }
+    }
+
+    fn on_failure(&mut self, host: HostId, reason: &str, model: &Model) {
+        self.unclean_brokers.extend(model.node_of(host).filter(|node| is_broker(*node, model)).map(|_| host));
+        if reason.contains(&DiskError::Full.to_string()) {
+            self.full_disks.insert(host);
+        }
+    }
+
+    fn on_partition_changed(&mut self, index: usize, before: Option<&PartitionSnapshot>, model: &Model) {
+        let log = model.log(index);
+        // A leader behind a network fault that removes followers from the ISR has been waiting for them.
+        if let Some((before, now)) = before.zip(log.partition.as_ref())
+            && before.leader == now.leader
+            && now.isr.len() < before.isr.len()
+            && now.leader.is_some_and(|leader| is_working(log, leader, model))
+            && let Some((_, Some(cause @ RootCause::LeaderUnreachable))) =
+                self.history.get_mut(&index).and_then(|history| history.last_mut())
+        {
+            *cause = RootCause::FollowerUnreachable;
+        }
+        self.update(index, model);
+    }
+
+    fn update_all(&mut self, model: &Model) {
+        model.logs().for_each(|(index, _)| self.update(index, model));
+    }
+
+    fn update(&mut self, index: usize, model: &Model) {
+        let cause = self.current_cause(model.log(index), model);
+        let history = self.history.entry(index).or_default();
+        if history.last().and_then(|(_, last)| *last) != cause {
+            history.push((model.now(), cause));
+        }
+    }
+
+    /// Returns what keeps a log from accepting writes now. Of several causes it returns the one that the
+    /// others follow from.
+    fn current_cause(&self, log: &LogModel, model: &Model) -> Option<RootCause> {
+        let state = log.partition.as_ref()?;
+        let works = |node: &NodeId| is_working(log, *node, model);
+        let is_full = |node: &NodeId| {
+            !works(node) && model.host_of(*node).is_some_and(|host| self.full_disks.contains(&host))
+        };
+        let wanted = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
+        let (running, voters) = running_voters(model);
+        // Without a network fault, a running majority elects a controller as part of an ordinary failover.
+        let is_quorum_split = model.cluster().controller().is_none() && !self.network_faults.is_empty();
+        Some(match () {
+            () if !model.is_writable(log) && state.replicas.iter().any(is_full) => RootCause::DiskFull,
+            () if !state.isr.iter().chain(&state.elr).any(works) => RootCause::NoEligibleReplica,
+            () if (voters > 0 && running * 2 <= voters) || is_quorum_split => {
+                RootCause::NoQuorum { running, voters }
+            }
+            () if state.leader.is_none() => RootCause::NoEligibleReplica,
+            () if state.isr.len() < wanted => RootCause::BelowMinIsr { wanted, in_sync: state.isr.len() },
+            () if !state.leader.iter().all(works) => RootCause::LeaderUnreachable,
+            () if !state.isr.iter().all(works) => RootCause::FollowerUnreachable,
+            () => return self.active_fault(state, model),
+        })
+    }
+
+    /// Returns the effect of the active faults on a partition whose in-sync replicas are all running.
+    fn active_fault(&self, state: &PartitionSnapshot, model: &Model) -> Option<RootCause> {
+        let is_in_sync = |host: &HostId| model.node_of(*host).is_some_and(|node| state.isr.contains(&node));
+        let is_on_write_path = |host: &HostId| {
+            model.node_of(*host) == state.leader
+                || model.config().producers.iter().any(|one| one.host == *host)
+        };
+        let network = || self.network_faults.values().flatten();
+        match () {
+            () if network().any(is_on_write_path) => Some(RootCause::LeaderUnreachable),
+            () if network().any(is_in_sync) => Some(RootCause::FollowerUnreachable),
+            () => self.slow_disks.values().flatten().any(is_in_sync).then_some(RootCause::SlowDisk),
+        }
+    }
+}
+
+/// Returns whether a node has ever registered as a broker.
+fn is_broker(node: NodeId, model: &Model) -> bool {
+    model.cluster().is_fenced(node).is_some()
+}
+
+/// Returns the brokers that have ever registered.
+pub(super) fn brokers(model: &Model) -> impl Iterator<Item = NodeId> {
+    let hosts = (0..model.config().hosts.len() as u32).map(HostId);
+    hosts.filter_map(|host| model.node_of(host)).filter(|node| is_broker(*node, model))
+}
+
+fn is_working(log: &LogModel, node: NodeId, model: &Model) -> bool {
+    model.host_of(node).is_some_and(|host| model.is_running(host)) && !model.is_offline(log, node)
+}
+
+/// Returns the number of brokers that are stopped, fenced or missing from an ISR.
+fn brokers_out(model: &Model) -> usize {
+    let is_out = |node: &NodeId| {
+        let mut states = model.logs().filter_map(|(_, log)| log.partition.as_ref());
+        !model.is_serving(*node)
+            || !model.host_of(*node).is_some_and(|host| model.is_running(host))
+            || states.any(|state| state.replicas.contains(node) && !state.isr.contains(node))
+    };
+    brokers(model).filter(is_out).count()
+}
+
+/// Returns the number of running voters, and of all voters.
+fn running_voters(model: &Model) -> (usize, usize) {
+    let controllers = || model.controllers().filter_map(|host| model.host(host));
+    let mut views = controllers().map(|host| &host.voters).chain(controllers().map(|host| &host.last_voters));
+    let voters: Vec<HostId> = match views.find(|voters| !voters.is_empty()) {
+        Some(voters) => voters.iter().filter_map(|node| model.host_of(*node)).collect(),
+        None => model.controllers().collect(),
+    };
+    (voters.iter().filter(|host| model.is_running(**host)).count(), voters.len())
+}

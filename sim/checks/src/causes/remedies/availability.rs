@@ -1,0 +1,211 @@
+//! Remedies for outages and failed sends.
+
+use std::collections::BTreeMap;
+
+use broker::time::{Duration, Instant};
+use engine::history::Acks;
+use reports::model::{Availability, OutageCause, Window};
+
+use super::{Remedies, brokers, clients, topics};
+use crate::causes::cause::{Delay, Limit};
+use crate::causes::outages::{self, RootCause};
+use crate::causes::quotas::PRODUCER_RATE;
+use crate::{Change, OutageRemedy, Remedy};
+
+/// The default of `delivery.timeout.ms`. Suggested timeouts are multiples of it.
+const DELIVERY_TIMEOUT_MS: u128 = 120_000;
+
+/// The smallest `segment.bytes` that Kafka accepts (KIP-1030).
+const MIN_SEGMENT_BYTES: u64 = 1 << 20;
+
+/// The default of `segment.bytes`.
+const DEFAULT_SEGMENT_BYTES: u64 = 1 << 30;
+
+impl Remedies<'_> {
+    /// Adds the root cause and the advice to each write outage, and returns the remedies.
+    pub fn explain_outages(&self, availability: &mut BTreeMap<String, Availability>) -> Vec<OutageRemedy> {
+        let mut remedies: Vec<OutageRemedy> = Vec::new();
+        for (index, log) in self.model.logs() {
+            let Some(partition) = availability.get_mut(&log.id.partition.to_string()) else { continue };
+            let topic = &*log.id.partition.topic;
+            for window in &mut partition.windows {
+                let Some(root) = self.root_cause(index, topic, window) else { continue };
+                let cause = root.kind();
+                let known = remedies.iter().position(|one| one.topic == topic && one.cause == cause);
+                let at = known.unwrap_or_else(|| {
+                    let remedy = self.of_outage(cause, topic).unwrap_or_default();
+                    remedies.push(OutageRemedy { topic: topic.to_owned(), cause, remedy });
+                    remedies.len() - 1
+                });
+                (window.cause, window.reason) = (Some(cause), root.to_string());
+                window.advice = remedies[at].remedy.advice();
+            }
+        }
+        remedies
+    }
+
+    fn root_cause(&self, log: usize, topic: &str, window: &Window) -> Option<RootCause> {
+        let (from, to) = (Instant(window.from_us), Instant(window.to_us));
+        let producers = || self.model.config().producers.iter().filter(|one| one.topic == topic);
+        let needs_isr = producers().next().is_none() || producers().any(|one| one.acks == Acks::All);
+        self.causes.outages.root_cause([log], (from, to), needs_isr).or_else(|| {
+            let throttled =
+                producers().filter(|one| self.model.client(one.host).throttled_until > Some(from));
+            let quotas = throttled.flat_map(|one| self.model.config().quotas_of(one.host));
+            let rates = quotas.filter(|(name, rate)| *name == PRODUCER_RATE && **rate > 0);
+            rates.map(|(_, rate)| RootCause::Throttled(*rate)).min()
+        })
+    }
+
+    pub(super) fn of_failed_send(&self, limit: &Limit, topic: &str) -> Option<Remedy> {
+        let size = self.highest(|limits| limits.max_record_bytes.max(limits.batch_size));
+        let change = match limit {
+            Limit::DeliveryTimeout { ms, delay } => {
+                return self.of_timeout(("delivery.timeout.ms", *ms), *delay, topic);
+            }
+            Limit::MaxBlock { ms, delay } => return self.of_timeout(("max.block.ms", *ms), *delay, topic),
+            Limit::Retries { delay, .. } => return self.of_retries(*delay, topic),
+            Limit::RequestSize(_) | Limit::BufferMemory(_) | Limit::MessageSize => {
+                return Some(self.larger_records(topic));
+            }
+            Limit::SegmentSize => topics("segment.bytes", size.next_multiple_of(MIN_SEGMENT_BYTES)),
+            Limit::Timestamp => topics("message.timestamp.type", "LogAppendTime"),
+            _ => return None,
+        };
+        Some(Remedy::of([change]))
+    }
+
+    /// Returns a higher value for every size limit that the largest record exceeds.
+    fn larger_records(&self, topic: &str) -> Remedy {
+        let size = self.highest(|limits| limits.max_record_bytes);
+        let limit = size.next_multiple_of(MIN_SEGMENT_BYTES);
+        let producers = || self.model.config().producers.iter().map(|one| one.limits);
+        let mut configs = self.model.past_topic_configs(topic).iter();
+        let changes = [
+            producers().any(|own| own.max_request_size < size).then(|| clients("max.request.size", limit)),
+            producers().any(|own| own.buffer_memory < size).then(|| clients("buffer.memory", 32 * limit)),
+            configs
+                .any(|own| (own.max_message_bytes as u64) < size)
+                .then(|| topics("max.message.bytes", limit)),
+        ];
+        Remedy::of(changes.into_iter().flatten())
+    }
+
+    /// Returns the remedy for the root cause, or else a timeout that outlasts the outage.
+    fn of_timeout(
+        &self,
+        (name, ms): (&'static str, u128),
+        delay: Option<Delay>,
+        topic: &str,
+    ) -> Option<Remedy> {
+        let longer = self.sufficient_timeout(topic).filter(|sufficient| *sufficient > ms);
+        let timeout = match delay {
+            Some(Delay::TopicDeleted) => None,
+            Some(Delay::Outage(root)) => match self.of_outage(root.kind(), topic) {
+                Some(remedy) => return Some(remedy),
+                None => longer,
+            },
+            // Without an outage, the producer may be writing more than the cluster can take.
+            None => longer.filter(|_| ms < DELIVERY_TIMEOUT_MS / 2),
+        };
+        let trade_off = Some("sends wait until the outage ends".to_owned());
+        Some(Remedy::Changes { changes: vec![clients(name, timeout?)], trade_off })
+    }
+
+    fn of_retries(&self, delay: Option<Delay>, topic: &str) -> Option<Remedy> {
+        let Some(timeout) = self.sufficient_timeout(topic) else {
+            let Delay::Outage(root) = delay? else { return None };
+            return self.of_outage(root.kind(), topic);
+        };
+        let mut producers = self.model.config().producers.iter();
+        let is_short = producers.any(|one| one.limits.delivery_timeout.as_millis() < timeout);
+        let timeout = is_short.then(|| clients("delivery.timeout.ms", timeout));
+        Some(Remedy::of([clients("retries", i32::MAX)].into_iter().chain(timeout)))
+    }
+
+    /// Returns a timeout, in milliseconds, that outlasts every outage of the run. Returns `None` if an outage
+    /// of the topic never ended, or if a transaction would time out first.
+    fn sufficient_timeout(&self, topic: &str) -> Option<u128> {
+        let (model, config) = (self.model, self.model.config());
+        let mut logs = model.logs_of(topic).filter_map(|log| model.index_of(&log.id));
+        let mut producers = config.producers.iter().filter(|one| one.topic == topic);
+        let is_possible = logs.all(|log| self.causes.outages.is_available(log))
+            && !model.is_topic_deleted(topic)
+            && producers.all(|one| one.transactional_id.is_none());
+        let outage = self.longest_outage.unwrap_or(model.now() - Instant::ZERO);
+        let recovery = self.highest(|limits| limits.request_timeout).as_millis();
+        let ms = outage.as_millis() * 3 / 2 + recovery + config.max_clock_gain.as_millis();
+        Some(ms.next_multiple_of(DELIVERY_TIMEOUT_MS)).filter(|ms| is_possible && *ms <= i32::MAX as u128)
+    }
+
+    pub(super) fn of_outage(&self, cause: OutageCause, topic: &str) -> Option<Remedy> {
+        let suggest = |text: &str| Some(Remedy::Suggestion(text.to_owned()));
+        match cause {
+            OutageCause::NoQuorum => suggest(
+                "more controllers or another placement, so that a majority stays running and connected",
+            ),
+            OutageCause::NoEligibleReplica | OutageCause::BelowMinIsr => {
+                self.enough_replicas(topic).map(|change| Remedy::of([change]))
+            }
+            OutageCause::DiskFull => self
+                .size_limit()
+                .or_else(|| suggest("larger disks, or retention.bytes on the largest topics")),
+            OutageCause::SlowDisk => suggest("moving the replicas off the slow disk"),
+            OutageCause::Throttled => Some(Remedy::of([Change::NoQuota(PRODUCER_RATE)])),
+            OutageCause::LeaderUnreachable | OutageCause::FollowerUnreachable => None,
+        }
+    }
+
+    /// Returns the change that leaves the minimum ISR available while the most brokers are stopped. Network
+    /// faults can shrink an ISR of any size, so there is none for a plan that has them.
+    fn enough_replicas(&self, name: &str) -> Option<Change> {
+        let (config, outages) = (self.model.config(), &self.causes.outages);
+        let spec = config.topics.get(name)?;
+        if config.outline.has_other_faults || config.outline.targets_all_replicas || outages.has_lost_majority
+        {
+            return None;
+        }
+        let (replicas, min_isr) = (spec.replication_factor as usize, usize::try_from(spec.min_isr).ok()?);
+        let (brokers, out) = (outages::brokers(self.model).count(), outages.most_brokers_out);
+        let topic = name.to_owned();
+        if min_isr + out <= replicas {
+            None
+        } else if out > 0 && outages.removed_brokers.len() == out && replicas + out <= brokers {
+            Some(Change::Reassign(outages.removed_brokers.iter().map(|node| node.0 as u32).collect()))
+        } else if replicas >= out + 2 {
+            Some(Change::MinIsr { topic, count: replicas - out })
+        } else {
+            let count = (min_isr + out).max(brokers.min(3));
+            (count <= brokers).then_some(Change::Replicas { topic, count, needs_brokers: false })
+        }
+    }
+
+    /// Returns the retention that keeps the fastest-growing topic within half of the smallest disk. A quarter
+    /// is left for the other topics, and an eighth for what is written between two retention checks.
+    fn size_limit(&self) -> Option<Remedy> {
+        let config = self.model.config();
+        let (disk, rates) = (config.outline.disk_bytes?, &config.outline.write_rates);
+        let (topic, rate) = rates.iter().max_by_key(|(_, rate)| **rate)?;
+        let total: u64 = rates.values().sum();
+        let others = (total - rate).saturating_mul((self.model.now() - Instant::ZERO).as_secs());
+        // A partition may exceed retention.bytes by one segment.
+        let share = (disk / 4).checked_div(self.model.partition_count(topic) as u64)?;
+        let bytes = (share - share % MIN_SEGMENT_BYTES).min(DEFAULT_SEGMENT_BYTES);
+        let time_to_fill = Duration::from_secs(disk / total);
+        let interval = Duration::from_secs(disk / total / 8);
+        let deletes = self.model.past_topic_configs(topic).iter().all(|one| one.cleanup_policy.deletes);
+        if bytes == 0 || interval.is_zero() || others > disk / 4 || !deletes {
+            return None;
+        }
+        let (node, ms) = (config.settings.nodes.first()?, interval.as_millis());
+        let changes = [
+            Some(Change::SizeLimit { topic: topic.clone(), bytes }),
+            (node.retention_check_interval > interval)
+                .then(|| brokers("log.retention.check.interval.ms", ms)),
+            (node.initial_task_delay > time_to_fill - interval)
+                .then(|| brokers("log.initial.task.delay.ms", ms)),
+        ];
+        let trade_off = Some(format!("older records of {topic} are deleted"));
+        Some(Remedy::Changes { changes: changes.into_iter().flatten().collect(), trade_off })
+    }
+}

@@ -1,0 +1,71 @@
+//! Remedies for lost committed records and metadata.
+
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use engine::history::Acks;
+
+use super::{Remedies, clients, topics};
+use crate::causes::cause::{LossReason, LossRemedy};
+use crate::causes::outages::brokers;
+use crate::{Change, Remedy};
+
+const UNCLEAN_ELECTIONS: &str = "unclean.leader.election.enable";
+
+impl Remedies<'_> {
+    pub(super) fn of_loss(&self, reason: LossReason) -> Option<Remedy> {
+        let unclean_requests = self.model.config().unclean_requests.len();
+        match reason {
+            LossReason::UncleanElection => Some(Remedy::of([topics(UNCLEAN_ELECTIONS, false)])),
+            LossReason::RequestedElection { log, copies } if unclean_requests == 1 => Some(Remedy::Changes {
+                changes: self.more_copies(log, copies, false)?,
+                trade_off: Some("writes stop while fewer replicas are in sync".to_owned()),
+            }),
+            LossReason::RequestedElection { .. } | LossReason::MinIsrRaised => None,
+            LossReason::LastInSync { remedy, .. }
+            | LossReason::AllCopies { remedy, .. }
+            | LossReason::LastKnownLeader { remedy, .. } => match remedy {
+                LossRemedy::Flush => Some(Remedy::of([topics("flush.messages", 1)])),
+                LossRemedy::Copies { log, copies } if unclean_requests == 0 => {
+                    self.more_copies(log, copies, true).map(Remedy::of)
+                }
+                _ => None,
+            },
+        }
+    }
+
+    /// Returns the changes with which every committed record has at least this many copies, one of them on a
+    /// broker that stays eligible to lead (KIP-966).
+    fn more_copies(&self, log: usize, copies: usize, may_add_replicas: bool) -> Option<Vec<Change>> {
+        let (model, config, log) = (self.model, self.model.config(), self.model.log(log));
+        let (topic, replicas) = (log.id.partition.topic.to_string(), log.partition.as_ref()?.replicas.len());
+        let is_configurable = config.topics.contains_key(&topic) || topic.starts_with("__");
+        if config.outline.changes_replication || !is_configurable {
+            return None;
+        }
+        let copies = copies.max(self.causes.outages.unclean_brokers.len() + 1);
+        let mut changes = Vec::new();
+        if copies > replicas {
+            let needs_brokers = copies >= brokers(model).count();
+            let grows_faults =
+                config.outline.targets_all_replicas || needs_brokers && config.outline.targets_all_nodes;
+            if !may_add_replicas || grows_faults {
+                return None;
+            }
+            changes.push(Change::Replicas { topic: topic.clone(), count: copies + 1, needs_brokers });
+        }
+        let is_unclean = model.past_topic_configs(&topic).iter().any(|one| one.unclean_leader_election);
+        let has_weak_acks = config.producers.iter().any(|one| one.topic == topic && one.acks != Acks::All);
+        changes.push(Change::MinIsr { topic, count: copies });
+        changes.extend((!model.cluster().has_elr()).then_some(Change::Feature(ELIGIBLE_LEADER_REPLICAS)));
+        changes.extend(is_unclean.then(|| topics(UNCLEAN_ELECTIONS, false)));
+        changes.extend(has_weak_acks.then(|| clients("acks", "all")));
+        Some(changes)
+    }
+
+    /// Returns the remedy for the loss of the only controller's disk. Other faults can make a larger quorum
+    /// lose metadata too (KIP-853).
+    pub(super) fn of_lost_metadata(&self) -> Option<Remedy> {
+        let outline = &self.model.config().outline;
+        (!outline.has_other_faults && !outline.targets_all_nodes)
+            .then(|| Remedy::of([Change::Controllers(3)]))
+    }
+}

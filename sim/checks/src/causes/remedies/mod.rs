@@ -1,0 +1,162 @@
+//! Chooses the remedy for each anomaly and outage. This happens at the end of the run, because a remedy must
+//! be sufficient for all of the run's faults. Soak tests apply each one and run the plan again.
+//!
+//! | file | remedies for |
+//! |---|---|
+//! | `mod.rs` | causes that one setting removes |
+//! | `durability.rs` | lost committed records and metadata |
+//! | `availability.rs` | outages and failed sends |
+
+mod availability;
+mod durability;
+
+use broker::time::{Duration, Instant};
+use engine::history::Acks;
+
+use super::Causes;
+use super::cause::{
+    AbortReason, BlockReason, Carryover, Cause, ClientSetting, Expiry, ResetTrigger, RetentionRule, StaleRole,
+};
+use crate::{Change, Measurements, Model, NotIdempotent, Remedy, SendLimits};
+
+const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
+
+/// The default of `delete.retention.ms` and `producer.id.expiration.ms`.
+const DAY: Duration = Duration::from_secs(86_400);
+
+/// Chooses remedies for a run that has ended.
+pub struct Remedies<'a> {
+    causes: &'a Causes,
+    model: &'a Model,
+    /// The longest write outage of the run, if there was one.
+    longest_outage: Option<Duration>,
+}
+
+fn clients(name: &'static str, value: impl ToString) -> Change {
+    Change::Clients(name, value.to_string())
+}
+
+fn topics(name: &'static str, value: impl ToString) -> Change {
+    Change::Topics(name, value.to_string())
+}
+
+fn brokers(name: &'static str, value: impl ToString) -> Change {
+    Change::Brokers(name, value.to_string())
+}
+
+impl<'a> Remedies<'a> {
+    /// Prepares to choose remedies, from the state and the measurements at the end of a run.
+    pub fn new(causes: &'a Causes, model: &'a Model, measurements: &Measurements) -> Remedies<'a> {
+        let windows = measurements.availability.values().flat_map(|partition| &partition.windows);
+        let longest_outage = windows.map(|window| Duration::from_micros(window.to_us - window.from_us)).max();
+        Remedies { causes, model, longest_outage }
+    }
+
+    /// Returns the remedy for the anomalies that a cause has produced in a topic.
+    pub fn of_cause(&self, cause: &Cause, topic: &str) -> Remedy {
+        let remedy = match cause {
+            Cause::DeletedByRequest(_)
+            | Cause::Repartitioned(_)
+            | Cause::Blocked(BlockReason::OutputDeleted(_)) => Some(Remedy::Unavoidable),
+            Cause::CommittedSuffixLost(reason) => self.of_loss(*reason),
+            Cause::MetadataLost { controllers: 1, .. } => self.of_lost_metadata(),
+            Cause::SendFailed(failure) => self.of_failed_send(&failure.limit, topic),
+            Cause::SequenceReset(ResetTrigger::After(cause)) => Some(self.of_cause(cause, topic)),
+            Cause::ClientSetting(ClientSetting::NotIdempotent { .. }) => Some(self.idempotence()),
+            Cause::ClientSetting(ClientSetting::Aborted(AbortReason::Timeout { ms, .. })) => {
+                self.longer_transactions(*ms)
+            }
+            Cause::Blocked(BlockReason::OutOfService(_)) => {
+                cause.outage().and_then(|outage| self.of_outage(outage, topic))
+            }
+            Cause::Retention(rule) => Some(self.unlimited_retention(*rule)),
+            _ => self.single_change(cause).map(|change| Remedy::of([change])),
+        };
+        remedy.or_else(|| cause.text().suggestion.map(Remedy::Suggestion)).unwrap_or_default()
+    }
+
+    fn single_change(&self, cause: &Cause) -> Option<Change> {
+        Some(match cause {
+            Cause::WeakAck(_) => clients("acks", "all"),
+            Cause::TopicReplaced(_, Carryover::Assignment) => clients("group.protocol", "classic"),
+            Cause::StaleAuthority(StaleRole::LateJoin | StaleRole::UnpersistedMember)
+            | Cause::Blocked(BlockReason::StaticAssignment) => Change::DynamicMembers,
+            Cause::SequenceReset(ResetTrigger::TooManyInFlight) => clients(IN_FLIGHT, 1),
+            Cause::SequenceReset(ResetTrigger::Compaction) | Cause::StateExpired(Expiry::EpochStart) => {
+                topics("min.compaction.lag.ms", self.above_any_age(DAY / 24))
+            }
+            Cause::ClientSetting(ClientSetting::OffsetReset { expired_after: None, .. }) => {
+                clients("auto.offset.reset", "earliest")
+            }
+            Cause::ClientSetting(ClientSetting::OffsetReset { .. })
+            | Cause::StateExpired(Expiry::Offsets { .. }) => {
+                brokers("offsets.retention.minutes", self.above_any_age(DAY * 7) / 60_000)
+            }
+            Cause::ClientSetting(ClientSetting::Partitioners(_)) => clients("partitioner", "murmur2_random"),
+            Cause::ClientSetting(ClientSetting::EarlyCommit) => clients("enable.auto.commit", false),
+            Cause::ClientSetting(ClientSetting::ReadUncommitted) => {
+                clients("isolation.level", "read_committed")
+            }
+            Cause::ClientSetting(ClientSetting::AtLeastOnce | ClientSetting::ZombieWrite { .. }) => {
+                clients("processing.guarantee", "exactly_once_v2")
+            }
+            Cause::StateExpired(Expiry::Producer { .. }) => {
+                brokers("producer.id.expiration.ms", i32::try_from(self.above_any_age(DAY)).ok()?)
+            }
+            Cause::StateExpired(Expiry::Tombstone { .. } | Expiry::Marker) => {
+                topics("delete.retention.ms", self.above_any_age(DAY))
+            }
+            Cause::Blocked(BlockReason::FeatureOff(name)) => Change::Feature(name),
+            Cause::Blocked(BlockReason::Quota(name, _)) => Change::NoQuota(name),
+            _ => return None,
+        })
+    }
+
+    /// Returns every change that the producers need to be idempotent (KAFKA-13598).
+    fn idempotence(&self) -> Remedy {
+        let config = self.model.config();
+        let all = || config.producers.iter();
+        let is_disabled = all().any(|one| one.not_idempotent == Some(NotIdempotent::Disabled));
+        let changes = [
+            is_disabled.then(|| clients("enable.idempotence", true)),
+            all().any(|one| one.acks != Acks::All).then(|| clients("acks", "all")),
+            all().any(|one| one.limits.retries == 0).then(|| clients("retries", i32::MAX)),
+            (config.outline.max_in_flight > 5).then(|| clients(IN_FLIGHT, 5)),
+        ];
+        Remedy::of(changes.into_iter().flatten())
+    }
+
+    /// Returns a `transaction.timeout.ms` that outlasts the run, with the broker limit that allows it.
+    fn longer_transactions(&self, current_ms: u128) -> Option<Remedy> {
+        let config = self.model.config();
+        let allowed = config.settings.nodes.first()?.transaction_max_timeout_ms as u128;
+        let run = (self.model.now() - Instant::ZERO).as_millis() + config.max_clock_gain.as_millis();
+        let ms = (run.max(current_ms) + 1)
+            .checked_next_multiple_of(allowed)
+            .filter(|ms| *ms <= i32::MAX as u128)?;
+        let mut changes = vec![clients("transaction.timeout.ms", ms)];
+        changes.extend((ms > allowed).then(|| brokers("transaction.max.timeout.ms", ms)));
+        let trade_off = Some("read_committed consumers wait while a transaction is open".to_owned());
+        Some(Remedy::Changes { changes, trade_off })
+    }
+
+    fn unlimited_retention(&self, rule: RetentionRule) -> Remedy {
+        let name = if matches!(rule, RetentionRule::Bytes(_)) { "retention.bytes" } else { "retention.ms" };
+        let trade_off = self.model.config().outline.disk_bytes.map(|_| "the disks may fill up".to_owned());
+        Remedy::Changes { changes: vec![topics(name, -1)], trade_off }
+    }
+
+    /// Returns a multiple of `unit`, in milliseconds, above the age that anything in this run can appear to
+    /// have.
+    fn above_any_age(&self, unit: Duration) -> u128 {
+        let config = self.model.config();
+        let behind = self.highest(|limits| limits.timestamps_behind);
+        let parts = [config.time_limit, config.max_clock_gain.max(config.max_clock_skew), behind];
+        (parts.iter().map(Duration::as_millis).sum::<u128>() + 1).next_multiple_of(unit.as_millis())
+    }
+
+    /// Returns the highest value that any producer has for a limit.
+    fn highest<T: Ord + Default>(&self, limit: fn(&SendLimits) -> T) -> T {
+        self.model.config().producers.iter().map(|one| limit(&one.limits)).max().unwrap_or_default()
+    }
+}

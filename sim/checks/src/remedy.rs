@@ -1,0 +1,131 @@
+//! Remedies as typed values. Both the printed advice and the change to a scenario that tests it are derived
+//! from them.
+
+use std::fmt;
+
+use engine::plan::ReplicationKeys;
+use reports::model::{Advice, OutageCause};
+
+/// What can be done about an anomaly or an outage.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Remedy {
+    /// No remedy is known to be sufficient for the faults of this run.
+    #[default]
+    Unknown,
+    /// The anomaly is the direct effect of a request.
+    Unavoidable,
+    /// A change to the application, the hardware or the procedure. It is not tested.
+    Suggestion(String),
+    /// These changes together prevent it. `trade_off` says what happens instead.
+    Changes { changes: Vec<Change>, trade_off: Option<String> },
+}
+
+/// One change to a deployment. Configs are given by name and value.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Change {
+    /// A config of the clients that have it.
+    Clients(&'static str, String),
+    /// A config of all topics, internal ones included.
+    Topics(&'static str, String),
+    /// A config of all brokers.
+    Brokers(&'static str, String),
+    /// `retention.bytes` and `segment.bytes` of one topic.
+    SizeLimit { topic: String, bytes: u64 },
+    /// The minimum ISR of one topic.
+    MinIsr { topic: String, count: usize },
+    /// The replication factor of one topic. `needs_brokers` is set if the cluster must grow to that size.
+    Replicas { topic: String, count: usize, needs_brokers: bool },
+    /// No replicas on the brokers with these ids.
+    Reassign(Vec<u32>),
+    /// The number of controllers.
+    Controllers(usize),
+    /// This feature at level 1.
+    Feature(&'static str),
+    /// No quota of this name.
+    NoQuota(&'static str),
+    /// No static group membership.
+    DynamicMembers,
+}
+
+/// The remedy for the write outages of one topic that have the same root cause.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OutageRemedy {
+    /// The topic.
+    pub topic: String,
+    /// The root cause.
+    pub cause: OutageCause,
+    /// What can be done about it.
+    pub remedy: Remedy,
+}
+
+impl Remedy {
+    pub(crate) fn of(changes: impl IntoIterator<Item = Change>) -> Remedy {
+        Remedy::Changes { changes: changes.into_iter().collect(), trade_off: None }
+    }
+
+    /// Returns the changes that are claimed to prevent the anomaly; empty if there is no such claim.
+    pub fn changes(&self) -> &[Change] {
+        match self {
+            Remedy::Changes { changes, .. } => changes,
+            _ => &[],
+        }
+    }
+
+    /// Returns whether both remedies begin with a change of the same setting, whatever its value.
+    pub fn changes_same_setting(&self, other: &Remedy) -> bool {
+        use Change::{Brokers, Clients, Topics};
+        match (self.changes().first(), other.changes().first()) {
+            (
+                Some(Clients(own, _) | Topics(own, _) | Brokers(own, _)),
+                Some(Clients(name, _) | Topics(name, _) | Brokers(name, _)),
+            ) => own == name,
+            (Some(own), Some(other)) => std::mem::discriminant(own) == std::mem::discriminant(other),
+            _ => false,
+        }
+    }
+
+    /// Describes the changes, if there are any: `replication.factor=3 with min.insync.replicas=2`.
+    pub fn prevented_by(&self) -> Option<String> {
+        let (first, rest) = self.changes().split_first()?;
+        let rest: Vec<String> = rest.iter().map(Change::to_string).collect();
+        Some(if rest.is_empty() { first.to_string() } else { format!("{first} with {}", rest.join(" and ")) })
+    }
+
+    /// Returns the remedy as reports give it.
+    pub fn advice(&self) -> Advice {
+        let mut advice = Advice { prevented_by: self.prevented_by(), ..Advice::default() };
+        match self {
+            Remedy::Unknown => {}
+            Remedy::Unavoidable => advice.is_unavoidable = true,
+            Remedy::Suggestion(text) => advice.suggestion = Some(text.clone()),
+            Remedy::Changes { trade_off, .. } => advice.trade_off.clone_from(trade_off),
+        }
+        advice
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Change::Clients(name, value) | Change::Topics(name, value) | Change::Brokers(name, value) => {
+                write!(f, "{name}={value}")
+            }
+            Change::SizeLimit { topic, bytes } => {
+                write!(f, "retention.bytes={bytes} and segment.bytes={bytes} on {topic}")
+            }
+            Change::MinIsr { topic, count } => write!(f, "{}={count}", ReplicationKeys::of(topic).min_isr),
+            Change::Replicas { topic, count, needs_brokers } => {
+                write!(f, "{}={count}", ReplicationKeys::of(topic).factor)?;
+                if *needs_brokers { write!(f, " on {count} brokers") } else { Ok(()) }
+            }
+            Change::Reassign(brokers) => {
+                let names: Vec<String> = brokers.iter().map(|id| format!("broker-{id}")).collect();
+                write!(f, "reassigning all replicas away from {} first", names.join(", "))
+            }
+            Change::Controllers(count) => write!(f, "a quorum of {count} controllers"),
+            Change::Feature(name) => write!(f, "{name}=1"),
+            Change::NoQuota(name) => write!(f, "removing the {name} quota"),
+            Change::DynamicMembers => f.write_str("a group without group.instance.id"),
+        }
+    }
+}

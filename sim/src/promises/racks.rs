@@ -1,0 +1,105 @@
+//! The rules for the failure of a whole rack, zone or site. They apply only to clusters that have racks.
+
+use reports::model::CauseKind::{CommittedSuffixLost, MetadataLost};
+use reports::model::FailureMode::{self, RackLoss, RackOutage};
+
+use super::rules::{Rule, Setting};
+use super::settings::{Log, Quorum};
+use crate::history::Acks;
+use crate::plan::{HostId, Plan, PlannedTopic, ReplicationKeys};
+
+/// The failure modes that need racks.
+pub(super) const FAILURE_MODES: [FailureMode; 2] = [RackOutage, RackLoss];
+
+/// Returns the largest number of these hosts that share a rack.
+pub(super) fn most_in_one_rack(plan: &Plan, hosts: &[HostId]) -> usize {
+    let counts = plan.racks.values().map(|rack| hosts.iter().filter(|host| rack.contains(host)).count());
+    counts.max().unwrap_or(0)
+}
+
+/// Returns the number of these hosts that are in no rack.
+pub(super) fn without_rack(plan: &Plan, hosts: &[HostId]) -> usize {
+    hosts.iter().filter(|host| plan.racks.values().all(|rack| !rack.contains(host))).count()
+}
+
+/// Returns the most replicas that a partition of the topic can have in one rack.
+pub(super) fn most_replicas_in_one_rack(plan: &Plan, topic: &PlannedTopic) -> usize {
+    let mut brokers = plan.brokers();
+    if let Some(assignment) = &topic.assignment {
+        let hosts =
+            |ids: &[u32]| Vec::from_iter(ids.iter().filter_map(|id| brokers.get(*id as usize).copied()));
+        return assignment.iter().map(|ids| most_in_one_rack(plan, &hosts(ids))).max().unwrap_or(0);
+    }
+    // The controller takes one broker from each rack in turn (KIP-36). Brokers without a rack count as one.
+    brokers.retain(|broker| !plan.standby.contains(broker));
+    let sizes = plan.racks.values().map(|rack| brokers.iter().filter(|host| rack.contains(host)).count());
+    let sizes: Vec<usize> = sizes.chain([without_rack(plan, &brokers)]).collect();
+    let placed = |turns: usize| sizes.iter().map(|size| turns.min(*size)).sum::<usize>();
+    let largest = most_in_one_rack(plan, &brokers);
+    (1..largest).find(|turns| placed(*turns) >= topic.replication_factor as usize).unwrap_or(largest)
+}
+
+/// The rules for the placement of replicas.
+pub(super) const LOGS: &[Rule<Log>] = &[
+    Rule {
+        modes: &[RackOutage],
+        effect: "cannot be written until the rack is back",
+        setting: |log| {
+            let needed = if log.writer.config.acks == Acks::All { log.min_isr } else { 1 };
+            (log.replicas < log.most_in_rack + needed).then(|| (placement(log), three_racks(log)))
+        },
+        causes: &[],
+        source: "KIP-36",
+    },
+    Rule {
+        modes: &[RackLoss],
+        effect: "may be lost, because all in-sync replicas can be in one rack",
+        setting: |log| {
+            let remedy = match log.most_in_rack < log.replicas {
+                true => format!("{}={}", log.replication_keys.min_isr, log.most_in_rack + 1),
+                false => three_racks(log),
+            };
+            (log.most_in_rack >= log.min_isr).then(|| (placement(log), remedy))
+        },
+        causes: &[CommittedSuffixLost],
+        source: "KIP-36, KIP-966",
+    },
+];
+
+/// The rules for the placement of controllers. One whose rack is not given may be in any rack.
+pub(super) const QUORUM: &[Rule<Quorum>] = &[
+    Rule {
+        modes: &[RackOutage],
+        effect: "cannot change while half of the controllers are down, so no leader can be elected",
+        setting: voters_in_one_rack,
+        causes: &[],
+        source: "KIP-595",
+    },
+    Rule {
+        modes: &[RackLoss],
+        effect: "may be lost with half of the controllers, and the others cannot form a quorum",
+        setting: voters_in_one_rack,
+        causes: &[MetadataLost],
+        source: "KIP-595, KIP-853",
+    },
+];
+
+fn placement(log: &Log) -> String {
+    let Log { most_in_rack, replicas, min_isr, replication_keys, .. } = log;
+    format!("{most_in_rack} of {replicas} replicas in one rack with {}={min_isr}", replication_keys.min_isr)
+}
+
+fn three_racks(log: &Log) -> String {
+    let ReplicationKeys { factor, min_isr } = log.replication_keys;
+    format!("{factor}=3 across 3 racks with {min_isr}=2")
+}
+
+/// Returns the placement of the controllers if the loss of one rack can leave them without a majority.
+fn voters_in_one_rack(quorum: &Quorum) -> Option<Setting> {
+    let Quorum { voters, most_in_rack, without_rack } = *quorum;
+    let because = match most_in_rack * 2 >= voters {
+        true => format!("{most_in_rack} of {voters} controllers in one rack"),
+        false => "controllers that [cluster] controller_racks does not place".to_owned(),
+    };
+    ((most_in_rack + without_rack) * 2 >= voters).then(|| (because, "3 controllers in 3 racks".to_owned()))
+}

@@ -1,0 +1,182 @@
+//! Applies the changes of a remedy to a scenario file.
+
+use broker::group::OFFSETS_TOPIC;
+use scenarios::Parsed;
+use scenarios::draft::Draft;
+
+use crate::checks::Change;
+use crate::language::LANGUAGE;
+use crate::plan::{Plan, PlannedTopic, ReplicationKeys};
+
+/// The tables of a scenario that describe clients.
+const CLIENT_TABLES: [&str; 5] = ["producer", "consumer", "group", "transform", "stream"];
+
+/// For each topic config that a remedy can set, the broker config that provides its default.
+const BROKER_DEFAULTS: [(&str, &str); 9] = [
+    ("delete.retention.ms", "log.cleaner.delete.retention.ms"),
+    ("flush.messages", "log.flush.interval.messages"),
+    ("max.message.bytes", "message.max.bytes"),
+    ("message.timestamp.type", "log.message.timestamp.type"),
+    ("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
+    ("retention.bytes", "log.retention.bytes"),
+    ("retention.ms", "log.retention.ms"),
+    ("segment.bytes", "log.segment.bytes"),
+    ("unclean.leader.election.enable", "unclean.leader.election.enable"),
+];
+
+/// Returns the plan of a scenario after these changes, or the reason why the result is invalid. `plan` is the
+/// plan before them.
+pub(super) fn changed_plan(parsed: &Parsed, plan: &Plan, changes: &[Change]) -> Result<Plan, String> {
+    let mut editor = Editor { draft: Draft::of(parsed), plan };
+    editor.draft.remove("sweep");
+    // A change may be valid only after the ones that follow it, as idempotence needs acks=all.
+    changes.iter().rev().for_each(|change| editor.apply(change));
+    build(&editor.draft, plan)
+}
+
+fn build(draft: &Draft, plan: &Plan) -> Result<Plan, String> {
+    let parsed = LANGUAGE.parse("remedy.toml", &draft.to_string()).map_err(|error| error.to_string())?;
+    Plan::build(&parsed, plan.seed).map_err(|error| error.to_string())
+}
+
+/// Formats the value of a config as TOML.
+fn toml(value: &str) -> String {
+    let is_bare = value.parse::<i64>().is_ok() || value.parse::<bool>().is_ok();
+    if is_bare { value.to_owned() } else { format!("{value:?}") }
+}
+
+struct Editor<'a> {
+    draft: Draft,
+    plan: &'a Plan,
+}
+
+impl<'a> Editor<'a> {
+    fn apply(&mut self, change: &Change) {
+        match change {
+            Change::Clients(name, value) => self.set_in_all(&CLIENT_TABLES, name, &toml(value)),
+            Change::Topics(name, value) => {
+                self.set_in_all(&["topic"], name, &toml(value));
+                self.overwrite(&format!(".config.{name}"), &toml(value));
+                if let Some((_, default)) = BROKER_DEFAULTS.iter().find(|(known, _)| known == name) {
+                    self.apply(&Change::Brokers(default, value.clone()));
+                }
+            }
+            Change::Brokers(name, value) => {
+                self.set_on_nodes(name, &toml(value));
+                self.overwrite(&format!(".config.{name}"), &toml(value));
+            }
+            Change::SizeLimit { topic, bytes } => {
+                let Some((table, _)) = self.topic(topic) else { return };
+                self.set(&format!("{table}.config.retention.bytes"), bytes);
+                self.set(&format!("{table}.config.segment.bytes"), bytes);
+            }
+            Change::MinIsr { topic, count } => match self.topic(topic) {
+                Some((table, _)) => self.set(&format!("{table}.config.min.insync.replicas"), count),
+                None if topic == OFFSETS_TOPIC => {
+                    self.set_on_nodes("min.insync.replicas", &count.to_string())
+                }
+                None => self.set_on_nodes(ReplicationKeys::of(topic).min_isr, &count.to_string()),
+            },
+            Change::Replicas { topic, count, .. } => self.set_replicas(topic, *count),
+            Change::Reassign(removed) => self.reassign(removed),
+            Change::Controllers(count) => {
+                if self.plan.voters().iter().any(|voter| self.plan.brokers().contains(voter)) {
+                    self.grow_to(*count);
+                }
+                self.set("cluster.controllers", count);
+            }
+            Change::Feature(name) => self.enable_feature(name),
+            Change::NoQuota(name) => self.overwrite(&format!(".quota.{name}"), "0"),
+            Change::DynamicMembers => self.overwrite(".static", "false"),
+        }
+    }
+
+    fn set(&mut self, path: &str, value: impl ToString) {
+        self.draft.set(path, &value.to_string());
+    }
+
+    /// Sets a config, unless the table does not accept it.
+    fn set_if_valid(&mut self, table: &str, name: &str, value: &str) {
+        let (mut changed, path) = (self.draft.clone(), format!("{table}.config.{name}"));
+        changed.remove(&path);
+        changed.set(&path, value);
+        if LANGUAGE.parse("remedy.toml", &changed.to_string()).is_ok() {
+            self.draft = changed;
+        }
+    }
+
+    /// Sets a config in every element of these top-level lists that accepts it.
+    fn set_in_all(&mut self, lists: &[&str], name: &str, value: &str) {
+        for part in self.draft.parts().into_iter().filter(|part| part.depth() == 2) {
+            if part.path.split_once('.').is_some_and(|(list, _)| lists.contains(&list)) {
+                self.set_if_valid(&part.path, name, value);
+            }
+        }
+    }
+
+    fn set_on_nodes(&mut self, name: &str, value: &str) {
+        self.set(&format!("broker.config.{name}"), value);
+        self.set_if_valid("controller", name, value);
+    }
+
+    /// Replaces every value whose path has this ending, so that no override or operator undoes a change.
+    fn overwrite(&mut self, ending: &str, value: &str) {
+        for part in self.draft.parts().into_iter().filter(|part| part.path.ends_with(ending)) {
+            self.set(&part.path, value);
+        }
+    }
+
+    /// Returns the path and the plan of a topic, if the file declares it.
+    fn topic(&self, name: &str) -> Option<(String, &'a PlannedTopic)> {
+        let (index, topic) = self.plan.topics.iter().enumerate().find(|(_, topic)| topic.name == name)?;
+        Some((self.draft.get(&format!("topic.{index}"))?.path, topic))
+    }
+
+    fn grow_to(&mut self, brokers: usize) {
+        if brokers > self.plan.initial_broker_count() {
+            self.set("cluster.brokers", brokers);
+            self.set("cluster.controllers", self.plan.voters().len());
+        }
+    }
+
+    fn set_replicas(&mut self, name: &str, count: usize) {
+        self.grow_to(count);
+        let Some((table, topic)) = self.topic(name) else {
+            return self.set_on_nodes(ReplicationKeys::of(name).factor, &count.to_string());
+        };
+        self.set(&format!("{table}.replication_factor"), count);
+        if let Some(mut assignment) = topic.assignment.clone() {
+            for replicas in &mut assignment {
+                let others: Vec<u32> = (0..count as u32).filter(|id| !replicas.contains(id)).collect();
+                replicas.extend(others);
+                replicas.truncate(count);
+            }
+            self.set(&format!("{table}.assignment"), format!("{assignment:?}"));
+        }
+    }
+
+    /// Places the replicas of all declared topics on the remaining brokers.
+    fn reassign(&mut self, removed: &[u32]) {
+        let remaining = (0..self.plan.initial_broker_count() as u32).filter(|id| !removed.contains(id));
+        for topic in &self.plan.topics {
+            let Some((table, _)) = self.topic(&topic.name) else { continue };
+            let count = remaining.clone().count().min(topic.replication_factor as usize);
+            let replicas = |partition| remaining.clone().cycle().skip(partition).take(count).collect();
+            let assignment: Vec<Vec<u32>> = (0..topic.partitions as usize).map(replicas).collect();
+            self.set(&format!("{table}.replication_factor"), count);
+            self.set(&format!("{table}.assignment"), format!("{assignment:?}"));
+        }
+    }
+
+    fn enable_feature(&mut self, name: &str) {
+        let mut features = self.plan.features.clone();
+        features.insert(name.to_owned(), 1);
+        let levels: Vec<String> = features.iter().map(|(name, level)| format!("{name} = {level}")).collect();
+        self.set("cluster.features", format!("{{ {} }}", levels.join(", ")));
+        for part in self.draft.parts().into_iter().filter(|part| part.value == toml(name)) {
+            if let Some(fault) = part.path.strip_suffix(".update_feature.name") {
+                self.set(&format!("{fault}.update_feature.level"), 1);
+            }
+        }
+    }
+}

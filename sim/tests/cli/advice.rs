@@ -1,0 +1,120 @@
+//! The root causes and remedies that a run prints.
+
+use kafkasim::checks::{Change, Remedy};
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::remedies;
+use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::seed::Seed;
+use reports::model::OutageCause::{self, *};
+use scenarios::Parsed;
+
+use super::support::{directory, kafkasim, read, root};
+
+fn run(parsed: &Parsed) -> Outcome {
+    simulate(&Plan::build(parsed, Seed(1)).unwrap(), &RunSetup::kafka(), RunOptions::default())
+}
+
+fn shipped(name: &str) -> Parsed {
+    LANGUAGE.load(&root().join(format!("scenarios/{name}.toml"))).unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// Asserts that a scenario prints this remedy and no other, and that it works.
+fn assert_remedy(parsed: &Parsed, outage: Option<OutageCause>, remedy: Option<&str>) {
+    let outcome = run(parsed);
+    let losses = outcome.losses();
+    assert!(losses.iter().any(|(_, loss)| loss.outage == outage), "expected {outage:?}, got {losses:#?}");
+    let tests = remedies::test_all(parsed, &outcome);
+    let results: Vec<_> = tests.iter().map(|test| (test.remedy.as_str(), test.failure.as_deref())).collect();
+    assert_eq!(results, Vec::from_iter(remedy.map(|remedy| (remedy, None))));
+}
+
+#[test]
+fn full_disks_need_retention_on_the_topic_that_fills_them() {
+    let remedy = "retention.bytes=1048576 and segment.bytes=1048576 on clicks with log.retention.check.interval.ms=5000";
+    assert_remedy(&shipped("deployments/one-topic-fills-every-disk"), Some(DiskFull), Some(remedy));
+}
+
+#[test]
+fn a_rolling_restart_needs_a_third_replica() {
+    let parsed = shipped("deployments/patching-with-two-replicas");
+    assert_remedy(&parsed, Some(BelowMinIsr), Some("replication.factor=3"));
+}
+
+#[test]
+fn removed_brokers_need_a_reassignment() {
+    let remedy = "reassigning all replicas away from broker-3, broker-4, broker-5 first";
+    assert_remedy(
+        &shipped("deployments/scale-down-without-reassignment"),
+        Some(NoEligibleReplica),
+        Some(remedy),
+    );
+}
+
+#[test]
+fn the_loss_of_a_site_needs_an_in_sync_replica_in_the_other() {
+    assert_remedy(&shipped("deployments/stretch-two-and-a-half"), None, Some("min.insync.replicas=3"));
+}
+
+/// Returns a scenario with one partition on these brokers, and one fault that lasts 12 seconds.
+fn with_fault(replicas: &str, fault: &str) -> String {
+    format!(
+        "format = 1
+         name = 'a'
+         topic = [{{ name = 't', assignment = [{replicas}] }}]
+         producer = [{{ topic = 't', rate = '2/s', config = {{ request.timeout.ms = 1000, delivery.timeout.ms = 5000 }} }}]
+         phase = [{{ name = 'run', for = '20s' }}]
+         fault = [{{ at = '6s', for = '12s', {fault} }}]"
+    )
+}
+
+#[test]
+fn the_remedy_for_expired_sends_fits_the_root_cause() {
+    let timeout = Some("delivery.timeout.ms=120000");
+    for (replicas, fault, cause, remedy) in [
+        ("[0, 1, 2]", "pause = 'broker(0) + broker(1)'", NoQuorum, None),
+        ("[0]", "pause = 'broker(0)'", NoEligibleReplica, Some("replication.factor=3")),
+        ("[0, 1, 2]", "partition = { isolate = 'clients' }", LeaderUnreachable, timeout),
+        ("[0, 1, 2]", "pause = 'broker(1)'", FollowerUnreachable, timeout),
+    ] {
+        assert_remedy(&LANGUAGE.parse("a.toml", &with_fault(replicas, fault)).unwrap(), Some(cause), remedy);
+    }
+}
+
+#[test]
+fn an_outage_without_failed_sends_has_its_root_cause_in_every_format() {
+    let dir = directory(&[("a.toml", &with_fault("[0]", "pause = 'broker(0)'").replace("5000", "60000"))]);
+    let ended = kafkasim(dir.path(), &["run", "a.toml", "--html", "a.html"]);
+    let sentence = "no replica eligible to lead; replication.factor=3 prevents it";
+    assert!(Vec::from_iter(ended.out.split_whitespace()).join(" ").contains(sentence), "{ended:?}");
+    assert!(read(dir.path(), "a.html").contains(sentence));
+    assert!(read(dir.path(), "kafkasim-out/a/seed-1/report.json").contains("\"no-eligible-replica\""));
+}
+
+#[test]
+fn a_wrong_remedy_fails_its_test() {
+    let parsed = LANGUAGE.parse("a.toml", &with_fault("[0]", "partition = { isolate = 'clients' }")).unwrap();
+    let mut outcome = run(&parsed);
+    for loss in outcome.check_results.findings.iter_mut().flat_map(|finding| &mut finding.permitted) {
+        let changes = vec![Change::Clients("delivery.timeout.ms", "6000".to_owned())];
+        loss.remedy = Remedy::Changes { changes, trade_off: None };
+    }
+    let failure = remedies::test_all(&parsed, &outcome).remove(0).failure.unwrap_or_default();
+    assert!(failure.starts_with("expected no failed records in t") && failure.contains("=6000"), "{failure}");
+}
+
+/// Shipped scenarios have causes that random plans do not reach.
+#[test]
+#[ignore = "a campaign"]
+fn the_remedies_of_shipped_scenarios_work() {
+    let mut failures = Vec::new();
+    for folder in ["recipes", "deployments"] {
+        for file in scenarios::shipped::files(&root().join("scenarios").join(folder)).unwrap() {
+            let parsed = shipped(&format!("{folder}/{}", file.name));
+            let tests = remedies::test_all(&parsed, &run(&parsed)).into_iter();
+            failures
+                .extend(tests.filter(|test| test.failure.is_some()).map(|test| (file.name.clone(), test)));
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+}
