@@ -4,10 +4,12 @@
 use super::style::Tone;
 use super::timeline::{Entry, Priority};
 use super::{outage, verdict};
-use crate::model::{Anomaly, DropKind, PermittedAnomaly, Report, ResponsibleEvent};
+use crate::model::{Anomaly, DropKind, PermittedAnomaly, ProcessExit, Report, ResponsibleEvent};
 
 /// The number of faults that are kept for one anomaly, counted from the last.
 const FAULTS: usize = 3;
+/// The number of process exits that are kept, counted from the first.
+const EXITS: usize = 8;
 
 /// Adds the named events to `entries`, or raises their priority if they are already there.
 pub(super) fn add(report: &Report, entries: &mut Vec<Entry>) {
@@ -19,6 +21,7 @@ pub(super) fn add(report: &Report, entries: &mut Vec<Entry>) {
             None => entries.push(named),
         }
     }
+    add_operations(report, entries);
     for period in outage::named(report) {
         let of = |t_us, text| entry(t_us, None, period.partition, text);
         entries.push(of(period.from_us, format!("{} stop", period.what)));
@@ -26,6 +29,20 @@ pub(super) fn add(report: &Report, entries: &mut Vec<Entry>) {
             entries.push(of(period.to_us, format!("{} resume", period.what)));
         }
     }
+}
+
+/// Adds the first exit of each process, and keeps the permanent faults and the first kill by a liveness probe.
+fn add_operations(report: &Report, entries: &mut Vec<Entry>) {
+    let ids = report.operations.permanent_faults.iter().map(String::as_str).chain([ProcessExit::PROBE]);
+    for fault in ids.filter_map(|id| report.faults.iter().find(|fault| fault.id == id)) {
+        let known = entries.iter_mut().filter(|entry| entry.event == Some(fault.event));
+        known.for_each(|entry| entry.priority = Priority::Evidence);
+    }
+    let exits = report.operations.exits.iter().filter(|exit| exit.error != ProcessExit::PROBE);
+    entries.extend(exits.take(EXITS).filter_map(|exit| {
+        let detail = exit.detail.as_ref().map(|detail| format!(" ({detail})")).unwrap_or_default();
+        Some(entry(*exit.times_us.first()?, None, &exit.host, format!("exits with {}{detail}", exit.error)))
+    }));
 }
 
 fn entry(t_us: u64, event: Option<u64>, node: &str, description: String) -> Entry {

@@ -1,6 +1,6 @@
 //! Tests of what the summary says about applications, and of the limits of `[expect]`.
 
-use crate::support::{directory, kafkasim, read, root};
+use crate::support::{TINY, directory, kafkasim, read, root};
 
 /// Returns a scenario of `deployments/` with another `[expect]` table and without its variants.
 fn scenario(name: &str, expect: &str) -> String {
@@ -61,6 +61,16 @@ fn records_in_open_windows_are_counted() {
 fn the_timeline_has_the_truncation_that_lost_the_records() {
     let out = run(&read(&root(), "scenarios/recipes/P01-acks-one.toml"), 0);
     assert_has(&out, &["broker-0 truncates orders/0: offsets 100 to 199 are removed"]);
+}
+
+#[test]
+fn the_timeline_has_every_broker_that_a_full_disk_stopped() {
+    let full = r#"disk = { target = "brokers", mode = "full" }"#;
+    let text = TINY.replace(r#"pause = "leader(t/0)""#, full).replace(r#""1s""#, r#""2s""#);
+    let out = kafkasim(directory(&[("a.toml", &text)]).path(), &["run", "a.toml"]).out;
+    let count =
+        |words: &str| out.lines().filter(|line| line.starts_with("  ") && line.contains(words)).count();
+    assert!(count("  exits with") > 0 && count("  exits with") == count("  ! broker-"), "{out}");
 }
 
 #[test]
