@@ -70,11 +70,12 @@ fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
     }
     let happens = |anomaly: &Anomaly| lines.iter().any(|line| line.anomalies.contains_key(anomaly));
     if let Some(worst) = Anomaly::ALL.into_iter().find(happens) {
+        let subject = if worst == Anomaly::Unavailable { "processes or partitions" } else { "records" };
         let effect = if worst == Anomaly::Unread { "left unconsumed" } else { describe_anomaly(worst, true) };
         return (
             "PERMITTED",
             Tone::Warning,
-            format!("records can be {effect}, and the configuration allows it"),
+            format!("{subject} can be {effect}, and the configuration allows it"),
         );
     }
     if lines.iter().any(|line| line.internal_records_lost > 0) {

@@ -55,6 +55,7 @@ pub(super) fn section(report: &Report, style: &Style) -> String {
 fn exited(hosts: &str, exit: &ProcessExit) -> String {
     match exit.error.as_str() {
         ProcessExit::PROBE => format!("the liveness probe killed {hosts}"),
+        sentence if sentence.contains(' ') => format!("{hosts} exited ({sentence})"),
         error => format!("{hosts} exited with {error}"),
     }
 }

@@ -9,6 +9,7 @@ mod init;
 mod installed;
 mod jobs;
 mod museum;
+mod operations;
 mod output;
 mod page;
 mod promises;

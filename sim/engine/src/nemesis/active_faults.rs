@@ -211,6 +211,10 @@ impl ActiveFaults {
     /// Records that a machine's restart policy decides when it starts again.
     pub(super) fn leave_to_supervisor(&mut self, host: HostId) {
         self.supervised.insert(host);
+        // A pause ends with its process.
+        self.active_effects
+            .iter_mut()
+            .for_each(|effect| effect.undo.retain(|undo| *undo != Undo::Resume(host)));
     }
 
     pub(super) fn is_active(&self, fault: &str) -> bool {
