@@ -6,10 +6,12 @@
 
 mod catalogue;
 mod cleanup;
+mod data;
 mod delays;
 mod kind;
 mod migration;
 mod socket;
+mod throttle;
 
 use std::collections::BTreeMap;
 
@@ -21,13 +23,16 @@ use crate::time::Duration;
 
 pub use catalogue::{ConfigDef, InvalidConfig, check_configs, split_list};
 pub use cleanup::{CleanupPolicy, MILLION};
+pub use data::DataVolumes;
 pub use delays::{Delay, Delays};
 pub use kind::{CONTROLLERS, ConfigKind, ConfigRow, INT, LONG, LONG_OR_NONE, LONG_POSITIVE, POSITIVE};
 pub use migration::MigrationPolicy;
 pub use socket::SocketLimits;
+pub use throttle::{ThrottleSide, ThrottledReplicas};
 
 use cleanup::{byte_rate, cleanup_policy, ratio};
 use migration::migration_policy;
+use throttle::throttled_replicas;
 
 /// The error for an invalid config value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -69,6 +74,8 @@ pub struct NodeConfig {
     pub broker: BrokerConfig,
     /// The node's simulated processing delays.
     pub delays: Delays,
+    /// What determines the duration of log recovery and coordinator loading. With `None` they take no time.
+    pub data: Option<DataVolumes>,
     /// The known Kafka bugs that are injected into this node.
     pub defects: DefectSet,
 }
@@ -322,6 +329,16 @@ settings! {
         replica_fetch_response_max_bytes: i32 = int("replica.fetch.response.max.bytes", "10485760", "bytes", INT),
         /// Backoff of a follower after a failed fetch.
         replica_fetch_backoff: Duration = ms("replica.fetch.backoff.ms", "1000", "ms", INT),
+        /// Bytes per second above which a leader sends nothing to throttled replicas outside the ISR.
+        leader_throttled_rate: i64 = at_least_0("leader.replication.throttled.rate", "9223372036854775807", "bytes", LONG),
+        /// Bytes per second above which a broker stops fetching for throttled replicas that lag.
+        follower_throttled_rate: i64 = at_least_0("follower.replication.throttled.rate", "9223372036854775807", "bytes", LONG),
+        /// Number of samples over which throttled replication is measured.
+        replication_quota_window_num: i32 = positive("replication.quota.window.num", "11", "count", POSITIVE),
+        /// Length of one sample of throttled replication.
+        replication_quota_window_size_seconds: i32 = positive("replication.quota.window.size.seconds", "1", "seconds", POSITIVE),
+        /// Threads for each log directory that recover logs after an unclean stop.
+        recovery_threads: i32 = positive("num.recovery.threads.per.data.dir", "2", "count", POSITIVE),
         /// The log directories; the first also holds the metadata log.
         log_dirs: Vec<String> = paths("log.dirs", "null", "none", ConfigKind::List),
         /// The log directory to use if log.dirs is not set.
@@ -502,6 +519,10 @@ settings! {
         index_bytes: i32 = int("segment.index.bytes", "10485760", "bytes", ConfigKind::Int { min: 4, max: i32::MAX }),
         /// Bytes of log between two index entries.
         index_interval_bytes: i32 = int("index.interval.bytes", "4096", "bytes", INT),
+        /// Replicas that are throttled as leaders: PARTITION:BROKER pairs, or * for all.
+        leader_throttled_replicas: ThrottledReplicas = throttled_replicas("leader.replication.throttled.replicas", "", "none", ConfigKind::List),
+        /// Replicas that are throttled as followers: PARTITION:BROKER pairs, or * for all.
+        follower_throttled_replicas: ThrottledReplicas = throttled_replicas("follower.replication.throttled.replicas", "", "none", ConfigKind::List),
     }
 }
 
@@ -614,6 +635,8 @@ impl TopicConfig {
             delete_retention_ms: broker.delete_retention_ms,
             index_bytes: broker.index_bytes,
             index_interval_bytes: broker.index_interval_bytes,
+            leader_throttled_replicas: ThrottledReplicas::Listed(Vec::new()),
+            follower_throttled_replicas: ThrottledReplicas::Listed(Vec::new()),
             given: BTreeMap::new(),
         };
         for (name, value) in overrides {

@@ -10,6 +10,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::log::LogDir;
+use crate::time::Duration;
 use crate::trace::Observation;
 
 /// A connection as one side sees it. The two ends use different ids for the same connection.
@@ -201,4 +203,9 @@ pub trait Disk {
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<SyncToken, DiskError>;
     /// The whole content of a file, or `None` if there is none.
     fn read_file(&self, path: &str) -> Result<Option<Bytes>, DiskError>;
+    /// How long an append in this log directory blocks at present, because writeback cannot keep up. The node
+    /// waits that long before it calls [`Disk::append`].
+    fn append_delay(&self, _dir: LogDir) -> Duration {
+        Duration::ZERO
+    }
 }

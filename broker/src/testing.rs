@@ -32,6 +32,7 @@ pub fn node_config(node_id: NodeId) -> NodeConfig {
         features: VecMap::new(),
         broker: BrokerConfig::default(),
         delays: Default::default(),
+        data: None,
         defects: DefectSet::none(),
     }
 }

@@ -6,6 +6,7 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use crate::config::ThrottleSide;
 use crate::ids::*;
 use crate::time::Duration;
 
@@ -301,6 +302,24 @@ impl ProduceRejection {
     }
 }
 
+/// What a broker must read before it can serve requests.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Load {
+    /// The unflushed segments of its logs, after an unclean stop.
+    Logs,
+    /// The partition of an internal topic whose coordinator it has become.
+    Coordinator(TopicPartition),
+}
+
+impl std::fmt::Display for Load {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Load::Logs => f.write_str("log recovery"),
+            Load::Coordinator(partition) => write!(f, "loading {partition}"),
+        }
+    }
+}
+
 /// An event emitted by a node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Observation {
@@ -501,4 +520,13 @@ pub enum Observation {
     /// A broker compared a Produce request or a Fetch response of this size with a client's quota, and
     /// throttles the client for this time, which may be zero. Reported only while quotas are set.
     QuotaChecked { client_id: String, quota: &'static str, bytes: u64, throttle_time: Duration },
+
+    // ---- work that takes time in proportion to data ----
+    /// This broker's replication throttle of `rate` bytes per second delays a follower (KIP-73). Reported at
+    /// most once a second for each replica.
+    ReplicaThrottled { log: LogId, follower: NodeId, side: ThrottleSide, rate: i64 },
+    /// The broker has this many bytes to read, which will take `time`. Not reported below one second.
+    LoadStarted { load: Load, bytes: u64, time: Duration },
+    /// The broker has finished reading, or has given up because it no longer leads the partition.
+    LoadEnded { load: Load, is_finished: bool },
 }

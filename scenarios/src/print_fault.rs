@@ -178,10 +178,11 @@ fn admin_operation(operation: &Operation) -> Table {
     match operation {
         Operation::Elect { partition, kind } => of(partition).with("kind", keyword(kind)),
         Operation::MoveLeader { partition, to } => of(partition).with("to", quoted(to)),
-        Operation::Reassign { partition, replicas } => match replicas {
+        Operation::Reassign { partition, replicas, throttle } => match replicas {
             Replicas::Listed(ids) => of(partition).with("replicas", list(ids.iter().map(u32::to_string))),
             Replicas::Target(target) => of(partition).with("replicas", quoted(target)),
-        },
+        }
+        .text("throttle", &throttle.map(|rate| format!("{rate}B/s"))),
         Operation::Alter { whose, config } => {
             let resource = match whose {
                 AlterTarget::Topic(topic) => table("topic", quoted(topic)),

@@ -19,9 +19,8 @@
 //! leadership drops the shard, and the next leader loads it from its own log.
 //!
 //! Differs from Kafka: instead of one state with snapshots to roll back to, there are two copies of the
-//! state, one for written and one for committed records. A failed append changes neither. Loading takes no
-//! time, since page cache reads take none. There is no `group.coordinator.append.linger.ms`: each operation
-//! writes its own batch.
+//! state, one for written and one for committed records. A failed append changes neither. There is no
+//! `group.coordinator.append.linger.ms`: each operation writes its own batch.
 
 mod active;
 mod entry;

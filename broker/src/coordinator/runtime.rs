@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::active::LoadedShard;
 use super::entry::{Entry, WriteBatch};
-use crate::collections::VecMap;
+use crate::collections::{VecMap, VecSet};
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{LeaderEpoch, Offset, ProducerId};
 use crate::log::{BatchError, batches};
@@ -77,6 +77,7 @@ pub trait CoordinatorLog {
 pub struct CoordinatorRuntime<S: Shard, W> {
     empty: S,
     shards: VecMap<i32, LoadedShard<S, W>>,
+    loading: VecSet<i32>,
     defects: DefectSet,
 }
 
@@ -89,16 +90,24 @@ impl<S: Shard + Default, W> Default for CoordinatorRuntime<S, W> {
 impl<S: Shard, W> CoordinatorRuntime<S, W> {
     /// Creates a runtime with no partitions loaded. Every shard starts as a copy of `empty`.
     pub fn new(empty: S, defects: &DefectSet) -> Self {
-        CoordinatorRuntime { empty, shards: VecMap::new(), defects: defects.clone() }
+        CoordinatorRuntime { empty, shards: VecMap::new(), loading: VecSet::new(), defects: defects.clone() }
     }
 
     /// Returns the state of a loaded partition.
     ///
     /// # Errors
     ///
-    /// NOT_COORDINATOR if the partition is not loaded.
+    /// COORDINATOR_LOAD_IN_PROGRESS or NOT_COORDINATOR if the partition is not loaded.
     pub fn shard(&self, partition: i32) -> Result<&LoadedShard<S, W>, ErrorCode> {
-        self.shards.get(&partition).ok_or(ErrorCode::NotCoordinator)
+        self.shards.get(&partition).ok_or_else(|| match self.loading.contains(&partition) {
+            true => ErrorCode::CoordinatorLoadInProgress,
+            false => ErrorCode::NotCoordinator,
+        })
+    }
+
+    /// Marks a partition as loading, until the next election or resignation.
+    pub fn mark_loading(&mut self, partition: i32) {
+        self.loading.insert(partition);
     }
 
     /// Returns the partitions that this broker coordinates, in order.
@@ -145,6 +154,7 @@ impl<S: Shard, W> CoordinatorRuntime<S, W> {
     /// Unloads a partition that this broker no longer leads, and returns the operations that were waiting on
     /// it.
     pub fn on_resignation(&mut self, partition: i32) -> Vec<W> {
+        self.loading.remove(&partition);
         self.shards.remove(&partition).map(LoadedShard::into_waiting).unwrap_or_default()
     }
 

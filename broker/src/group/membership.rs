@@ -115,6 +115,11 @@ pub(super) fn sync_group(
     match find(groups, &request.group_id, context) {
         Ok(group) => groups
             .update_classic(&group, context, |group, group_context| group.sync(to, request, group_context)),
+        // The state of the rebalance was not persisted, so the member must join again.
+        Err(ErrorCode::CoordinatorLoadInProgress) => {
+            let error = ErrorCode::RebalanceInProgress.code();
+            context.out.reply(to, SyncGroupResponse::default().with_error_code(error))
+        }
         Err(error) => context.out.reply(to, SyncGroupResponse::default().with_error_code(error.code())),
     }
 }
@@ -140,6 +145,8 @@ pub(super) fn heartbeat(
             group_context.out.reply(to, response);
             Persist::No
         }),
+        // Members keep their partitions during a load (`GroupCoordinatorService.heartbeat`).
+        Err(ErrorCode::CoordinatorLoadInProgress) => context.out.reply(to, HeartbeatResponse::default()),
         Err(error) => context.out.reply(to, error_response(error)),
     }
 }

@@ -103,6 +103,11 @@ impl GroupCoordinator {
         );
     }
 
+    /// Responds with COORDINATOR_LOAD_IN_PROGRESS for a partition until its leadership is next updated.
+    pub fn mark_loading(&mut self, partition: i32) {
+        self.groups.runtime.mark_loading(partition);
+    }
+
     /// Loads, updates or unloads a partition of [`OFFSETS_TOPIC`]. `leadership` holds the leader epoch and
     /// high watermark if this broker leads the partition, and is `None` otherwise. Call this whenever either
     /// value changes.

@@ -190,6 +190,13 @@ impl PartitionLog {
         Some(last_token)
     }
 
+    /// Returns the bytes that Kafka reads after an unclean stop: the whole segment that holds the recovery
+    /// point, and all later ones (`LogLoader.recoverLog`).
+    pub fn bytes_to_recover(&self) -> u64 {
+        let first = self.segments.iter().rposition(|segment| segment.base_offset <= self.sync.recovery_point);
+        self.segments[first.unwrap_or(0)..].iter().map(|segment| segment.size).sum()
+    }
+
     /// Returns the tokens of this log's in-flight syncs.
     pub fn pending_syncs(&self) -> impl Iterator<Item = SyncToken> {
         let metadata = match self.sync.metadata {

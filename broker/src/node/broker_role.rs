@@ -6,15 +6,17 @@ use rand_chacha::ChaCha8Rng;
 
 use super::auto_topic_creation::AutoTopicCreator;
 use super::channels::CompletedCall;
+use super::coordinator_loads::CoordinatorLoads;
 use super::forward::Forwarder;
 use super::lifecycle::{LifecycleEvent, LifecycleManager};
+use super::log_recovery::LogRecovery;
 use super::metadata_cache::MetadataResponseCache;
 use super::metadata_flow::MetadataBacklog;
 use super::producer_ids::ProducerIdManager;
 use super::verification::Verifications;
 use crate::config::NodeConfig;
 use crate::group::GroupCoordinator;
-use crate::ids::{NodeId, Uuid};
+use crate::ids::{BrokerEpoch, NodeId, Uuid};
 use crate::io::{ConnectionId, Disk};
 use crate::log::LogError;
 use crate::metadata::{CommittedBatch, MetadataDelta, MetadataImage, MetadataSnapshot, QuotaKey};
@@ -22,6 +24,7 @@ use crate::quota::ClientQuotaManager;
 use crate::replica::{ReplicaManager, Scope};
 use crate::rpc::{Caller, Outbox};
 use crate::time::{Duration, Instant, earliest};
+use crate::trace::{Load, Observation};
 use crate::transaction::TransactionCoordinator;
 
 /// The broker role of a node.
@@ -32,6 +35,9 @@ pub(super) struct BrokerRole {
     pending_delta: MetadataDelta,
     has_unpublished: bool,
     pub replica: ReplicaManager,
+    /// The unfinished log recovery, during which the replica manager does nothing.
+    recovery: Option<LogRecovery>,
+    pub loads: CoordinatorLoads,
     pub groups: GroupCoordinator,
     pub transactions: TransactionCoordinator,
     pub verifications: Verifications,
@@ -70,6 +76,8 @@ impl BrokerRole {
             image: MetadataImage::default(),
             pending_delta: MetadataDelta::default(),
             has_unpublished: false,
+            recovery: LogRecovery::needed(config, &replica),
+            loads: CoordinatorLoads::new(config.data),
             replica,
             groups: GroupCoordinator::new(config, rng.next_u64(), now),
             transactions: TransactionCoordinator::new(config, now),
@@ -112,7 +120,7 @@ impl BrokerRole {
             self.report_log_dirs(now);
         }
         self.topics_changed(&delta, now, disk, out);
-        self.lifecycle.metadata_applied(self.image.applied_offset, now, out);
+        self.unfence_if_ready(now, out);
     }
 
     /// Replaces the image with a snapshot and publishes the difference.
@@ -138,8 +146,26 @@ impl BrokerRole {
             self.report_log_dirs(now);
         }
         self.topics_changed(&delta, now, disk, out);
-        self.lifecycle.metadata_applied(self.image.applied_offset, now, out);
+        self.unfence_if_ready(now, out);
         Ok(())
+    }
+
+    /// Lets the replicas lead and follow, once the broker has registered and recovered its logs.
+    fn start_replicas(&mut self, epoch: BrokerEpoch, now: Instant, out: &mut Outbox) {
+        self.replica.set_broker_epoch(epoch);
+        self.unfence_if_ready(now, out);
+    }
+
+    /// Asks to be unfenced if the logs are recovered and the metadata is recent.
+    fn unfence_if_ready(&mut self, now: Instant, out: &mut Outbox) {
+        if self.recovery.is_none() {
+            self.lifecycle.metadata_applied(self.image.applied_offset, now, out);
+        }
+    }
+
+    /// Returns when log recovery ends or, after it, when the replica manager's next timer is due.
+    fn replica_deadline(&self) -> Option<Instant> {
+        self.recovery.as_ref().map_or_else(|| self.replica.next_deadline(), |recovery| recovery.ends_at)
     }
 
     /// Returns whether the applied metadata shows this incarnation of the broker as unfenced.
@@ -188,10 +214,10 @@ impl BrokerRole {
             }
             Caller::Lifecycle => match self.lifecycle.handle_result(id, result, now, out) {
                 LifecycleEvent::None => {}
-                LifecycleEvent::Registered(epoch) => {
-                    self.replica.set_broker_epoch(epoch);
-                    self.lifecycle.metadata_applied(self.image.applied_offset, now, out);
-                }
+                LifecycleEvent::Registered(epoch) => match &mut self.recovery {
+                    Some(recovery) => recovery.start(now, out),
+                    None => self.start_replicas(epoch, now, out),
+                },
                 LifecycleEvent::ShutDownNow if self.shutdown_time.is_zero() => return true,
                 LifecycleEvent::ShutDownNow => self.lifecycle.close_until(now + self.shutdown_time),
             },
@@ -216,7 +242,11 @@ impl BrokerRole {
     }
 
     pub fn handle_timer(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
-        if self.replica.next_deadline().is_some_and(|at| at <= now) {
+        if self.replica_deadline().is_some_and(|at| at <= now) {
+            if self.recovery.take().is_some() {
+                out.emit(Observation::LoadEnded { load: Load::Logs, is_finished: true });
+                self.start_replicas(self.lifecycle.broker_epoch(), now, out);
+            }
             self.with_replica(now, disk, out, |replica, scope| replica.handle_timer(scope));
         }
         self.handle_group_timers(now, disk, out);
@@ -235,8 +265,8 @@ impl BrokerRole {
 
     pub fn next_deadline(&self) -> Option<Instant> {
         let own = earliest(self.lifecycle.next_deadline(), self.producer_ids.next_deadline());
-        let own = earliest(own, self.backlog.due_at);
+        let own = earliest(own, earliest(self.backlog.due_at, self.loads.next_deadline()));
         let coordinators = earliest(self.groups.next_deadline(), self.transactions.next_deadline());
-        earliest(own, earliest(self.replica.next_deadline(), coordinators))
+        earliest(own, earliest(self.replica_deadline(), coordinators))
     }
 }

@@ -46,9 +46,16 @@ impl BrokerRole {
     /// until idle, because a coordinator's reaction can cause further changes.
     pub(super) fn update_coordinators(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         loop {
-            while let Some(update) = self.replica.next_coordinator_update() {
+            while let Some(update) =
+                self.replica.next_coordinator_update().or_else(|| self.loads.pop_finished(now, out))
+            {
                 let (partition, leadership) = (update.partition, update.leadership);
-                if update.topic == OFFSETS_TOPIC {
+                if self.loads.update(update, now, out) {
+                    match update.topic {
+                        OFFSETS_TOPIC => self.groups.mark_loading(partition),
+                        _ => self.transactions.mark_loading(partition),
+                    }
+                } else if update.topic == OFFSETS_TOPIC {
                     self.with_groups(now, disk, out, |groups, scope| {
                         groups.update_leadership(partition, leadership, scope)
                     });

@@ -37,7 +37,7 @@ pub const SHUTTING_DOWN: &str = "shutting-down";
 enum State {
     /// The broker is not registered yet.
     Starting,
-    /// The broker is registered, but has not applied the metadata up to its own registration.
+    /// The broker is registered, but has not recovered its logs or applied its own registration.
     Recovery,
     /// The broker is caught up and is requesting to be unfenced.
     Unfencing,

@@ -16,6 +16,7 @@
 //! | `broker_role.rs` | the components of a node with the broker role |
 //! | `metadata_flow.rs` | passes committed metadata and snapshots from Raft to the roles |
 //! | `lifecycle.rs` | registration and heartbeats (CTL-2, CTL-3) |
+//! | `log_recovery.rs`, `coordinator_loads.rs`, `slow_appends.rs` | the time that reading and writing take |
 //! | `auto_topic_creation.rs` | automatic topic creation |
 //! | `producer_ids.rs` | producer id blocks (IDM-5) |
 //! | `forward.rs` | forwards admin requests to the active controller |
@@ -36,6 +37,7 @@ mod api;
 mod auto_topic_creation;
 mod broker_role;
 mod channels;
+mod coordinator_loads;
 mod coordinators;
 mod describe_client_quotas;
 mod describe_configs;
@@ -45,6 +47,7 @@ mod find_coordinator;
 mod forward;
 mod groups;
 mod lifecycle;
+mod log_recovery;
 mod metadata_cache;
 mod metadata_flow;
 #[expect(clippy::module_inception, reason = "the file is named for its main type")]
@@ -53,6 +56,7 @@ mod producer_ids;
 mod route;
 mod security;
 mod server;
+mod slow_appends;
 mod throttle;
 mod transactions;
 mod verification;

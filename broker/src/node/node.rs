@@ -5,14 +5,16 @@ use bytes::Bytes;
 use super::broker_role::BrokerRole;
 use super::channels::{Channels, CompletedCall};
 use super::server::{NextRequest, Server};
+use super::slow_appends::SlowAppends;
 use crate::config::NodeConfig;
 use crate::controller::Controller;
 use crate::ids::NodeId;
 use crate::io::{Address, ConnectionId, Disk, DiskError, Effect, Effects, Input, Listener, SyncToken};
 use crate::log::LogError;
 use crate::raft::{Raft, RaftError, RaftEvent};
-use crate::rpc::{Caller, Outbox, Outgoing};
+use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
 use crate::time::{Duration, Instant, earliest};
+use crate::wire::Request;
 
 /// Why a node cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -34,6 +36,7 @@ pub struct Node {
     pub(super) controller: Option<Controller>,
     pub(super) broker: Option<BrokerRole>,
     pub(super) outbox: Outbox,
+    pub(super) slow_appends: SlowAppends,
     is_halted: bool,
     /// Whether the broker has not yet seen itself unfenced. Until then it does not serve clients, since it
     /// could report existing topics as unknown.
@@ -70,6 +73,7 @@ impl Node {
             controller,
             broker,
             outbox,
+            slow_appends: SlowAppends::default(),
             is_halted: false,
         };
         node.drain(now, disk, out);
@@ -81,6 +85,7 @@ impl Node {
         if self.is_halted {
             return;
         }
+        self.release_slow_appends(now, disk);
         match input {
             Input::ConnectionAccepted { connection, listener } => self.accepted(connection, listener, out),
             Input::ConnectionOpened { connection } => self.channels.opened(connection, out),
@@ -136,7 +141,7 @@ impl Node {
         let controller = self.controller.as_ref().and_then(Controller::next_deadline);
         let broker = self.broker.as_ref().and_then(BrokerRole::next_deadline);
         let own = earliest(self.raft.next_deadline(), self.channels.next_deadline());
-        let own = earliest(own, self.server.next_deadline());
+        let own = earliest(own, earliest(self.server.next_deadline(), self.slow_appends.due_at));
         earliest(own, earliest(controller, broker))
     }
 
@@ -164,11 +169,17 @@ impl Node {
     }
 
     pub(super) fn dispatch_next(&mut self, next: NextRequest, now: Instant, disk: &mut dyn Disk) {
-        if let NextRequest::Request { to, request } = next {
-            let mut outbox = std::mem::take(&mut self.outbox);
-            self.route(to, request, now, disk, &mut outbox);
-            self.outbox = outbox;
+        if let NextRequest::Request { to, request } = next
+            && let Some(request) = self.admit_request(to, request, now, disk)
+        {
+            self.dispatch(to, request, now, disk);
         }
+    }
+
+    pub(super) fn dispatch(&mut self, to: ReplyTo, request: Request, now: Instant, disk: &mut dyn Disk) {
+        let mut outbox = std::mem::take(&mut self.outbox);
+        self.route(to, request, now, disk, &mut outbox);
+        self.outbox = outbox;
     }
 
     fn connection_closed(&mut self, connection: ConnectionId, now: Instant, disk: &mut dyn Disk) {
@@ -246,13 +257,19 @@ impl Node {
 
     fn finish_calls(&mut self, finished: Vec<CompletedCall>, now: Instant, disk: &mut dyn Disk) {
         for call in finished {
-            if call.caller == Caller::Raft {
-                self.raft.handle_result(call.id, call.from, call.result, now, disk, &mut self.outbox);
-            } else if let Some(broker) = &mut self.broker
-                && broker.handle_result(call, now, disk, &mut self.outbox)
-            {
-                broker.replica.shutdown(disk, &mut self.outbox);
+            if let Some(call) = self.admit_result(call, now, disk) {
+                self.finish_call(call, now, disk);
             }
+        }
+    }
+
+    pub(super) fn finish_call(&mut self, call: CompletedCall, now: Instant, disk: &mut dyn Disk) {
+        if call.caller == Caller::Raft {
+            self.raft.handle_result(call.id, call.from, call.result, now, disk, &mut self.outbox);
+        } else if let Some(broker) = &mut self.broker
+            && broker.handle_result(call, now, disk, &mut self.outbox)
+        {
+            broker.replica.shutdown(disk, &mut self.outbox);
         }
     }
 

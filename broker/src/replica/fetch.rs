@@ -176,8 +176,17 @@ pub(super) fn read_dirty_partitions(
     let mut pass = ReadPass::default();
     for key in session.dirty() {
         let Some(requested) = session.requested(&key) else { continue };
-        let budget =
-            ReadLimit { max_bytes: job.max_bytes.saturating_sub(pass.bytes), at_least_one: pass.bytes == 0 };
+        let budget = match session.reader {
+            FetchSender::Follower { id, .. }
+                if partitions.should_leader_throttle(key, id, scope.now, scope.out) =>
+            {
+                ReadLimit { max_bytes: 0, at_least_one: false }
+            }
+            _ => ReadLimit {
+                max_bytes: job.max_bytes.saturating_sub(pass.bytes),
+                at_least_one: pass.bytes == 0,
+            },
+        };
         let data = match read_partition(
             partitions,
             &key,

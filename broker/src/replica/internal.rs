@@ -42,12 +42,13 @@ impl InternalTopics {
         let partition = partitions.get(&key).filter(|partition| partition.is_leader());
         let leadership =
             partition.map(|partition| (partition.leader_epoch(), partition.log.high_watermark()));
-        Some(CoordinatorUpdate { topic, partition: key.1, leadership })
+        let bytes = partition.map_or(0, |partition| partition.log.size_bytes());
+        Some(CoordinatorUpdate { topic, partition: key.1, leadership, bytes })
     }
 }
 
 /// A notification to a coordinator that a partition of its internal topic has changed.
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 pub struct CoordinatorUpdate {
     /// The topic's name.
     pub topic: &'static str,
@@ -55,4 +56,6 @@ pub struct CoordinatorUpdate {
     pub partition: i32,
     /// The leader epoch and high watermark, if this broker leads the partition.
     pub leadership: Option<(LeaderEpoch, Offset)>,
+    /// The size of the partition's log, if this broker leads it.
+    pub bytes: u64,
 }

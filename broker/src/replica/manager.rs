@@ -5,7 +5,7 @@ use bytes::Bytes;
 use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId};
 use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
-use crate::log::{LogDir, LogError};
+use crate::log::{LogDir, LogError, PartitionLog};
 use crate::metadata::{MetadataDelta, MetadataImage};
 use crate::replica::alter_partition::AlterPartitionManager;
 use crate::replica::apply::Reconciler;
@@ -133,6 +133,11 @@ impl ReplicaManager {
     /// Returns a partition hosted on this broker.
     pub fn partition(&self, topic: &TopicId, partition: i32) -> Option<&Partition> {
         self.partitions.get(&(*topic, partition))
+    }
+
+    /// Returns all open logs, including those that were found at boot and are not hosted yet.
+    pub fn logs(&self) -> impl Iterator<Item = &PartitionLog> {
+        self.partitions.logs().map(|(_, log)| log)
     }
 
     /// Applies a metadata delta. The image in `scope` is the state after `delta`.
@@ -578,7 +583,7 @@ impl ReplicaManager {
     }
 
     fn send_fetch(&mut self, source: NodeId, now: Instant, out: &mut Outbox) {
-        if let Some(retry_at) = self.fetchers.send(&self.partitions, source, now, out) {
+        if let Some(retry_at) = self.fetchers.send(&mut self.partitions, source, now, out) {
             self.timers.schedule(Timer::Fetcher(source), retry_at);
         }
     }

@@ -34,6 +34,7 @@
 //! | `verification.rs`, `markers.rs` | transaction verification and markers (KIP-890, KIP-98) |
 //! | `Reads` (`reads.rs`), [`session`] | delayed fetches; incremental fetch sessions (KIP-227) |
 //! | `fetch.rs`, `read.rs` | a read pass over a fetch's partitions; reading one partition |
+//! | `throttle.rs` | replication throttles (KIP-73) |
 //! | `replica_selector.rs` | preferred read replica (KIP-392) |
 //! | `leader_hint.rs` | leader hints in error responses (KIP-951) |
 //! | `offsets.rs`, `DelayedDeletes` (`delete_records.rs`) | offset lookups; DeleteRecords |
@@ -46,8 +47,6 @@
 //!
 //! *Invariant:* no record is read by a consumer or acknowledged under acks=all before the high watermark has
 //! passed it, and the high watermark passes only records that every member of the maximal ISR has (P-9).
-//!
-//! Not modelled: replication quotas.
 
 mod alter_partition;
 mod apply;
@@ -74,10 +73,12 @@ mod read;
 mod reads;
 mod replica_selector;
 pub mod session;
+mod throttle;
 mod verification;
 
 pub use checkpoints::CLEAN_SHUTDOWN;
 pub use follower_state::FollowerState;
+pub use internal::CoordinatorUpdate;
 pub use isr::Isr;
 pub use log_dirs::LogDirIds;
 pub use manager::ReplicaManager;

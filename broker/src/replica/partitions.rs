@@ -15,6 +15,7 @@ use crate::metadata::{LOST_DIR, MetadataImage, PartitionRegistration, TopicImage
 use crate::replica::checkpoints::PreviousRun;
 use crate::replica::log_dirs::LogDirs;
 use crate::replica::partition::{IsrProposal, Partition, ReplicaSettings};
+use crate::replica::throttle::Throttles;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
@@ -38,6 +39,7 @@ pub(super) enum PartitionEvent {
 /// an [`PartitionEvent`] and need not know which operations wait for it.
 #[derive(Debug)]
 pub(super) struct Partitions {
+    pub throttles: Throttles,
     hosted: VecMap<PartitionKey, Partition>,
     /// Logs found at boot that have not yet been matched with metadata.
     found: VecMap<PartitionKey, PartitionLog>,
@@ -60,6 +62,7 @@ impl Partitions {
     /// Creates an empty set of partitions.
     pub fn new(config: &NodeConfig) -> Partitions {
         Partitions {
+            throttles: Throttles::new(&config.broker),
             hosted: VecMap::new(),
             found: VecMap::new(),
             log_dirs: LogDirs::new(&config.broker),
@@ -373,6 +376,7 @@ impl Partitions {
                 }
             }
         };
+        self.throttles.configure(key, &config, self.rules.me);
         self.hosted.insert(key, Partition::new(log, &config));
     }
 
@@ -418,8 +422,9 @@ impl Partitions {
     /// Applies the current config to a topic's hosted partitions and returns their keys.
     pub fn configure_topic(&mut self, topic: &TopicImage, image: &MetadataImage) -> Vec<PartitionKey> {
         let config = topic_config(&self.config, image.topic_config(&topic.name));
-        for (_, partition) in self.hosted.range_mut((topic.id, i32::MIN)..=(topic.id, i32::MAX)) {
+        for (key, partition) in self.hosted.range_mut((topic.id, i32::MIN)..=(topic.id, i32::MAX)) {
             partition.configure(&config);
+            self.throttles.configure(*key, &config, self.rules.me);
             partition.log.update_settings(log_settings(
                 &self.config,
                 &config,

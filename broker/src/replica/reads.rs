@@ -3,7 +3,7 @@
 //! A caught-up follower sends incremental fetches that list no partitions. Its caught-up time is therefore
 //! updated lazily, when the partition changes or the session ends.
 
-use crate::config::BrokerConfig;
+use crate::config::{BrokerConfig, ThrottleSide};
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{LogId, TopicPartition};
 use crate::io::ConnectionId;
@@ -202,7 +202,16 @@ impl FetchManager {
         if throttled.is_zero() {
             for topic in &response.responses[unknown_topics..] {
                 for data in &topic.partitions {
-                    session.record_response(&(topic.topic_id, data.partition_index), data);
+                    let key = (topic.topic_id, data.partition_index);
+                    session.record_response(&key, data);
+                    if session.reader.is_follower() {
+                        partitions.throttles.record(
+                            ThrottleSide::Leader,
+                            key,
+                            data.records.as_deref(),
+                            scope.now,
+                        );
+                    }
                 }
             }
         } else {

@@ -87,6 +87,11 @@ impl TransactionCoordinator {
         }
     }
 
+    /// Responds with COORDINATOR_LOAD_IN_PROGRESS for a partition until its leadership is next updated.
+    pub fn mark_loading(&mut self, partition: i32) {
+        self.runtime.mark_loading(partition);
+    }
+
     /// Loads, updates or unloads a partition of [`TRANSACTION_STATE_TOPIC`]. `leadership` holds the leader
     /// epoch and high watermark if this broker leads the partition, and is `None` otherwise. Call this
     /// whenever either value changes.

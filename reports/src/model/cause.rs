@@ -38,7 +38,7 @@ causes! {
     StateExpired = "state-expired", "Offsets, producer state, a tombstone or a marker passed their retention.";
     Repartitioned = "repartitioned", "Partitions were added to a topic.";
     NoEligibleLeader = "no-eligible-leader", "A configuration change left a partition without a replica that may lead.";
-    Blocked = "blocked", "A quota or a setting keeps a client from making progress.";
+    Blocked = "blocked", "A quota or a setting keeps a client or a follower from making progress.";
     MetadataLost = "metadata-lost", "The quorum lacks committed metadata that was on a replaced disk.";
     DiskDamaged = "disk-damaged", "A batch was damaged in a segment that recovery does not check.";
     QuerySemantics = "query-semantics", "Kafka Streams differs from the plain evaluation of a query by design.";

@@ -175,11 +175,13 @@ pub enum Anomaly {
     Failed,
     /// A partition, the metadata quorum or a process never recovers. The count is of those, not of records.
     Unavailable,
+    /// Committed records are missing on a running follower that does not catch up.
+    Unreplicated,
 }
 
 impl Anomaly {
     /// All kinds of anomaly, most severe first.
-    pub const ALL: [Anomaly; 8] = [
+    pub const ALL: [Anomaly; 9] = [
         Anomaly::Lost,
         Anomaly::Duplicated,
         Anomaly::Reordered,
@@ -188,6 +190,7 @@ impl Anomaly {
         Anomaly::Damaged,
         Anomaly::Failed,
         Anomaly::Unavailable,
+        Anomaly::Unreplicated,
     ];
 
     /// Returns the name used in JSON and in a parsed `[expect] accept` list.
@@ -201,6 +204,7 @@ impl Anomaly {
             Anomaly::Damaged => "damaged",
             Anomaly::Failed => "failed",
             Anomaly::Unavailable => "unavailable",
+            Anomaly::Unreplicated => "unreplicated",
         }
     }
 }

@@ -30,6 +30,7 @@
 //! | `failover_summary.rs` | [`FailoverSummary`], [`SeedFailovers`] | failover statistics for one run and for many seeds |
 //! | `clients.rs` | [`Clients`], [`Group`], [`Coverage`], [`Config`] | client statistics and coverage |
 //! | `application.rs` | [`Stall`], [`DroppedRecords`], [`Truncation`] | stalls of groups, and records that are gone |
+//! | `delay.rs` | [`Delay`] | log recovery, loading, throttles and slow disks |
 //! | `stream.rs` | [`Stream`] | task migrations and query results |
 //! | `consistency.rs` | [`Report::contradictions`] | consistency checks for a report |
 //! | `number.rs` | [`Seed`], [`Offset`] | integers that are strings in JSON |
@@ -43,6 +44,7 @@ mod check;
 mod clients;
 mod cluster;
 mod consistency;
+mod delay;
 mod diff;
 mod explanation;
 mod failover_summary;
@@ -71,6 +73,7 @@ pub use check::{
 };
 pub use clients::{Clients, Config, Coverage, Group, Lag};
 pub use cluster::{Availability, ControllerElection, Elections, Failover, IsrChange, Window};
+pub use delay::{Delay, DelayKind};
 pub use diff::{Difference, RunDiff};
 pub use explanation::{CriticalEvent, CurvePoint, Effect, Experiment, Explanation};
 pub use failover_summary::{FailoverSummary, RunFailovers, SeedFailovers};

@@ -81,6 +81,9 @@ pub struct Report {
     /// Records that are gone although no guarantee of Kafka was broken. They do not affect the verdict.
     #[serde(default)]
     pub dropped_records: Vec<super::DroppedRecords>,
+    /// The delays that depend on the amount of data or on a slow disk, in chronological order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub delays: Vec<super::Delay>,
     /// The controller and partition leader elections.
     pub elections: Elections,
     /// Consumer groups, by id.
@@ -139,6 +142,7 @@ impl Report {
             isr_changes: Vec::new(),
             truncations: Vec::new(),
             dropped_records: Vec::new(),
+            delays: Vec::new(),
             elections: Elections::default(),
             groups: BTreeMap::new(),
             streams: BTreeMap::new(),

@@ -38,6 +38,7 @@
 mod application;
 mod certificate;
 mod cluster_state;
+mod delays;
 mod details;
 mod diff;
 pub(crate) mod explanation;

@@ -58,6 +58,7 @@ fn summary(report: &Report, style: &Style) -> String {
         stream.query_results.iter().for_each(|one| row("query", &query_result(one)));
     }
     super::root_causes::totals(report).iter().for_each(|total| row("outage", &total.text()));
+    super::delays::summary(report).iter().for_each(|text| row("delays", text));
     for (index, text) in guarantees::summary(&report.guarantees, style.has_details).iter().enumerate() {
         row(if index == 0 { "guarantees" } else { "" }, text);
     }

@@ -122,6 +122,7 @@ fn passed(report: &Report) -> String {
     let mut delays: Vec<String> = outages.filter(|text| !harm.contains(text)).collect();
     delays.extend(report.groups.iter().find_map(|(name, group)| application::fell_behind(name, group)));
     delays.extend(application::open_windows(report));
+    delays.extend(super::delays::notable(report));
     if !report.permitted_anomalies.is_empty() {
         harm.insert(0, format!("{}, which the scenario accepts", counts(report)));
     }
@@ -271,6 +272,7 @@ pub(super) fn describe_anomaly(anomaly: Anomaly, is_partition: bool) -> &'static
         Anomaly::Unread => "never consumed",
         Anomaly::Aborted => "read from aborted transactions",
         Anomaly::Damaged => "corrupted on disk",
+        Anomaly::Unreplicated => "left under-replicated",
         Anomaly::Failed => "rejected or expired",
         Anomaly::Unavailable => "unavailable",
     }

@@ -6,14 +6,16 @@ use super::{Micros, Milli, Target};
 use crate::table::table;
 
 pub(crate) const DISK_MODES: &[&str] =
-    &["slow", "stall", "full", "error", "lost", "torn", "misdirected", "bit_rot", "wipe"];
+    &["slow", "slow_sync", "stall", "full", "error", "lost", "torn", "misdirected", "bit_rot", "wipe"];
 
 /// The failure mode of a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskMode {
-    /// Each sync takes longer.
+    /// Each append and each sync takes longer.
     Slow,
+    /// Each sync takes longer.
+    SlowSync,
     /// No sync completes until the fault ends.
     Stall,
     /// Writes beyond the disk's capacity fail (ENOSPC).
@@ -44,11 +46,11 @@ table! {
     DISK_FAULT "disk" => struct DiskFault {
         /// The nodes whose disks fail.
         target: Target = target() as Target;
-        /// Syncs: slow, stall, lost. Writes fail: full, error. The others damage data in a power loss.
+        /// Appends: slow, full, error. Syncs: slow, slow_sync, stall, lost. The others damage data.
         mode: DiskMode = one_of(DISK_MODES) as Word(DISK_MODES);
         /// Restricts the fault to the disk of this entry of `log.dirs`.
         dir: Option<String> = text() as Text, "all";
-        /// With slow: the extra latency of each sync.
+        /// With slow or slow_sync: the extra latency of each operation.
         delay: Option<Micros> = duration() as Duration, "500ms";
         /// With full: the capacity of the disk in bytes, for all its files together.
         bytes: Option<u64> = int(0, 1 << 53) as Int, "its current usage";

@@ -15,6 +15,7 @@
 //! | `fault.rs` | scripted faults: one trigger and one action |
 //! | `action.rs` | fault actions |
 //! | `library.rs` | [`ClientLibrary`]: Java or librdkafka, and the defaults of each |
+//! | `data.rs` | data that exists before the run |
 //! | `hardware.rs` | disk and clock faults |
 //! | `message.rs` | the messages that a fault applies to: `AlterPartition response` |
 //! | `operation.rs` | admin operations |
@@ -28,6 +29,7 @@ mod chaos;
 mod client;
 mod cluster;
 mod condition;
+mod data;
 mod fault;
 mod goal;
 mod hardware;
@@ -55,6 +57,7 @@ pub use cluster::{
     default_controller_count,
 };
 pub use condition::{Compare, Condition, Measure, NodeState, Operand};
+pub use data::Data;
 pub use fault::{Fault, Point, Trigger};
 pub use goal::{
     Bound, CheckConfig, ChecksConfig, Comparison, Expect, ExpectedVerdict, Level, SeedQuantifier, Sweep,
@@ -76,6 +79,7 @@ pub(crate) mod tables {
     pub(crate) use super::chaos::{CHAOS, SHAPES, SWARM};
     pub(crate) use super::client::{CONSUMER, GROUP, PRODUCER, TRANSFORM};
     pub(crate) use super::cluster::{BROKER, Broker, CLUSTER, CONTROLLER, DISK, NETWORK, NODES_MAX};
+    pub(crate) use super::data::DATA;
     pub(crate) use super::fault::ON;
     pub(crate) use super::goal::{EXPECT, LEVELS, SWEEP, UNFIRED, VARIANT};
     pub(crate) use super::operation::{ADD_PARTITIONS, DELETE_RECORDS, MOVE_LOG, REFUSED, UPDATE_FEATURE};
@@ -121,6 +125,9 @@ pub struct Scenario {
     pub network: Network,
     /// The behaviour of the disks without faults: the `[disk]` table.
     pub disk: Disk,
+    /// The data that exists before the run.
+    #[serde(default, skip_serializing_if = "Data::is_default")]
+    pub data: Data,
     /// `[[producer]]`, in file order. Names are unique among all clients.
     pub producers: Vec<Producer>,
     /// `[[consumer]]`, in file order. Names are unique among all clients.

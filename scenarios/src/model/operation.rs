@@ -18,7 +18,13 @@ pub enum Operation {
     /// preferred leader. If `to` holds no replica, it replaces the preferred leader.
     MoveLeader { partition: PartitionRef, to: Target },
     /// `reassign = { partition, replicas }`: AlterPartitionReassignments (KIP-455), until it is complete.
-    Reassign { partition: PartitionRef, replicas: Replicas },
+    Reassign {
+        partition: PartitionRef,
+        replicas: Replicas,
+        /// The replication throttle during the move, in bytes per second (KIP-73).
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        throttle: Option<u64>,
+    },
     /// `alter = { topic | broker | brokers, config }`: IncrementalAlterConfigs (KIP-339).
     Alter { whose: AlterTarget, config: ConfigMap },
     /// `admin = { delete_topic = "orders" }`.
@@ -85,6 +91,8 @@ table! {
         partition = partition() as Partition;
         /// The new replicas: ids, preferred leader first, or a target.
         replicas = replicas() as TargetOrInts;
+        /// A replication throttle such as "10MB/s", which is removed when the move is complete.
+        throttle = byte_rate() as Text, "none";
         also REFUSED;
     }
 }

@@ -23,8 +23,8 @@ pub(crate) use topic::TOPIC;
 use crate::catalogue::Section;
 use crate::model::FaultAction;
 use crate::model::tables::{
-    BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DISK, EXPECT, GROUP, NETWORK, PRODUCER, RESTART_POLICY,
-    STREAM, SWARM, SWEEP, TRANSFORM, VARIANT,
+    BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
+    RESTART_POLICY, STREAM, SWARM, SWEEP, TRANSFORM, VARIANT,
 };
 use crate::syntax::tree::Node;
 use crate::walk::Walk;
@@ -215,6 +215,7 @@ pub(crate) static ROOT: TableSpec = TableSpec {
         optional("topic", Kind::Tables(&TOPIC), "[]", "Topics."),
         optional("network", Kind::Table(&NETWORK.spec), "{}", "The network without faults."),
         optional("disk", Kind::Table(&DISK.spec), "{}", "The disks without faults."),
+        optional("data", Kind::Table(&DATA.spec), "{}", "Data that exists before the run."),
         optional("producer", Kind::Tables(&PRODUCER.spec), "[]", "Producers."),
         optional(
             "consumer",

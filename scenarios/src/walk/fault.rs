@@ -211,6 +211,7 @@ impl Walk<'_> {
     }
 
     pub(crate) fn disk_keys_fit(&mut self, fields: &Fields<'_>, mode: &Option<DiskMode>) {
+        let mode = mode.map(|mode| if mode == DiskMode::SlowSync { DiskMode::Slow } else { mode });
         for (key, needs, word) in [("delay", DiskMode::Slow, "slow"), ("bytes", DiskMode::Full, "full")] {
             if let Some(entry) = fields.table.get(key).filter(|_| mode.is_some_and(|mode| mode != needs)) {
                 let message = format!("`{key}` requires `mode = \"{word}\"`");

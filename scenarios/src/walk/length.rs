@@ -2,7 +2,7 @@
 
 use super::fault::longest;
 use crate::model::{
-    Condition, Fault, FaultAction, Micros, PhaseEnd, PhaseKind, Scenario, Target, Trigger, Value,
+    Condition, Fault, FaultAction, Micros, Operation, PhaseEnd, PhaseKind, Scenario, Target, Trigger, Value,
 };
 
 /// The shortest default time limit.
@@ -41,7 +41,22 @@ fn default_time_limit(scenario: &Scenario, last_fault_end: Micros) -> Micros {
         .restart_policies
         .iter()
         .map(|policy| policy.delay(u32::MAX).saturating_add(policy.startup_limit()).saturating_mul(RESTARTS));
-    phases.chain(restarts.max()).fold(START_AND_SETTLE_TIME, Micros::saturating_add).max(MIN_TIME_LIMIT)
+    phases
+        .chain(restarts.max())
+        .fold(START_AND_SETTLE_TIME, Micros::saturating_add)
+        .max(MIN_TIME_LIMIT)
+        .saturating_add(reading_time(scenario))
+}
+
+/// Returns the time allowed for reading what `[data]` declares.
+fn reading_time(scenario: &Scenario) -> Micros {
+    /// The number of partitions or tasks that one host may have to read in turn.
+    const IN_TURN: u64 = 50;
+    let data = &scenario.data;
+    let loading = data.offsets_partition.max(data.transactions_partition) / data.load_rate;
+    let seconds =
+        data.unflushed / data.recovery_rate + IN_TURN * (loading + data.task_state / data.restore_rate);
+    Micros::from_secs(1).saturating_mul(seconds)
 }
 
 /// Returns the time that the slowest producer needs for its `records`.
@@ -96,8 +111,14 @@ fn duration(fault: &Fault, scenario: &Scenario) -> Micros {
     let is_awaited = || scenario.faults.iter().any(|other| other.trigger.after() == Some(fault.id.as_str()));
     match &fault.action {
         FaultAction::RollingRestart { target, gap, down, .. } => {
-            let each = HOST_RESTART_TIME.saturating_add(*gap).saturating_add(*down);
+            let each = HOST_RESTART_TIME
+                .saturating_add(*gap)
+                .saturating_add(*down)
+                .saturating_add(reading_time(scenario));
             each.saturating_mul(max_hosts(target, scenario)).max(OPERATION_TIME)
+        }
+        FaultAction::Operate { operation: Operation::Reassign { throttle: Some(_), .. }, .. } => {
+            OPERATION_TIME
         }
         FaultAction::Operate { .. } if is_awaited() => OPERATION_TIME,
         _ => longest(&fault.duration),

@@ -30,6 +30,7 @@
 //! | `names.rs` | cross-references: topics, ids, brokers |
 //! | `lint.rs` | warnings for valid files that are probably mistaken |
 
+mod bytes;
 mod chaos;
 mod client;
 mod cluster;

@@ -3,7 +3,7 @@
 use super::{Walk, length, lint, names, params};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{
-    BROKER, Broker, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
+    BROKER, Broker, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
     RESTART_POLICY, SWARM, SWEEP, TRANSFORM, VARIANT,
 };
 use crate::model::{Micros, Scenario, Swarm};
@@ -67,6 +67,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         topics,
         network: walk.table_or_defaults(fields.node("network"), &NETWORK),
         disk: walk.table_or_defaults(fields.node("disk"), &DISK),
+        data: walk.table_or_defaults(fields.node("data"), &DATA),
         producers,
         consumers,
         groups,

@@ -64,6 +64,8 @@ pub enum AnomalyKind {
     Stalled,
     /// A partition, the metadata quorum or a process never recovers.
     Unavailable,
+    /// A running follower lacks committed records and is not catching up.
+    Lagging,
     /// A batch on disk is corrupt.
     Damaged,
     /// A stream application's result is missing, or does not include all of its input records.

@@ -39,6 +39,7 @@ impl Measure {
             Measure::Records(Anomaly::Aborted) => "aborted records read",
             Measure::Records(Anomaly::Unavailable) => "partitions or processes left unavailable",
             Measure::Records(Anomaly::Damaged) => "records corrupted",
+            Measure::Records(Anomaly::Unreplicated) => "records under-replicated",
             Measure::Records(Anomaly::Failed) => "failed or unknown sends",
             Measure::Dropped => "records unsent or deleted early",
             Measure::InternalAnomalies => "anomalies in internal topics",

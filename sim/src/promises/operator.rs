@@ -11,7 +11,7 @@ use crate::plan::{HostId, HostKind, Plan};
 pub(super) fn apply(plan: &mut Plan, operation: &Operation) -> bool {
     match operation {
         Operation::Alter { whose: resource, config } => alter(plan, resource, config),
-        Operation::Reassign { partition, replicas } => {
+        Operation::Reassign { partition, replicas, .. } => {
             let ids = match replicas {
                 Replicas::Listed(ids) => ids.clone(),
                 Replicas::Target(target) => target_brokers(plan, target),

@@ -67,6 +67,7 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.isr_changes = measured.isr_changes.clone();
     report.truncations = measured.truncations.clone();
     report.dropped_records = measured.dropped_records.clone();
+    report.delays = outcome.stats.delays(plan, outcome.at);
     report.summarize_failovers();
     report.elections = events::elections(outcome);
     report.clients = clients(outcome);

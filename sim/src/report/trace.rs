@@ -300,6 +300,14 @@ fn node(data: &Observation) -> (TraceLevel, String) {
             let what = format!("{log} transaction of producer {producer_id} from offset {first_offset}");
             (Debug, format!("{what} aborted at offset {last_offset}"))
         }
+        Observation::ReplicaThrottled { log, follower, side, rate } => {
+            (Debug, format!("{log} on broker {follower} is throttled by {}={rate}", side.rate_config()))
+        }
+        Observation::LoadStarted { load, bytes, time } => {
+            (Info, format!("starts {load}: {bytes} bytes in {} ms", time.as_millis()))
+        }
+        Observation::LoadEnded { load, is_finished: true } => (Info, format!("finishes {load}")),
+        Observation::LoadEnded { load, is_finished: false } => (Info, format!("abandons {load}")),
         Observation::BrokerState { state } => (Debug, format!("broker {state}")),
         Observation::BrokerReplaced => {
             (Info, "STALE_BROKER_EPOCH: the broker stays fenced until it restarts".to_owned())

@@ -22,6 +22,7 @@ pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
     for phase in outcome.phases.iter().filter(|phase| phase.end.is_some() && !phase.is_met) {
         warnings.push(format!("phase {} ended before its condition was met", phase.name));
     }
+    warnings.extend(recovery_hint(outcome));
     if outcome.skipped_faults > 0 {
         let skipped = outcome.skipped_faults;
         warnings.push(format!(
@@ -29,4 +30,17 @@ pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
         ));
     }
     warnings
+}
+
+/// Points to `[data] unflushed` if a trigger or a probe depends on how long a crashed broker takes to return.
+fn recovery_hint(outcome: &Outcome) -> Option<String> {
+    let is_awaited = outcome.unfired.iter().any(|fault| fault.detail.contains("state(broker"))
+        || outcome.plan.restart_policies.iter().any(|policy| policy.probe.is_some());
+    let has_crash =
+        outcome.stats.faults.iter().any(|fault| {
+            fault.kind == "crash" && fault.targets.iter().any(|host| host.starts_with("broker-"))
+        });
+    let hint = "log recovery covered only what this run wrote, and a real broker has far more to recover: \
+        declare it, as in [data] unflushed = \"50GB\"";
+    (is_awaited && has_crash && outcome.plan.data.unflushed == 0).then(|| hint.to_owned())
 }

@@ -64,6 +64,23 @@ pub fn node_program(
         return Err(RunError::NotANode(host.0));
     };
     let broker = planned.config.typed().clone();
+    let scenarios::model::Data {
+        unflushed,
+        offsets_partition,
+        transactions_partition,
+        recovery_rate,
+        load_rate,
+        ..
+    } = plan.data;
+    let data = broker::config::DataVolumes {
+        unflushed,
+        offsets_partition,
+        transactions_partition,
+        recovery_rate,
+        load_rate,
+    };
+    // A served node takes real time to read its logs.
+    let data = (advertised.is_none() || !plan.data.is_default()).then_some(data);
     Ok(Box::new(NodeProgram {
         config: NodeConfig {
             node_id,
@@ -77,6 +94,7 @@ pub fn node_program(
             features: plan.features.clone().into_iter().collect(),
             broker,
             delays: Timing::of(plan.machine).node,
+            data,
             defects: plan.defect_set(),
         },
     }))

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
-use reports::model::{Fault, Panic};
+use reports::model::{Delay, Fault, Panic};
 use scenarios::model::{CrashMode, FaultAction};
 
+use super::delays::DelayMeter;
+use super::disk_latency::DiskLatency;
 use crate::checks::FinalLogs;
 use crate::history::{HistoryEvent, InFlightRecords, Value};
 use crate::plan::{HostId, Plan};
@@ -42,6 +44,8 @@ pub struct RunStats {
     pub ack_latencies_us: Vec<u64>,
     /// The total time for which applications were blocked in `send`.
     pub blocked: Duration,
+    delays: DelayMeter,
+    disk_latency: DiskLatency,
     in_flight: VecMap<HostId, InFlightRecords>,
     /// The records whose producer does not know whether they were written.
     unknown: Vec<Value>,
@@ -50,6 +54,7 @@ pub struct RunStats {
 impl RunStats {
     /// Updates the statistics with one event.
     pub fn observe(&mut self, plan: &Plan, event: &TraceEvent) {
+        self.delays.observe(plan, event);
         match &event.data {
             EventData::World(data) => self.world(plan, event, data),
             EventData::Client(history) => {
@@ -61,7 +66,16 @@ impl RunStats {
         }
     }
 
+    /// Returns the delays of a run that ended at `end`, in chronological order.
+    pub fn delays(&self, plan: &Plan, end: Instant) -> Vec<Delay> {
+        let mut all = self.delays.clone().finish(end);
+        all.extend(self.disk_latency.delays(plan));
+        broker::collections::sort_by_key(&mut all, |delay| delay.start_us);
+        all
+    }
+
     fn world(&mut self, plan: &Plan, event: &TraceEvent, data: &WorldEvent) {
+        self.disk_latency.observe(plan, event.at, data, &self.ack_latencies_us);
         match data {
             WorldEvent::FaultFired { id, n, kind, what, targets } => {
                 let fault = plan.faults.iter().find(|fault| fault.id == *id);
@@ -122,10 +136,12 @@ impl RunStats {
                 self.produced += 1;
                 in_flight.insert(*value, at);
             }
-            HistoryEvent::Acked { values, .. } => {
+            HistoryEvent::Acked { values, partition, .. } => {
                 self.acked += values.len() as u64;
-                let sent = values.iter().filter_map(|value| in_flight.remove(*value));
-                self.ack_latencies_us.extend(sent.map(|sent| (at - sent).as_micros() as u64));
+                for sent in values.iter().filter_map(|value| in_flight.remove(*value)) {
+                    self.ack_latencies_us.push((at - sent).as_micros() as u64);
+                    self.disk_latency.acknowledged(host, partition, sent, at);
+                }
             }
             HistoryEvent::Failed { values, is_definite, error, .. } => {
                 values.iter().for_each(|value| {

@@ -137,7 +137,7 @@ impl FaultGenerator<'_> {
     pub fn degrade_brokers(&mut self) -> FaultAction {
         let disk: HostFault = match self.base.has_log_dirs {
             true => |target| faults::disk_failure(target, DiskMode::Error, Some("/b".to_owned())),
-            false => |target| faults::slow_disk(target, Micros::from_millis(20)),
+            false => |target| faults::slow_syncs(target, Micros::from_millis(20)),
         };
         let clock: HostFault = |target| {
             let (back, drift) = (Some(Micros::from_secs(2)), Some(Milli(1_010)));

@@ -24,7 +24,7 @@ impl FaultGenerator<'_> {
             true => Replicas::Target(Target::Brokers.random(count)),
             false => Replicas::Listed(self.rng.distinct(count, base.brokers + base.standby)),
         };
-        Operation::Reassign { partition, replicas }
+        Operation::Reassign { partition, replicas, throttle: None }
     }
 
     pub fn alter(&mut self) -> Operation {

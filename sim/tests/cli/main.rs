@@ -2,6 +2,7 @@
 
 mod advice;
 mod certify;
+mod delays;
 mod exits;
 mod explore;
 mod guides;

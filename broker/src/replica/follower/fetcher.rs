@@ -16,6 +16,8 @@ struct FetchState {
     pause: Pause,
     /// Whether the leader has confirmed in this leader epoch that the log does not diverge.
     is_validated: bool,
+    /// Whether the log had reached the leader's high watermark at the last response in this leader epoch.
+    is_in_sync: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,6 +71,7 @@ impl Fetcher {
             generation: self.generations,
             pause: Pause::None,
             is_validated: false,
+            is_in_sync: false,
         };
         self.partitions.insert(key, state);
         self.changed.insert(key);
@@ -218,6 +221,27 @@ impl Fetcher {
     /// diverge.
     pub fn is_validated(&self, key: &PartitionKey) -> bool {
         self.partitions.get(key).is_some_and(|state| state.is_validated)
+    }
+
+    /// Records whether the partition's log has reached the high watermark in the leader's response.
+    pub fn set_in_sync(&mut self, key: &PartitionKey, is_in_sync: bool) {
+        if let Some(state) = self.partitions.get_mut(key) {
+            state.is_in_sync = is_in_sync;
+        }
+    }
+
+    /// Returns whether the partition is due to be fetched and may lag, so that a throttle applies to it
+    /// (`RemoteLeaderEndPoint.shouldFollowerThrottle`).
+    pub fn may_throttle(&self, key: &PartitionKey, now: Instant) -> bool {
+        self.ready(key, now).is_some() && !self.partitions[key].is_in_sync
+    }
+
+    /// Leaves the partition out of fetches until `at`.
+    pub fn throttle(&mut self, key: PartitionKey, at: Instant) {
+        if let Some(state) = self.partitions.get_mut(&key) {
+            state.pause = Pause::Until(at);
+            self.paused.insert((at, key));
+        }
     }
 
     /// Pauses the partition until `at`, unless it was re-added since the request.

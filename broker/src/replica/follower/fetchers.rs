@@ -1,6 +1,7 @@
 //! The broker's replica fetchers: building Fetch requests and applying the responses (REP-2, REP-4).
 
 use crate::collections::VecMap;
+use crate::config::ThrottleSide;
 use crate::defects::Defect;
 use crate::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId};
 use crate::io::Listener;
@@ -74,7 +75,7 @@ impl ReplicaFetcherManager {
     /// (KIP-903). If all partitions are backing off, returns the time at which to retry.
     pub fn send(
         &mut self,
-        partitions: &Partitions,
+        partitions: &mut Partitions,
         source: NodeId,
         now: Instant,
         out: &mut Outbox,
@@ -91,6 +92,7 @@ impl ReplicaFetcherManager {
             return None;
         }
         for key in fetcher.take_changed(now) {
+            apply_throttle(partitions, key, fetcher, now, out);
             let partition_request = entry(partitions, &key, fetcher, now);
             fetcher.set_partition_request(key, partition_request);
         }
@@ -271,7 +273,10 @@ impl ReplicaFetcherManager {
         crate::invariant!(!partition.is_leader(), "{}: the leader has a replica fetcher", partition.log.id());
         let (high_watermark, log_start) = (partition.log.high_watermark(), partition.log.log_start_offset());
         match process_partition_data(&mut partition.log, data, rules, scope) {
-            ReplicationOutcome::Progress { has_records } => fetcher.mark_validated(key, has_records),
+            ReplicationOutcome::Progress { has_records } => {
+                fetcher.mark_validated(key, has_records);
+                fetcher.set_in_sync(&key, partition.log.log_end_offset() >= data.high_watermark);
+            }
             ReplicationOutcome::Truncated => {}
             ReplicationOutcome::Backoff => fetcher.pause(requested, scope.now + backoff),
             ReplicationOutcome::Fenced => fetcher.fence(requested),
@@ -286,12 +291,31 @@ impl ReplicaFetcherManager {
         let high_watermark_changed = partition.log.high_watermark() != high_watermark;
         let log_start_changed = partition.log.log_start_offset() != log_start;
         partition.log.maybe_flush(scope.disk);
+        partitions.throttles.record(ThrottleSide::Follower, key, data.records.as_deref(), scope.now);
         if high_watermark_changed {
             partitions.push_event(key, PartitionEvent::HighWatermark);
         }
         if log_start_changed {
             partitions.push_event(key, PartitionEvent::LogStart);
         }
+    }
+}
+
+/// Pauses a lagging partition if `follower.replication.throttled.rate` is exceeded (KIP-73).
+///
+/// Differs from Kafka: it waits for `replica.fetch.backoff.ms` even if other partitions are fetched meanwhile.
+fn apply_throttle(
+    partitions: &mut Partitions,
+    key: PartitionKey,
+    fetcher: &mut Fetcher,
+    now: Instant,
+    out: &mut Outbox,
+) {
+    if partitions.throttles.applies(ThrottleSide::Follower, key)
+        && fetcher.may_throttle(&key, now)
+        && partitions.check_throttle(ThrottleSide::Follower, key, partitions.rules().me, now, out)
+    {
+        fetcher.throttle(key, now + partitions.config().replica_fetch_backoff.max(Duration::from_millis(1)));
     }
 }
 

@@ -226,13 +226,14 @@ pub const CAUSES: &[CauseRow] = &[
             throttles it, its output topic was deleted, librdkafka left a partition paused, a \
             static leader kept an old assignment, or it exited after a transaction timeout, a \
             change of its topics, an injected error, a refused config, an explained sequence gap, or \
-            a restart within its old session (UNRELEASED_INSTANCE_ID).",
+            a restart within its old session (UNRELEASED_INSTANCE_ID). \
+            Or a replication throttle keeps a follower from catching up.",
         scope: "That client, group or partition, the readers behind its open transaction, or a \
-            quorum that never forms.",
+            quorum that never forms. Throttle: the offsets that this follower lacks when the writes end.",
         closes: "When the condition ends; it is evaluated at the end of the run. Exit: when the \
             application restarts.",
-        explains: "Unresolved sends, unread records, clients that stall or exit",
-        source: "KIP-13, KIP-447, KIP-814",
+        explains: "Unresolved sends, unread records, clients that stall or exit, lagging followers",
+        source: "KIP-13, KIP-73, KIP-447, KIP-814",
     },
     CauseRow {
         kind: Blocked,

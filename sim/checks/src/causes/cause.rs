@@ -273,7 +273,7 @@ pub enum HostLoss {
     InternalTopic,
 }
 
-/// What keeps a client from making progress.
+/// What keeps a client or a follower from making progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BlockReason {
     /// A setting under which no progress is possible, and the change that would fix it.
@@ -284,6 +284,8 @@ pub enum BlockReason {
     FeatureOff(&'static str),
     /// This quota, in bytes per second (KIP-13).
     Quota(&'static str, u64),
+    /// This replication throttle, in bytes per second, keeps a follower from catching up (KIP-73).
+    ReplicationThrottle { config: &'static str, rate: i64, follower: String },
     /// librdkafka kept a partition paused over a rebalance.
     LeftPaused,
     /// A static leader kept an assignment that lacks a newer partition (KIP-814).

@@ -25,6 +25,7 @@
 //! | `deployments.rs` | groups whose members differ |
 //! | `refused_members.rs` | static members whose previous session is still open |
 //! | `outages.rs`, `remedies/` | the root causes of outages, and the remedy for each cause |
+//! | `throttles.rs` | followers that a replication throttle keeps out of the ISR |
 //! | `resets.rs` | how far `auto.offset.reset` can move a group |
 //! | `groups.rs` | offset resets, early commits, expired offsets, stale coordinators and re-created topics |
 //! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
@@ -59,6 +60,7 @@ mod taint;
 #[cfg(test)]
 mod tests;
 mod text;
+mod throttles;
 mod weak_acks;
 
 use broker::trace::{AppendRole, Observation};
@@ -94,6 +96,7 @@ pub struct Causes {
     outages: outages::Outages,
     weak_acks: weak_acks::WeakAcks,
     quotas: quotas::Quotas,
+    throttles: throttles::Throttles,
     exits: exits::Exits,
     aborts: aborts::Aborts,
     deployments: deployments::Deployments,
@@ -149,6 +152,7 @@ impl Causes {
         let branch = self.forks.observe(observed, taints);
         self.coordinators.observe(observed, branch, taints);
         self.weak_acks.observe(observed, taints);
+        self.throttles.observe(observed, taints);
         retries::observe(observed, taints);
         self.deletions.observe(observed, taints);
         self.groups.observe(observed, taints);

@@ -101,6 +101,7 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
             &[(Unavailable, Some(Harm::Unavailable)), (Unresolved, FAILED), (OutputNotDelivered, None)],
             NO_PROGRESS,
         ],
+        Cause::Blocked(BlockReason::ReplicationThrottle { .. }) => &[&[(Lagging, Some(Harm::Unreplicated))]],
         Cause::Blocked(_) => &[&[(Unresolved, FAILED), (Exited, None)], NO_PROGRESS],
         Cause::MetadataLost { .. } => &[&[(Lost, LOST), (Incomplete, None)]],
         Cause::DiskDamaged => &[&[(Damaged, Some(Harm::Damaged))]],

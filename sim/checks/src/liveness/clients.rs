@@ -87,7 +87,10 @@ impl GroupsConverge {
         let Some(offsets_log) = model.offsets_log(group) else { return Instant::ZERO };
         let since =
             |known: &VecMap<usize, Instant>| known.get(&offsets_log).copied().unwrap_or(Instant::ZERO);
-        since(&self.created_at).max(since(&self.writable_since)).max(model.log(offsets_log).resumed_at)
+        since(&self.created_at)
+            .max(since(&self.writable_since))
+            .max(model.log(offsets_log).resumed_at)
+            .max(model.coordinators_loaded_at(&model.config().groups[group].members))
     }
 
     /// Describes the offsets of a partition that a group has read but not committed, with the time since

@@ -164,6 +164,7 @@ impl PartitionsReassigned {
         let is_paused = |member: &HostId| model.cluster().state(*member) == HostState::Paused;
         group.members.iter().any(|member| self.assigned.contains_key(member))
             && !group.members.iter().any(is_paused)
+            && !model.awaits_coordinator_load(&group.members)
             && group.feature.is_none_or(|feature| model.cluster().is_feature_enabled(feature))
             && model.offsets_log(name).is_some_and(|log| model.is_writable(model.log(log)))
             && (!writes || partitions(model).all(|(_, log)| model.is_writable(log)))

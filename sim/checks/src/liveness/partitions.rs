@@ -168,6 +168,8 @@ impl Check for ReplicasConverge {
 /// ISR. Source: L-P7.
 ///
 /// The records of a partition for which the controller knows no eligible leader (ELR-5) count as lost.
+/// Throttled followers are evaluated when the settle phase begins, because it stops the writes and removes
+/// the throttles.
 #[derive(Debug, Default)]
 pub struct IsrFull;
 
@@ -185,7 +187,30 @@ fn check_isr_full(log: &LogModel, model: &Model) -> Option<String> {
 
 impl Check for IsrFull {
     fn interest(&self) -> Interest {
-        Interest::NOTHING
+        Interest::OTHER_WORLD
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        if !event.starts_settle_phase() {
+            return;
+        }
+        for one in model.followers_not_catching_up() {
+            let (offsets, log) = (model.missing_offsets(&one), model.log(one.log));
+            let summary = format!(
+                "{} on {} is throttled and {} offsets behind, expected it to catch up",
+                log.id,
+                model.name(one.follower),
+                offsets.end - offsets.start
+            );
+            let scope = Subject::Replica(one.log, one.follower).over(offsets.clone());
+            let records = (offsets.end - offsets.start).unsigned_abs();
+            findings.count_comparison(1);
+            findings.anomaly(
+                Anomaly::new(AnomalyKind::Lagging, [scope], summary)
+                    .at(one.log, offsets)
+                    .with_record_count(records),
+            );
+        }
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {

@@ -26,6 +26,8 @@ enum Until {
     Healed(String, u32),
     /// Until this host resumes or stops.
     Resumed(HostId),
+    /// Until this coordinator has loaded the log with this index.
+    Loaded(HostId, usize),
     Time(Instant),
 }
 
@@ -44,6 +46,17 @@ impl Disturbances {
 
     fn end(&mut self, until: &Until, now: Instant) {
         self.all.iter_mut().filter(|one| one.until == *until).for_each(|one| one.until = Until::Time(now));
+    }
+
+    /// Records a coordinator's load, which disturbs only its own clients.
+    pub(super) fn load_started(&mut self, clients: Vec<HostId>, host: HostId, log: usize, now: Instant) {
+        if !clients.is_empty() {
+            self.add(clients, now, Until::Loaded(host, log));
+        }
+    }
+
+    pub(super) fn load_ended(&mut self, host: HostId, log: usize, now: Instant) {
+        self.end(&Until::Loaded(host, log), now);
     }
 
     pub(super) fn controller_changed(&mut self, now: Instant) {
@@ -67,6 +80,9 @@ impl Disturbances {
 
 impl Model {
     pub(super) fn record_disturbance(&mut self, host: Option<HostId>, data: &WorldEvent) {
+        if let (WorldEvent::Stopped { .. }, Some(host)) = (data, host) {
+            self.end_loads(host, None);
+        }
         let now = self.now;
         let is_node = |host: &HostId| self.cluster.node_of(*host).is_some();
         let clients = |hosts: &[HostId]| if hosts.iter().any(is_node) { Vec::new() } else { hosts.to_vec() };

@@ -12,7 +12,7 @@ use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Instant;
-use broker::trace::{Observation, QuorumRole, TruncationReason};
+use broker::trace::{Load, Observation, QuorumRole, TruncationReason};
 use engine::history::HistoryEvent;
 use engine::plan::{HostId, HostKind};
 use engine::trace::{Cluster, EventData, HostState, TraceEvent};
@@ -25,6 +25,7 @@ mod clients;
 mod cluster;
 mod commits;
 mod compacted;
+mod data_work;
 mod disturbances;
 mod evidence;
 mod faults;
@@ -51,6 +52,7 @@ use unclean::UncleanRules;
 pub use chain::HashChain;
 pub use commits::{Commit, GroupPartition};
 pub use compacted::{Compacted, RecordStatus};
+pub use data_work::ThrottledFollower;
 pub use evidence::{ContributingEvent, EvidenceStep, StepState};
 pub use faults::is_instant;
 pub use offset_expiry::OffsetExpiryTracker;
@@ -93,6 +95,7 @@ pub struct Model {
     settings: Settings,
     faults: Faults,
     out_of_service: VecMap<HostId, OutOfService>,
+    data_work: data_work::DataWork,
     disturbances: disturbances::Disturbances,
     topics: Topics,
     clients: Clients,
@@ -130,6 +133,7 @@ impl Model {
             min_isr_changed: None,
             faults: Faults::default(),
             out_of_service: VecMap::new(),
+            data_work: data_work::DataWork::default(),
             disturbances: disturbances::Disturbances::default(),
             topics: Topics::default(),
             clients: Clients::new(count),
@@ -626,6 +630,15 @@ impl Model {
             Observation::ProducerStates { log, .. } | Observation::ProduceRejected { log, .. } => {
                 step.log = Some(self.index(log))
             }
+            Observation::ReplicaThrottled { log, follower, side, rate } => {
+                self.on_throttled(host, log, *follower, *side, *rate)
+            }
+            Observation::LoadStarted { load: Load::Coordinator(partition), .. } => {
+                self.on_load_started(host, partition)
+            }
+            Observation::LoadEnded { load: Load::Coordinator(partition), .. } => {
+                self.end_loads(host, Some(partition))
+            }
             Observation::ControllerActive { .. } => self.disturbances.controller_changed(event.at),
             Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
                 self.on_metadata_record(event, record, step)
@@ -666,6 +679,8 @@ impl Model {
             | Observation::SessionExpired { .. }
             | Observation::MetadataCommitted { .. }
             | Observation::BrokerState { .. }
+            | Observation::LoadStarted { .. }
+            | Observation::LoadEnded { .. }
             | Observation::LogCopied { .. }
             | Observation::BrokerReplaced => {}
         }

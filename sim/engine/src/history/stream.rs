@@ -26,6 +26,8 @@ pub enum StreamEvent {
     /// A state store, having applied its changelog below `offset`, has contents with this hash
     /// ([`streams::store::Store::digest`]).
     Holds { changelog: TopicPartition, offset: Offset, digest: u64, is_standby: bool },
+    /// An active task has this many bytes of `[data] task_state` left to restore. Reported once a second.
+    Restoring { task: TaskId, bytes: u64 },
 }
 
 /// Formats a task id as Kafka does: `1_0`.
@@ -53,6 +55,9 @@ impl fmt::Display for StreamEvent {
             Self::Closed { task, is_clean: false } => write!(f, "loses task {}", task_name(*task)),
             Self::RestoredTo { changelog, end, by } => {
                 write!(f, "gets end offset {end} of {changelog} from node {by}")
+            }
+            Self::Restoring { task, bytes } => {
+                write!(f, "has {bytes} bytes of task {} left to restore", task_name(*task))
             }
             Self::Holds { changelog, offset, .. } => write!(f, "has restored {changelog} below {offset}"),
         }

@@ -57,7 +57,7 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
                 (format!("move leadership of {partition} to broker {to}"), leaders(injection, &selected));
             (!steps.is_empty()).then_some(TaskSpec { what, steps, targets })
         }
-        Operation::Reassign { partition, replicas } => {
+        Operation::Reassign { partition, replicas, throttle } => {
             let replicas: Vec<i32> = match replicas {
                 Replicas::Listed(ids) => ids.iter().map(|id| *id as i32).collect(),
                 Replicas::Target(target) => brokers(injection, target),
@@ -66,8 +66,12 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
             if replicas.is_empty() || selected.is_empty() {
                 return None;
             }
-            let what = format!("reassign {partition} to replicas {replicas:?}");
-            let steps = reassign(&selected, &replicas);
+            let mut what = format!("reassign {partition} to replicas {replicas:?}");
+            let mut steps = reassign(&selected, &replicas);
+            if let Some(rate) = *throttle {
+                what.push_str(&format!(" at {rate} bytes/s"));
+                steps = super::throttles::throttled(steps, &selected, &replicas, rate, injection.view);
+            }
             Some(TaskSpec { what, steps, targets: leaders(injection, &selected) })
         }
         Operation::DeleteTopic { topic } => {

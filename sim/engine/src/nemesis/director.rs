@@ -52,6 +52,9 @@ pub struct Director {
     max_processing_time: Duration,
     /// The last value of the counter of client and replication progress, and the time when it last increased.
     last_progress: (u64, Instant),
+    /// Whether a broker was recovering logs or loading a partition at the last step, and when one last was.
+    last_load: (bool, Option<Instant>),
+    throttle_removal: super::throttles::ThrottleRemoval,
     /// The longest `delivery.timeout.ms` of any producer.
     max_delivery_timeout: Duration,
     /// Whether a producer has records in flight during the final recovery phase.
@@ -105,6 +108,8 @@ impl Director {
             first_run: None,
             max_processing_time: max_processing_time(plan),
             last_progress: (0, Instant::ZERO),
+            last_load: (false, None),
+            throttle_removal: Default::default(),
             max_delivery_timeout: max_delivery_timeout(plan),
             is_delivering: false,
             last_resolved: None,
@@ -173,6 +178,7 @@ impl Director {
         if view.progress_count() > self.last_progress.0 {
             self.last_progress = (view.progress_count(), now);
         }
+        self.follow_data_work(view, now, control);
         self.read_operator_results(view, now);
         self.expire(now, control);
         if view.has_broker_shutting_down() {
@@ -351,6 +357,7 @@ impl Director {
         let is_settle = phase.kind == PhaseKind::Settle;
         (self.is_settled, self.is_unsettled_by_cause) =
             (is_settle && is_met, is_settle && !is_met && is_healthy());
+        self.ended_while_progressing = is_settle && view.data_work.is_loading();
         if let Some(record) = self.phases.last_mut() {
             record.is_met = is_met || self.is_unsettled_by_cause;
         }

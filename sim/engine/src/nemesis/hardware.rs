@@ -8,7 +8,7 @@ use super::injection::{Injection, InjectionOutcome};
 use crate::plan::{HostId, Plan};
 use crate::world::DiskImpairment;
 
-/// The default delay that a slow disk adds to a sync.
+/// The default delay that a slow disk adds to an operation.
 const DELAY: Micros = Micros(500_000);
 
 /// Injects a disk fault on those targets that are nodes.
@@ -60,8 +60,12 @@ pub(super) fn disk(injection: &mut Injection<'_>, fault: &DiskFault) -> Injectio
 /// Returns the lasting effect of a disk fault, if it has one, and its description.
 fn impairment(fault: &DiskFault) -> (Option<DiskImpairment>, &'static str) {
     match fault.mode {
-        DiskMode::Slow => {
-            (Some(DiskImpairment::Slow { delay_us: fault.delay.unwrap_or(DELAY).0 }), "slow disk of")
+        DiskMode::Slow | DiskMode::SlowSync => {
+            let blocks_appends = fault.mode == DiskMode::Slow;
+            (
+                Some(DiskImpairment::Slow { delay_us: fault.delay.unwrap_or(DELAY).0, blocks_appends }),
+                "slow disk of",
+            )
         }
         DiskMode::Stall => (Some(DiskImpairment::Stalled), "fsync stalls on"),
         DiskMode::Full if fault.bytes.is_some() => {

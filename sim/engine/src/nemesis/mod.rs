@@ -42,6 +42,7 @@ mod record;
 mod rolling;
 mod supervisor;
 mod target;
+mod throttles;
 mod trigger;
 mod update;
 mod view;

@@ -9,6 +9,7 @@
 //! | `state_hash.rs` | a hash of the state that ignores absolute offsets, epochs and times |
 //! | `writers.rs` | the read-process-write applications |
 
+mod data_work;
 mod distance;
 mod processes;
 mod queries;
@@ -150,6 +151,7 @@ pub struct ClusterView {
     farthest: VecMap<TopicPartition, VecMap<HostId, Offset>>,
     /// A progress counter: increases when records are newly processed, written, read or replicated.
     progress_count: u64,
+    pub(super) data_work: data_work::DataWork,
     /// The partitions and consumers that last kept the cluster from being healthy and fully read. They are
     /// checked first, because among thousands of partitions the same one usually fails again.
     last_unsettled: LastUnsettled,
@@ -262,6 +264,7 @@ impl ClusterView {
             workers: plan.members.iter().filter(|one| one.processing.is_some()).map(|one| one.host).collect(),
             farthest: VecMap::new(),
             progress_count: 0,
+            data_work: Default::default(),
             change: Change::ALL,
         }
     }
@@ -280,7 +283,8 @@ impl ClusterView {
             (EventData::World(data), _) => self.world(host, data),
             _ => Change::NONE,
         };
-        self.change = self.change.union(change);
+        let work = host.map_or(Change::NONE, |host| self.data_work.observe(host, data));
+        self.change = self.change.union(change).union(work);
     }
 
     fn replica(&mut self, host: HostId, log: &LogId) -> &mut Replica {
@@ -483,6 +487,7 @@ impl ClusterView {
                 let (fault, refused, message) = (fault.clone(), refused.clone(), message.clone());
                 self.operator_results.push(OperatorResult { fault, refused, message });
             }
+            HistoryEvent::Stream(StreamEvent::Restoring { .. }) => self.progress_count += 1,
             HistoryEvent::Stream(StreamEvent::Busy(false)) => self.resolved(host, 1),
             HistoryEvent::TransactionBegun | HistoryEvent::Stream(StreamEvent::Busy(true)) => {
                 *self.in_flight.entry(host).or_default() += 1

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use broker::collections::{btree_map, sort};
+use broker::config::ThrottleSide;
 use broker::config::{ConfigError, TopicConfig};
 use broker::defects::Defect;
 use broker::ids::NodeId;
@@ -151,6 +152,7 @@ impl Plan {
                 links: Vec::new(),
             },
             disk: PlannedDisk { write: scenario.disk.write.clone(), fsync: scenario.disk.fsync.clone() },
+            data: scenario.data.clone(),
             setup,
             operator: None,
             standby,
@@ -175,7 +177,7 @@ impl Plan {
         plan.check_transactional_producers()?;
         plan.plan_producer_exits();
         plan.add_standby_members(scenario);
-        if needs_operator(scenario) {
+        if needs_operator(scenario) || plan.starts_throttled() {
             plan.add_operator();
         }
         for (name, brokers) in &scenario.cluster.racks {
@@ -216,6 +218,13 @@ impl Plan {
             }
             None => Ok(()),
         }
+    }
+
+    /// Returns whether a broker starts with a replication throttle, which the settle phase must remove.
+    fn starts_throttled(&self) -> bool {
+        let is_set =
+            |side: ThrottleSide| self.hosts.iter().any(|host| side.rate(host.config.typed()).is_some());
+        ThrottleSide::ALL.into_iter().any(is_set)
     }
 
     /// Adds an operator host for administrative actions. It comes last, so that other host ids do not change.

@@ -7,7 +7,7 @@ use broker::config::BrokerConfig;
 use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;
 use scenarios::model::{
-    Bound, ClientLibrary, ConfigMap, Distribution, Expect, Field, Heal, Keys, Level, MachineProfile,
+    Bound, ClientLibrary, ConfigMap, Data, Distribution, Expect, Field, Heal, Keys, Level, MachineProfile,
     PhaseEnd, PhaseKind, Ppm, Processing, SizeRange, Target, Timestamps,
 };
 use serde::{Deserialize, Serialize};
@@ -41,6 +41,9 @@ pub struct Plan {
     pub network: PlannedNetwork,
     /// Disk latencies.
     pub disk: PlannedDisk,
+    /// The data that exists before the run.
+    #[serde(default, skip_serializing_if = "Data::is_default")]
+    pub data: Data,
     /// The client that creates the topics.
     pub setup: HostId,
     /// The client that executes administrative actions, if there are any.

@@ -46,6 +46,7 @@ pub(crate) fn scenario() -> Scenario {
         }],
         network: Network::default(),
         disk: Disk::default(),
+        data: Default::default(),
         producers: vec![Producer {
             client: Default::default(),
             name: "p".into(),

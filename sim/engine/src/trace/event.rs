@@ -95,3 +95,10 @@ pub struct TraceEvent {
     /// The event itself.
     pub data: EventData,
 }
+
+impl TraceEvent {
+    /// Returns whether the settle phase begins with this event.
+    pub fn starts_settle_phase(&self) -> bool {
+        matches!(&self.data, EventData::World(WorldEvent::PhaseStarted { name }) if name == "settle")
+    }
+}

@@ -30,6 +30,7 @@ impl Program for NodeProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let config = NodeConfig {
             delays: Default::default(),
+            data: None,
             node_id: NodeId(self.0),
             cluster_id: "test".to_string(),
             is_broker: true,

@@ -118,8 +118,8 @@ pub struct InFlightMessage {
 /// A disk fault that lasts until it is healed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskImpairment {
-    /// Each sync takes this much longer.
-    Slow { delay_us: u64 },
+    /// Each sync takes this much longer, and with `blocks_appends` so does each append.
+    Slow { delay_us: u64, blocks_appends: bool },
     /// New syncs do not complete.
     Stalled,
     /// The total file size is limited to this many bytes; `None`: to the current size.

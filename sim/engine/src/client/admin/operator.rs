@@ -114,6 +114,7 @@ impl Operator {
     /// Continues the current task, or starts the next one.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
+        self.yield_to_throttle_change();
         if self.work.is_none() {
             self.work = self.waiting.pop_front().map(|task| RunningTask {
                 task,
@@ -127,6 +128,23 @@ impl Operator {
         }
         self.send_request(now, out);
         self.cluster.refresh(now, out);
+    }
+
+    /// Lets a change of a throttle overtake the wait for a reassignment, which may never end without it. The
+    /// reassignment is then submitted again.
+    fn yield_to_throttle_change(&mut self) {
+        let is_waiting = |work: &mut RunningTask| {
+            !work.is_in_flight
+                && matches!(work.task.steps.get(work.step), Some(AdminStep::AwaitReplicas { .. }))
+        };
+        if let Some(position) = self.waiting.iter().position(AdminTask::changes_throttle)
+            && let Some(RunningTask { mut task, step, .. }) = self.work.take_if(is_waiting)
+            && let Some(change) = self.waiting.remove(position)
+        {
+            task.steps.drain(..step.saturating_sub(1));
+            self.waiting.push_front(task);
+            self.waiting.push_front(change);
+        }
     }
 
     fn send_request(&mut self, now: Instant, out: &mut Outputs) {

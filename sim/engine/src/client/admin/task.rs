@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::config::ThrottleSide;
 use broker::io::{ConnectionId, Input};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,14 @@ pub enum AdminStep {
 }
 
 impl AdminTask {
+    /// Returns whether the task changes only replication throttles.
+    pub(super) fn changes_throttle(&self) -> bool {
+        let is_throttle = |name: &String| {
+            ThrottleSide::ALL.iter().any(|side| name == side.rate_config() || name == side.replicas_config())
+        };
+        matches!(&self.steps[..], [AdminStep::Alter { configs, .. }] if configs.keys().all(is_throttle))
+    }
+
     /// Encodes the task as an input for the operator's machine.
     pub fn to_input(&self) -> Input {
         let text = serde_json::to_vec(self).expect("a task has only string keys");

@@ -29,10 +29,12 @@ pub(super) struct TaskState {
     pub offsets: Offsets,
     /// Whether the stores contain only data read from their changelogs.
     pub is_restored_only: bool,
+    /// The bytes of `[data] task_state` that the stores lack.
+    pub missing_bytes: u64,
     /// The state file; `None` after a disk failure, which leaves the file as it was.
     file: Option<FileId>,
     /// Records not yet written to the file. A row names its store in a header; a record without a header is a
-    /// checkpoint or its removal.
+    /// checkpoint or its removal, and has the missing bytes as its key.
     unwritten: Option<BatchBuilder>,
 }
 
@@ -42,14 +44,16 @@ impl TaskState {
         let (path, empty) = (task_name(id), Task::new(application.config.cache_bytes));
         let needs_checkpoint =
             application.config.is_exactly_once && !application.defects.has(Defect::StoreSurvivesCrash);
+        let declared = application.changelogs(id).next().map_or(0, |_| application.data.task_state);
         let found = read(application, empty.clone(), &path, disk);
-        let found = found.filter(|(_, checkpoint)| checkpoint.is_some() || !needs_checkpoint);
+        let found = found.filter(|(_, checkpoint, _)| checkpoint.is_some() || !needs_checkpoint);
         let is_usable = found.is_some() || disk.open(&path, true).and_then(|_| disk.remove(&path)).is_ok();
-        let (task, checkpoint) = found.unwrap_or((empty, None));
+        let (task, checkpoint, missing_bytes) = found.unwrap_or((empty, None, None));
         let file = disk.open(&path, true).ok().filter(|_| is_usable);
         TaskState {
             is_restored_only: task.stores.is_empty(),
             task,
+            missing_bytes: checkpoint.as_ref().and(missing_bytes).unwrap_or(declared),
             offsets: checkpoint.unwrap_or_default(),
             file,
             unwritten: None,
@@ -80,7 +84,8 @@ impl TaskState {
     /// Writes the checkpoint, or removes it.
     pub fn checkpoint(&mut self, is_present: bool) {
         let offsets = serde_json::to_vec(&self.offsets).ok().filter(|_| is_present);
-        self.unwritten.get_or_insert_with(BatchBuilder::new).push(0, None, offsets.as_deref(), &[]);
+        let key = self.missing_bytes.to_be_bytes();
+        self.unwritten.get_or_insert_with(BatchBuilder::new).push(0, Some(&key), offsets.as_deref(), &[]);
     }
 
     /// Writes the buffered records to disk.
@@ -97,14 +102,14 @@ fn put(application: &Application, task: &mut Task, store: TopicId, row: &RawReco
     }
 }
 
-/// Reads a task's stores and checkpoint. Returns `None` if the file is missing or corrupt.
+/// Reads a task's stores, checkpoint and missing bytes. Returns `None` if the file is missing or corrupt.
 fn read(
     application: &Application,
     mut task: Task,
     path: &str,
     disk: &dyn Disk,
-) -> Option<(Task, Option<Offsets>)> {
-    let mut checkpoint = None;
+) -> Option<(Task, Option<Offsets>, Option<u64>)> {
+    let (mut checkpoint, mut missing_bytes) = (None, None);
     for batch in batches(disk.read_file(path).ok()??) {
         let batch = batch.ok().filter(|batch| batch.validate().is_ok())?;
         for record in batch.records().map_while(Result::ok) {
@@ -115,9 +120,12 @@ fn read(
                     u32::from_be_bytes(*store.first_chunk()?) as usize,
                     &raw(&record),
                 ),
-                None => checkpoint = record.value.and_then(|offsets| serde_json::from_slice(offsets).ok()),
+                None => {
+                    checkpoint = record.value.and_then(|offsets| serde_json::from_slice(offsets).ok());
+                    missing_bytes = Some(u64::from_be_bytes(*record.key?.first_chunk()?));
+                }
             }
         }
     }
-    Some((task, checkpoint))
+    Some((task, checkpoint, missing_bytes))
 }

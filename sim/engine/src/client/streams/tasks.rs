@@ -29,6 +29,9 @@ use crate::host::Outputs;
 /// The minimum interval between two reports of a standby's store contents. Source: ours.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The size of a record of `[data] task_state`, for comparing it with `acceptable.recovery.lag`. Source: ours.
+const DECLARED_RECORD_BYTES: u64 = 100;
+
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Role {
     /// Not assigned to this instance; only its local state remains.
@@ -53,6 +56,10 @@ pub(super) struct TaskManager {
     application: Arc<Application>,
     all: VecMap<TaskId, LocalTask>,
     pub changelogs: ChangelogReader,
+    /// Whether the instance awaits the application's first assignment, whose tasks have their declared state.
+    is_initial: bool,
+    /// When the next second's worth of declared state is restored.
+    pub restore_at: Option<Instant>,
 }
 
 pub(super) fn record_event(event: StreamEvent, out: &mut Outputs) {
@@ -60,24 +67,30 @@ pub(super) fn record_event(event: StreamEvent, out: &mut Outputs) {
 }
 
 impl TaskManager {
-    /// Loads all tasks from disk, unassigned.
+    /// Loads all tasks from disk, unassigned. `is_initial`: this is the first start of the instance.
     pub fn new(
         application: Arc<Application>,
         changelogs: ChangelogReader,
+        is_initial: bool,
         disk: &mut dyn Disk,
     ) -> TaskManager {
         let all = application
             .tasks(&application.partitions)
             .map(|id| (id, LocalTask::load(&application, id, disk)))
             .collect();
-        TaskManager { application, all, changelogs }
+        TaskManager { application, all, changelogs, is_initial, restore_at: None }
     }
 
     /// Returns each task's sum of changelog offsets, from which the assignor computes its lag; `RUNNING` for
     /// a running task.
     pub fn progress(&self) -> Vec<(TaskId, i64)> {
         let of = |one: &LocalTask| {
-            if one.role == Role::Running { RUNNING } else { one.state.offsets.values().sum() }
+            let missing = (one.state.missing_bytes / DECLARED_RECORD_BYTES) as i64;
+            if one.role == Role::Running {
+                RUNNING
+            } else {
+                one.state.offsets.values().sum::<i64>() - missing
+            }
         };
         self.all.values().map(|one| (one.id, of(one))).collect()
     }
@@ -95,10 +108,11 @@ impl TaskManager {
         disk: &mut dyn Disk,
         out: &mut Outputs,
     ) {
-        let application = &*self.application;
         for id in &assignment.active {
-            self.all.entry(*id).or_insert_with(|| LocalTask::load(application, *id, disk));
+            self.all.entry(*id).or_insert_with(|| LocalTask::load(&self.application, *id, disk));
         }
+        self.place_declared_state(assignment);
+        let application = &*self.application;
         for (&task, one) in &mut self.all {
             if !assignment.active.contains(&task) {
                 if one.is_active() {
@@ -132,6 +146,42 @@ impl TaskManager {
                     });
                 }
             }
+        }
+    }
+
+    /// Gives the tasks of the first assignment their declared state, which exists before the run.
+    fn place_declared_state(&mut self, assignment: &Assignment) {
+        if !self.is_initial {
+            return;
+        }
+        for id in assignment.active.iter().chain(&assignment.standby) {
+            self.is_initial = false;
+            if let Some(one) = self.all.get_mut(id).filter(|one| one.state.missing_bytes > 0) {
+                one.state.missing_bytes = 0;
+                one.state.checkpoint(true);
+            }
+        }
+    }
+
+    /// Restores declared state once a second. The tasks share the rate, and standbys wait until the active
+    /// tasks are restored (`StoreChangelogReader`).
+    pub fn restore_declared_state(&mut self, now: Instant, out: &mut Outputs) {
+        let lacking =
+            self.all.values_mut().filter(|one| one.role != Role::Unassigned && one.state.missing_bytes > 0);
+        let (active, standby): (Vec<_>, Vec<_>) = lacking.partition(|one| one.is_active());
+        let tasks = if active.is_empty() { standby } else { active };
+        let is_due = self.restore_at.take_if(|at| *at <= now).is_some();
+        if tasks.is_empty() {
+            return;
+        }
+        self.restore_at.get_or_insert(now + Duration::from_secs(1));
+        let share = self.application.data.restore_rate.div_ceil(tasks.len() as u64);
+        for one in tasks.into_iter().filter(|_| is_due) {
+            if one.is_active() {
+                record_event(StreamEvent::Restoring { task: one.id, bytes: one.state.missing_bytes }, out);
+            }
+            one.state.missing_bytes = one.state.missing_bytes.saturating_sub(share);
+            one.state.checkpoint(true);
         }
     }
 
@@ -188,6 +238,7 @@ impl TaskManager {
                 is_read.then_some(StreamEvent::RestoredTo { changelog, end, by })
             };
             if let Role::Restoring { restored } = one.role
+                && one.state.missing_bytes == 0
                 && let Some(ends) = application.changelogs(one.id).map(reached).collect::<Option<Vec<_>>>()
             {
                 ends.into_iter().for_each(|end| record_event(end, out));

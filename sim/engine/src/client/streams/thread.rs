@@ -61,7 +61,7 @@ impl StreamThread {
         number: u32,
         boot: Boot<'_>,
     ) -> StreamThread {
-        let (name, Boot { now, disk, seed, out, .. }) = (member.client_id.clone(), boot);
+        let (name, Boot { now, disk, seed, out, incarnation }) = (member.client_id.clone(), boot);
         let consumer = GroupConsumer::new(member, application.consumer.clone(), &application.bootstrap, seed);
         let mut thread = StreamThread {
             consumer: match application.config.protocol {
@@ -72,6 +72,7 @@ impl StreamThread {
             tasks: TaskManager::new(
                 application.clone(),
                 ChangelogReader::new(&application, &name, seed),
+                incarnation == 0,
                 disk,
             ),
             stage: Stage::Starting,
@@ -300,6 +301,7 @@ impl Machine for StreamThread {
             self.shutdown_reason.get_or_insert("controlled shutdown".to_owned());
         }
         self.tasks.restore(now, &input, disk, out);
+        self.tasks.restore_declared_state(now, out);
         self.consumer.step(now, input.clone(), out);
         self.collector.producer.step(now, input, out);
         loop {
@@ -326,7 +328,12 @@ impl Machine for StreamThread {
 
     fn next_deadline(&self) -> Option<Instant> {
         let commit = self.tasks.uncommitted().next().map(|_| self.commit_at);
-        let own = [commit, self.probe_at, self.pending_assignment.as_ref().map(|one| one.until)];
+        let own = [
+            commit,
+            self.probe_at,
+            self.tasks.restore_at,
+            self.pending_assignment.as_ref().map(|one| one.until),
+        ];
         let own = own.into_iter().flatten().filter(|at| *at > self.now).min();
         let clients = [
             self.consumer.next_deadline(),

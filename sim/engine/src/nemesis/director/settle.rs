@@ -15,6 +15,9 @@ const PROGRESS_WINDOW: Duration = Duration::from_secs(20);
 /// The minimum length of the final recovery (settle) phase, so that the cluster notices what was healed at
 /// its start. Source: ours.
 const MIN_SETTLE_TIME: Duration = Duration::from_secs(3);
+/// How long the settle phase continues after log recovery or a coordinator's load, so that clients that are
+/// backing off try again. Source: ours.
+const TIME_AFTER_LOAD: Duration = Duration::from_secs(10);
 
 impl Director {
     /// Returns when the settle phase began, if it has.
@@ -89,10 +92,21 @@ impl Director {
         }
     }
 
+    /// Notes the loads that the settle phase must wait for, and removes the throttles that would prolong it.
+    pub(super) fn follow_data_work(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
+        if view.data_work.is_loading() || self.last_load.0 {
+            self.last_load = (view.data_work.is_loading(), Some(now));
+        }
+        if self.settle_start().is_some() {
+            self.throttle_removal.run(&self.plan, view, control);
+        }
+    }
+
     /// Returns the earliest time at which the settle phase that began at `start` may end.
     pub(super) fn earliest_settle_end(&self, start: Instant) -> Instant {
         let restarts = self.supervisors.values().filter_map(|one| one.restart_time());
-        restarts.fold(start.max(self.last_shutdown_at), Instant::max) + MIN_SETTLE_TIME
+        let end = restarts.fold(start.max(self.last_shutdown_at), Instant::max) + MIN_SETTLE_TIME;
+        self.last_load.1.map_or(end, |loaded| end.max(loaded + TIME_AFTER_LOAD))
     }
 
     /// Returns the deadline of the settle phase that began at `start`. It is extended while clients and
@@ -115,8 +129,10 @@ impl Director {
     /// Returns the time after which clients and replicas count as stalled, unless they make further progress.
     /// Applications with a processing time get longer, since they may have a backlog.
     pub(super) fn progress_deadline(&self) -> Instant {
-        self.last_progress.1
-            + if self.max_processing_time.is_zero() { PROGRESS_WINDOW } else { self.settle_timeout() }
+        let window = if self.max_processing_time.is_zero() { PROGRESS_WINDOW } else { self.settle_timeout() };
+        let after_load =
+            self.last_load.1.map_or(Instant::ZERO, |end| end + TIME_AFTER_LOAD + self.settle_timeout());
+        (self.last_progress.1 + window).max(after_load)
     }
 
     /// Returns whether the cluster state can be trusted after healing. A just-healed cluster may only look

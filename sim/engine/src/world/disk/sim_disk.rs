@@ -8,6 +8,7 @@ use broker::disk::{LostData, MemoryDisk, UnsyncedData};
 use broker::ids::{LogId, METADATA_TOPIC};
 use broker::io::{Disk, DiskError, FileId, SyncToken};
 use broker::log::{LogDir, find_logs};
+use broker::time::Duration;
 use bytes::Bytes;
 use scenarios::model::DiskMode;
 
@@ -217,7 +218,7 @@ impl SimDisk {
         let write = self.write.sample(&mut self.latency_rng);
         let latency = write.saturating_add(self.fsync.sample(&mut self.latency_rng));
         let latency = self.impairments_of(dir).fold(latency, |latency, (_, impairment)| match impairment {
-            DiskImpairment::Slow { delay_us } => latency.saturating_add(delay_us),
+            DiskImpairment::Slow { delay_us, .. } => latency.saturating_add(delay_us),
             _ => latency,
         });
         // While a fault is active it determines when the sync completes, and the backend's result is ignored.
@@ -254,6 +255,14 @@ impl Disk for SimDisk {
             Some(_) => self.memory.append_external(file, bytes.len() as u64),
             None => self.memory.append(file, bytes),
         }
+    }
+
+    fn append_delay(&self, dir: LogDir) -> Duration {
+        let delays = self.impairments_of(dir).map(|(_, impairment)| match impairment {
+            DiskImpairment::Slow { delay_us, blocks_appends: true } => Duration::from_micros(delay_us),
+            _ => Duration::ZERO,
+        });
+        delays.sum()
     }
 
     fn read(&self, file: FileId, at: u64, len: usize) -> Result<Bytes, DiskError> {

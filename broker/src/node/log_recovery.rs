@@ -1,0 +1,50 @@
+//! The time that log recovery takes after an unclean stop (`LogManager.loadLogs`).
+//!
+//! The broker registers first, and stays fenced until it has recovered. Recovery does not advance the recovery
+//! points, so a broker that is stopped meanwhile starts again from the beginning (`LogLoader.recoverLog`).
+//!
+//! Differs from Kafka: the logs are repaired at boot, and the broker then waits. The number of threads is that
+//! of the static config.
+
+use crate::config::{DataVolumes, NodeConfig};
+use crate::log::LogDir;
+use crate::replica::ReplicaManager;
+use crate::rpc::Outbox;
+use crate::time::{Duration, Instant};
+use crate::trace::{Load, Observation};
+
+/// A log recovery that has not finished.
+pub(super) struct LogRecovery {
+    bytes: u64,
+    time: Duration,
+    /// When it finishes, once it has started.
+    pub ends_at: Option<Instant>,
+}
+
+impl LogRecovery {
+    /// Returns the recovery that a broker needs after this boot, if it takes any time.
+    pub fn needed(config: &NodeConfig, replica: &ReplicaManager) -> Option<LogRecovery> {
+        let is_unclean = replica.previous_broker_epoch() < 0 && replica.logs().next().is_some();
+        let data = config.data.filter(|_| is_unclean)?;
+        let dirs = config.broker.effective_log_dirs().len() as u32;
+        let threads = u64::from(config.broker.recovery_threads.unsigned_abs());
+        let (mut bytes, mut busiest_thread) = (data.unflushed, 0);
+        for dir in (0..dirs).map(LogDir) {
+            let sizes =
+                || replica.logs().filter(|log| log.log_dir() == dir).map(|log| log.bytes_to_recover());
+            let written: u64 = sizes().sum();
+            let share = (written + data.unflushed / u64::from(dirs)) / threads;
+            // One log is recovered by one thread.
+            busiest_thread = sizes().fold(busiest_thread.max(share), u64::max);
+            bytes += written;
+        }
+        let time = DataVolumes::read_time(busiest_thread, data.recovery_rate)?;
+        Some(LogRecovery { bytes, time, ends_at: None })
+    }
+
+    /// Starts the recovery, once the broker has registered.
+    pub fn start(&mut self, now: Instant, out: &mut Outbox) {
+        self.ends_at = Some(now + self.time);
+        out.emit(Observation::LoadStarted { load: Load::Logs, bytes: self.bytes, time: self.time });
+    }
+}

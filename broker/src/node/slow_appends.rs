@@ -1,0 +1,144 @@
+//! Appends that block on a slow disk. A write request, or a follower's Fetch response, waits for
+//! [`Disk::append_delay`] once for each partition that it appends to, and is then handled as usual. As in
+//! Kafka, a request is still appended after its client has given up.
+//!
+//! Differs from Kafka: blocked requests neither add to each other's delay nor use up `num.io.threads`. Of the
+//! coordinators' writes only commits and transaction markers wait, and only if all log directories are slow.
+
+use std::collections::VecDeque;
+
+use super::broker_role::BrokerRole;
+use super::channels::CompletedCall;
+use super::node::Node;
+use crate::ids::TopicId;
+use crate::io::Disk;
+use crate::log::LogDir;
+use crate::rpc::{Caller, ReplyTo};
+use crate::time::{Duration, Instant};
+use crate::wire::{Request, Response};
+
+/// How soon a blocked append notices that the disk has recovered.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The messages that wait for the disk.
+#[derive(Default)]
+pub(super) struct SlowAppends {
+    /// Requests, which are released in order of arrival so that a retry cannot overtake its first attempt.
+    requests: VecDeque<(Wait, ReplyTo, Request)>,
+    fetches: Vec<(Wait, CompletedCall)>,
+    /// When to look at them next.
+    pub due_at: Option<Instant>,
+}
+
+/// The start of a wait, and the log directory of each append.
+struct Wait(Instant, Vec<LogDir>);
+
+impl Wait {
+    fn end(&self, disk: &dyn Disk) -> Instant {
+        self.1.iter().fold(self.0, |end, dir| end + disk.append_delay(*dir))
+    }
+}
+
+impl SlowAppends {
+    fn schedule(&mut self, now: Instant, disk: &dyn Disk) {
+        let first = self.requests.front().map(|(wait, ..)| wait);
+        let waits = self.fetches.iter().map(|(wait, _)| wait).chain(first);
+        self.due_at = waits.map(|wait| wait.end(disk).clamp(now, now + POLL_INTERVAL)).min();
+    }
+}
+
+impl BrokerRole {
+    fn log_dir_of(&self, topic: TopicId, partition: i32) -> Option<LogDir> {
+        Some(self.replica.partition(&topic, partition)?.log.log_dir())
+    }
+}
+
+impl Node {
+    fn log_dirs(&self) -> impl Iterator<Item = LogDir> {
+        (0..self.config.broker.effective_log_dirs().len() as u32).map(LogDir)
+    }
+
+    fn broker_with_slow_disk(&self, disk: &dyn Disk) -> Option<&BrokerRole> {
+        self.broker.as_ref().filter(|_| self.log_dirs().any(|dir| !disk.append_delay(dir).is_zero()))
+    }
+
+    /// Returns the request, unless it must wait for the disk.
+    pub(super) fn admit_request(
+        &mut self,
+        to: ReplyTo,
+        request: Request,
+        now: Instant,
+        disk: &dyn Disk,
+    ) -> Option<Request> {
+        let Some(broker) = self.broker_with_slow_disk(disk) else { return Some(request) };
+        let mut wait = Wait(now, Vec::new());
+        match &request {
+            Request::Produce(produce) => {
+                for topic in &produce.topic_data {
+                    let id = broker.image.topic_id(topic.name.0.as_str()).unwrap_or(topic.topic_id);
+                    wait.1.extend(
+                        topic.partition_data.iter().filter_map(|one| broker.log_dir_of(id, one.index)),
+                    );
+                }
+            }
+            Request::OffsetCommit(_)
+            | Request::TxnOffsetCommit(_)
+            | Request::EndTxn(_)
+            | Request::WriteTxnMarkers(_) => {
+                wait.1.extend(self.log_dirs().min_by_key(|dir| disk.append_delay(*dir)))
+            }
+            _ => {}
+        }
+        if wait.end(disk) == now {
+            return Some(request);
+        }
+        self.slow_appends.requests.push_back((wait, to, request));
+        self.slow_appends.schedule(now, disk);
+        None
+    }
+
+    /// Returns the result of a call, unless it has fetched records that must wait for the disk.
+    pub(super) fn admit_result(
+        &mut self,
+        call: CompletedCall,
+        now: Instant,
+        disk: &dyn Disk,
+    ) -> Option<CompletedCall> {
+        let mut wait = Wait(now, Vec::new());
+        if let (Caller::Fetcher, Ok(Response::Fetch(fetch))) = (call.caller, &call.result)
+            && let Some(broker) = self.broker_with_slow_disk(disk)
+        {
+            for topic in &fetch.responses {
+                let filled = topic
+                    .partitions
+                    .iter()
+                    .filter(|one| one.records.as_ref().is_some_and(|records| !records.is_empty()));
+                wait.1
+                    .extend(filled.filter_map(|one| broker.log_dir_of(topic.topic_id, one.partition_index)));
+            }
+        }
+        if wait.end(disk) == now {
+            return Some(call);
+        }
+        self.slow_appends.fetches.push((wait, call));
+        self.slow_appends.schedule(now, disk);
+        None
+    }
+
+    /// Handles the messages whose wait is over. Call it before any input, so that nothing overtakes them.
+    pub(super) fn release_slow_appends(&mut self, now: Instant, disk: &mut dyn Disk) {
+        if self.slow_appends.due_at.is_none() {
+            return;
+        }
+        while self.slow_appends.requests.front().is_some_and(|(wait, ..)| wait.end(disk) <= now)
+            && let Some((_, to, request)) = self.slow_appends.requests.pop_front()
+        {
+            self.dispatch(to, request, now, disk);
+        }
+        while let Some(due) = self.slow_appends.fetches.iter().position(|(wait, _)| wait.end(disk) <= now) {
+            let (_, call) = self.slow_appends.fetches.remove(due);
+            self.finish_call(call, now, disk);
+        }
+        self.slow_appends.schedule(now, disk);
+    }
+}

@@ -1,0 +1,136 @@
+//! The followers that a replication throttle delays, and the partitions that coordinators are loading.
+
+use broker::collections::{VecMap, VecSet};
+use broker::config::ThrottleSide;
+use broker::ids::{LogId, NodeId, Offset, TopicPartition};
+use broker::time::{Duration, Instant};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use engine::plan::HostId;
+
+use super::Model;
+
+/// A follower that was not throttled for this long is no longer throttled. It exceeds the default quota window.
+const THROTTLE_GAP: Duration = Duration::from_secs(15);
+/// How long a follower must have been throttled before its lag shows a trend. It fetches in bursts.
+const TREND_TIME: Duration = Duration::from_secs(30);
+
+/// A follower of a log that one broker throttles.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ThrottledFollower {
+    /// The index of the log.
+    pub log: usize,
+    /// The follower's host.
+    pub follower: HostId,
+    /// The broker that enforces the throttle.
+    pub by: HostId,
+    /// The role in which it does so.
+    pub side: ThrottleSide,
+    /// The rate that it reports, in bytes per second.
+    pub rate: i64,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Period {
+    first: Instant,
+    last: Instant,
+    first_lag: Offset,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct DataWork {
+    throttled: VecMap<ThrottledFollower, Period>,
+    /// The loading coordinators, each with the index of its log.
+    loading: VecSet<(HostId, usize)>,
+    /// When the last load of each log ended.
+    loaded_at: VecMap<usize, Instant>,
+}
+
+impl Model {
+    /// Returns the committed offsets that a follower lacks.
+    pub fn missing_offsets(&self, one: &ThrottledFollower) -> std::ops::Range<Offset> {
+        let log = self.log(one.log);
+        log.replica(one.follower).map_or(0, |replica| replica.chain.end())..log.committed.end()
+    }
+
+    fn lag(&self, one: &ThrottledFollower) -> Offset {
+        let missing = self.missing_offsets(one);
+        missing.end - missing.start
+    }
+
+    pub(super) fn on_throttled(
+        &mut self,
+        by: HostId,
+        log: &LogId,
+        follower: NodeId,
+        side: ThrottleSide,
+        rate: i64,
+    ) {
+        let Some(follower) = self.host_of(follower) else { return };
+        let (one, now) = (ThrottledFollower { log: self.index(log), follower, by, side, rate }, self.now);
+        let current =
+            self.data_work.throttled.get(&one).copied().filter(|period| now - period.last <= THROTTLE_GAP);
+        let period = current.unwrap_or(Period { first: now, last: now, first_lag: self.lag(&one) });
+        self.data_work.throttled.insert(one, Period { last: now, ..period });
+    }
+
+    /// Returns the running followers outside the ISR whose lag has not shrunk since they were first throttled.
+    pub fn followers_not_catching_up(&self) -> Vec<ThrottledFollower> {
+        let is_outside_isr = |one: &ThrottledFollower| {
+            let state = self.log(one.log).partition.as_ref().zip(self.node_of(one.follower));
+            state.is_some_and(|(state, node)| state.replicas.contains(&node) && !state.isr.contains(&node))
+        };
+        let behind = self.data_work.throttled.iter().filter(|(one, period)| {
+            self.now - period.last <= THROTTLE_GAP
+                && self.now - period.first >= TREND_TIME
+                && self.lag(one) >= period.first_lag.max(1)
+                && self.is_running(one.follower)
+                && is_outside_isr(one)
+        });
+        let mut followers: Vec<_> = behind.map(|(one, _)| *one).collect();
+        followers.dedup_by_key(|one| (one.log, one.follower));
+        followers
+    }
+
+    /// Returns the clients whose group or transaction coordinator is the leader of this log.
+    fn coordinated_by(&self, log: usize) -> Vec<HostId> {
+        let groups = self.config.groups.iter().filter(|(name, _)| self.offsets_log(name) == Some(log));
+        let producers = self.config.producers.iter().filter(|producer| {
+            let id = producer.transactional_id.as_ref();
+            id.and_then(|id| self.coordinator_log(TRANSACTION_STATE_TOPIC, id)) == Some(log)
+        });
+        groups
+            .flat_map(|(_, group)| group.members.iter().copied())
+            .chain(producers.map(|one| one.host))
+            .collect()
+    }
+
+    /// Returns whether a coordinator of one of these clients is loading its partition.
+    pub fn awaits_coordinator_load(&self, clients: &[HostId]) -> bool {
+        let mut waiting = self.data_work.loading.iter().flat_map(|(_, log)| self.coordinated_by(*log));
+        waiting.any(|client| clients.contains(&client))
+    }
+
+    /// Returns when a coordinator of one of these clients last ended a load; zero if none has.
+    pub fn coordinators_loaded_at(&self, clients: &[HostId]) -> Instant {
+        let is_theirs = |log: usize| self.coordinated_by(log).iter().any(|client| clients.contains(client));
+        let ends = self.data_work.loaded_at.iter().filter(|(log, _)| is_theirs(**log));
+        ends.map(|(_, at)| *at).max().unwrap_or(Instant::ZERO)
+    }
+
+    pub(super) fn on_load_started(&mut self, host: HostId, partition: &TopicPartition) {
+        let Some(log) = self.log_of(partition) else { return };
+        self.data_work.loading.insert((host, log));
+        self.disturbances.load_started(self.coordinated_by(log), host, log, self.now);
+    }
+
+    /// Ends a broker's load of one partition, or of all.
+    pub(super) fn end_loads(&mut self, host: HostId, partition: Option<&TopicPartition>) {
+        for (other, log) in self.data_work.loading.clone() {
+            if other == host && partition.is_none_or(|partition| self.log(log).id.partition == *partition) {
+                self.data_work.loading.remove(&(host, log));
+                self.data_work.loaded_at.insert(log, self.now);
+                self.disturbances.load_ended(host, log, self.now);
+            }
+        }
+    }
+}

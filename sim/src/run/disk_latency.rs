@@ -1,0 +1,116 @@
+//! Measures the latency of the writes that producers send while a disk is slow.
+
+use broker::collections::VecMap;
+use broker::ids::TopicPartition;
+use broker::time::Instant;
+use reports::model::{Delay, DelayKind};
+use reports::stats::Quantiles;
+use reports::time::seconds;
+use scenarios::model::{DiskMode, FaultAction};
+
+use crate::history::Acks;
+use crate::plan::{HostId, Plan, PlannedProducer};
+use crate::trace::WorldEvent;
+
+/// The periods with a slow disk.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct DiskLatency {
+    periods: Vec<Period>,
+    /// The median latency of all writes before the first period, in microseconds.
+    usual_us: Option<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Period {
+    /// The id of the fault and the number of its firing.
+    fault: (String, u32),
+    description: String,
+    start: Instant,
+    end: Option<Instant>,
+    latencies_us: VecMap<HostId, VecMap<TopicPartition, Vec<u64>>>,
+}
+
+fn median(latencies: &[u64]) -> Option<u64> {
+    Some(Quantiles::of(&mut latencies.to_vec())?.p50)
+}
+
+impl DiskLatency {
+    /// Starts or ends a period. `latencies_us` are those of all writes so far.
+    pub(super) fn observe(&mut self, plan: &Plan, at: Instant, event: &WorldEvent, latencies_us: &[u64]) {
+        let is_slow_disk = |id: &str| {
+            let action = plan.faults.iter().find(|fault| fault.id == id).map(|fault| &fault.action);
+            matches!(action, Some(FaultAction::Disk(disk)) if disk.mode == DiskMode::Slow)
+        };
+        match event {
+            WorldEvent::FaultFired { id, n, what, .. } if is_slow_disk(id) => {
+                if self.periods.is_empty() {
+                    self.usual_us = median(latencies_us);
+                }
+                let (fault, description) = ((id.clone(), *n), what.clone());
+                self.periods.push(Period {
+                    fault,
+                    description,
+                    start: at,
+                    end: None,
+                    latencies_us: VecMap::new(),
+                });
+            }
+            WorldEvent::FaultHealed { id, n } => {
+                let healed = self.periods.iter_mut().filter(|one| one.fault.0 == *id && one.fault.1 == *n);
+                healed.for_each(|period| period.end = Some(at));
+            }
+            _ => {}
+        }
+    }
+
+    /// Counts a record that was sent at `sent` and acknowledged at `at`.
+    pub(super) fn acknowledged(
+        &mut self,
+        host: HostId,
+        partition: &TopicPartition,
+        sent: Instant,
+        at: Instant,
+    ) {
+        for period in
+            self.periods.iter_mut().filter(|one| one.start <= sent && one.end.is_none_or(|end| sent < end))
+        {
+            let latencies =
+                period.latencies_us.entry(host).or_default().entry(partition.clone()).or_default();
+            latencies.push((at - sent).as_micros() as u64);
+        }
+    }
+
+    /// Returns one delay for each period and producer.
+    pub(super) fn delays(&self, plan: &Plan) -> Vec<Delay> {
+        let pairs =
+            self.periods.iter().flat_map(|period| plan.producers.iter().map(move |one| (period, one)));
+        pairs.filter_map(|(period, producer)| self.delay(period, producer, plan)).collect()
+    }
+
+    fn delay(&self, period: &Period, producer: &PlannedProducer, plan: &Plan) -> Option<Delay> {
+        let partitions = period.latencies_us.get(&producer.host)?;
+        let medians = || partitions.iter().filter_map(|(partition, all)| Some((median(all)?, partition)));
+        let ((least, fastest), (most, slowest)) = (medians().min()?, medians().max()?);
+        let host = plan.host_name(producer.host).to_owned();
+        let acks = match producer.config.typed().acks {
+            Acks::None => "0",
+            Acks::Leader => "1",
+            Acks::All => "all",
+        };
+        let mut detail = format!("median for producer {host} on {slowest}");
+        if fastest != slowest {
+            detail.push_str(&format!(", {} on its fastest partition {fastest}", seconds(least)));
+        }
+        detail.push_str(&format!("; at most {}", seconds(*partitions.values().flatten().max()?)));
+        detail.extend(self.usual_us.map(|usual| format!("; {} before the fault", seconds(usual))));
+        Some(Delay {
+            kind: DelayKind::SlowDisk,
+            host,
+            start_us: period.start.0,
+            duration_us: most,
+            is_finished: true,
+            description: format!("acks={acks} latency was {} with the {}", seconds(most), period.description),
+            detail,
+        })
+    }
+}
