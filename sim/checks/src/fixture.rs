@@ -153,6 +153,7 @@ pub fn config() -> CheckerConfig {
         has_lossy_network: false,
         time_limit: Duration::from_secs(3_600),
         recent_records: None,
+        outline: Default::default(),
         bounds: BTreeMap::new(),
     }
     .with_setting("min.insync.replicas", "2")
