@@ -53,24 +53,16 @@ fn shared_configs(walk: &mut Walk<'_>, group: &Group, scenario: &Scenario) {
     }
 }
 
-/// Reports `instances_of` unless each new member starts after the one with its `group.instance.id` has stopped.
+/// Reports `instances_of` unless it names static members of the same group.
 fn instance_ids(walk: &mut Walk<'_>, group: &Group, scenario: &Scenario) {
     let Some(name) = &group.instances_of else { return };
     let is_predecessor = |other: &Group| other.id == group.id && other.name() == name && other.is_static;
-    let is_in_place = |action: &FaultAction| matches!(action, FaultAction::RollingRestart { replace_with: Some(new), surge: false, .. } if new == group.name());
     if !group.is_static || !scenario.groups.iter().any(is_predecessor) {
         conflict(
             walk,
             group.span,
             "`instances_of` must name a table of the same group, and both must be static",
             "check the name, and set `static = true` in both",
-        );
-    } else if !scenario.faults.iter().any(|fault| is_in_place(&fault.action)) {
-        conflict(
-            walk,
-            group.span,
-            "running members that share a `group.instance.id` fence each other (FENCED_INSTANCE_ID)",
-            "start these members by a `rolling_restart` with `replace_with`, and without `surge`",
         );
     }
 }

@@ -55,7 +55,12 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
     let mut all: Vec<Guarantee> = plan.topics.iter().flat_map(|topic| of_topic(plan, topic)).collect();
     let mut groups = VecSet::new();
     for member in plan.members.iter().filter(|member| groups.insert(&member.group)) {
-        let group = Group::of(plan, member);
+        let mut kinds: Vec<_> = plan.members.iter().filter(|other| other.group == member.group).collect();
+        kinds.dedup_by(|one, other| {
+            (&one.config, &one.topics, &one.processing, one.is_static)
+                == (&other.config, &other.topics, &other.processing, other.is_static)
+        });
+        let settings: Vec<Group> = kinds.into_iter().map(|one| Group::of(plan, one)).collect();
         let transactions = member.transactional_id().is_some().then(|| Log::of_transactions(plan));
         let logs: Vec<Log> = std::iter::once(Log::of_offsets(plan)).chain(transactions).collect();
         let subject = format!("group {}", member.group);
@@ -64,7 +69,8 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
         });
         all.extend(modes.map(|failure_mode| {
             let of_logs = logs.iter().flat_map(|log| of_log(log, failure_mode));
-            let of_group = rules::broken(rules::GROUPS, &group, failure_mode);
+            let of_group =
+                settings.iter().flat_map(|group| rules::broken(rules::GROUPS, group, failure_mode));
             promise(&subject, failure_mode, of_logs.chain(of_group).collect())
         }));
     }
@@ -116,8 +122,11 @@ fn of_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee
     let modes = FailureMode::ALL.into_iter().filter(|failure_mode| {
         *failure_mode != FailureMode::Rebalance && topic_storage.is_exposed_to(*failure_mode, &log.writer)
     });
+    let state = log.writer.config.transactional_id.is_some().then(|| Log::of_transactions(plan));
     let broken = |failure_mode| {
-        [of_log(&log, failure_mode), rules::broken(storage::RULES, &topic_storage, failure_mode)].concat()
+        let of_state = state.as_ref().map(|state| of_log(state, failure_mode)).unwrap_or_default();
+        [of_log(&log, failure_mode), of_state, rules::broken(storage::RULES, &topic_storage, failure_mode)]
+            .concat()
     };
     modes.map(|failure_mode| promise(&topic.name, failure_mode, broken(failure_mode))).collect()
 }

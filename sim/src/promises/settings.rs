@@ -174,13 +174,16 @@ pub(super) struct Group {
 }
 
 impl Group {
-    /// Returns the settings of a member's group. All members of a group have the same settings.
+    /// Returns the settings of a group as one of its members has them.
     pub fn of(plan: &Plan, member: &PlannedMember) -> Group {
         let outputs: Vec<&str> = plan
             .members
             .iter()
             .filter(|other| other.transactional_id().is_some())
             .flat_map(|other| other.writes().map(String::as_str))
+            .chain(
+                plan.producers.iter().filter(|one| one.transactions.is_some()).map(|one| one.topic.as_str()),
+            )
             .collect();
         let time_limit = Duration::from_micros(plan.time_limit_us);
         Group {

@@ -31,8 +31,8 @@ struct GroupProgress {
     reached: Offset,
     /// The ranges that the group skipped without receiving them, in ascending order, each with the event.
     jumps: Vec<(Range<Offset>, u64)>,
-    /// The offset of the last record whose processing always fails.
-    poison: Option<Offset>,
+    /// The offset of the last record whose processing always fails, and the reaction to it.
+    poison: Option<(Offset, OnFailure)>,
 }
 
 impl GroupProgress {
@@ -128,9 +128,15 @@ impl GroupReadsAll {
                 continue;
             }
             let read = self.progress_mut(group, &partition);
-            if let Some(poison) = read.poison.filter(|poison| (from..to).contains(poison)) {
+            if let Some((poison, reaction)) = read.poison
+                && (from..to).contains(&poison)
+                && !read.done.contains(poison)
+            {
+                match reaction {
+                    OnFailure::Skip => read.processed(poison + 1, to),
+                    OnFailure::Retry | OnFailure::Crash => failing.push(partition),
+                }
                 to = poison;
-                failing.push(partition);
             }
             if from < to {
                 read.done.insert_range(from, to);
@@ -211,7 +217,7 @@ impl Check for GroupReadsAll {
                 in_progress.retain(|(other, first, _)| other != partition || !(*from..*to).contains(first));
             }
             EventData::Client(HistoryEvent::ProcessingFailed { partition, offset, reaction }) => {
-                self.progress_mut(group, partition).poison = Some(*offset);
+                self.progress_mut(group, partition).poison = Some((*offset, *reaction));
                 let continues = *reaction == OnFailure::Skip;
                 self.in_progress
                     .entry(host)

@@ -23,7 +23,8 @@ struct AssignedPartitions {
 pub struct StaleAssignments(VecMap<Arc<str>, AssignedPartitions>);
 
 /// The reason that is reported when static membership leaves new partitions unassigned (KIP-814).
-pub const STALE_ASSIGNMENT: &str = "group.instance.id keeps an assignment that is older than the partition";
+pub const STALE_ASSIGNMENT: &str =
+    "group.instance.id keeps an assignment that is older than the partition or the subscription";
 
 impl StaleAssignments {
     /// Applies a coordinator's event about a group with static members.

@@ -162,6 +162,11 @@ impl ActiveFaults {
         is_down && control.start(host)
     }
 
+    /// Lets a machine that is shutting down stay down.
+    pub(super) fn cancel_pending_restart(&mut self, host: HostId) {
+        self.pending_restarts.retain(|pending| *pending != host);
+    }
+
     /// Starts the machines that were shutting down and are now down.
     pub(super) fn start_pending(&mut self, control: &mut dyn Control) {
         self.pending_restarts.retain(|host| control.state(*host) != HostState::Down || !control.start(*host));
@@ -176,7 +181,7 @@ impl ActiveFaults {
     pub(super) fn started(&mut self, host: HostId) {
         self.supervised.remove(&host);
         self.standby.retain(|standby| *standby != host);
-        self.pending_restarts.retain(|pending_restarts| *pending_restarts != host);
+        self.cancel_pending_restart(host);
         for effect in &mut self.active_effects {
             effect.undo.retain(|undo| ![Undo::Start(host), Undo::StartWhenDown(host)].contains(undo));
             if effect.undo.is_empty() {

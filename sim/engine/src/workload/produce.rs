@@ -154,6 +154,10 @@ impl ProduceMachine {
     /// Passes the records that are due to the producer and lets it send them.
     fn advance(&mut self, now: Instant, out: &mut Outputs) {
         self.handle_transaction_outcome(now, out);
+        // After a pause, the records that are due belong to the next transaction.
+        if let Some(transactions) = &mut self.transactions {
+            transactions.commit_if_due(false, &mut self.producer, now, out);
+        }
         while self.may_send()
             && let Some(record) =
                 self.pending.take().or_else(|| self.next_resend(now)).or_else(|| self.next_record(now))

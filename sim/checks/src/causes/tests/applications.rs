@@ -58,7 +58,10 @@ fn only_its_timeout_explains_the_abort_of_a_checkpointed_transaction() {
             .client(PRODUCER, HistoryEvent::TransactionCheckpointed)
             .halt(PRODUCER, "controlled shutdown")
             .wait(down_ms);
-        trace.node(0, Observation::TransactionTimedOut { transactional_id: id.into() }).transaction(0, true);
+        trace
+            .node(0, Observation::TransactionTimedOut { transactional_id: id.into() })
+            .transaction(0, true)
+            .commit(0, 0, 0, 2);
         trace.verdict("transactions-commit")
     };
     assert_explained(&finding(60_000, "job"), CauseKind::ClientSetting);
@@ -90,4 +93,18 @@ fn a_poison_record_explains_no_earlier_record_and_none_once_the_group_is_past_it
     assert_violated(&finding(2, OnFailure::Retry, 3));
     assert_violated(&finding(3, OnFailure::Retry, 4));
     assert_violated(&finding(3, OnFailure::Skip, 3));
+}
+
+#[test]
+fn a_member_that_skips_a_poison_record_will_finish_the_rest_of_its_poll() {
+    let mut config = group_config();
+    config.groups.get_mut(GROUP).unwrap().has_processing_time = true;
+    let mut trace = TraceBuilder::started(config);
+    trace.write(0, &[1, 2], batch(0, 8, 0, 1)).commit(0, 0, 0, 8).positioned(0).poll(0, values(0..1));
+    trace.client(
+        CONSUMER,
+        HistoryEvent::ProcessingFailed { partition: partition(), offset: 0, reaction: OnFailure::Skip },
+    );
+    trace.positioned(0).poll(0, values(0..8));
+    assert_explained(&trace.verdict("group-reads-all"), CauseKind::Blocked);
 }

@@ -42,8 +42,10 @@ impl Director {
         self.cancel(what, control.now(), control);
         heal::undo(what, &self.plan, view, &mut self.active_faults, control);
         self.expiries.clear();
-        let producers = self.plan.producers.iter();
-        producers.for_each(|producer| control.deliver(producer.host, Input::ShutdownRequested));
+        for producer in &self.plan.producers {
+            control.deliver(producer.host, Input::ShutdownRequested);
+            self.active_faults.cancel_pending_restart(producer.host);
+        }
         let (kept, undone) = active.into_iter().partition(|id| self.active_faults.is_active(id));
         self.operations.permanent_faults = kept;
         self.operations.healed_by_settle = if heal.is_none() { undone } else { Vec::new() };
