@@ -19,6 +19,8 @@ pub enum OutageCause {
     SlowDisk,
     /// A quota throttles the producer.
     Throttled,
+    /// A replication throttle keeps the ISR below `min.insync.replicas`.
+    ReplicationThrottled,
     /// The leader is down, paused or behind a network fault, and has not been replaced.
     LeaderUnreachable,
     /// A follower does not replicate, and has not been removed from the ISR.
@@ -35,6 +37,9 @@ impl OutageCause {
             OutageCause::DiskFull => "disk full",
             OutageCause::SlowDisk => "slow disk",
             OutageCause::Throttled => "throttled",
+            OutageCause::ReplicationThrottled => {
+                "a replication throttle keeps the ISR below min.insync.replicas"
+            }
             OutageCause::LeaderUnreachable => "leader unreachable",
             OutageCause::FollowerUnreachable => "in-sync follower unreachable",
         }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use broker::collections::VecSet;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
-use engine::plan::Plan;
+use engine::plan::{Plan, PlannedFault, PlannedTrigger};
 use scenarios::model::{DiskMode, FaultAction, Operation, PartitionIndex, Target};
 
 /// An estimate of the bytes that a record needs in a log besides its value, if it has a batch of its own.
@@ -26,6 +27,12 @@ pub struct PlanOutline {
     pub(crate) targets_all_replicas: bool,
     /// Whether a fault would stop more machines, or other ones, if the cluster had more nodes.
     pub(crate) targets_all_nodes: bool,
+    /// The most brokers that faults can stop in a rerun; 0 if a rerun stops the same ones at the same times.
+    pub(crate) max_stopped: usize,
+    /// The same for unclean shutdowns.
+    pub(crate) max_crashed: usize,
+    /// Whether at most one fault fires, apart from restarts.
+    pub(crate) has_single_fault: bool,
     /// Whether an operator changes the replicas of a partition, or which of them may lead.
     pub(crate) changes_replication: bool,
 }
@@ -42,6 +49,16 @@ impl PlanOutline {
             outline.max_in_flight = outline.max_in_flight.max(in_flight);
         }
         plan.faults.iter().for_each(|fault| outline.add_fault(&fault.id, &fault.action));
+        let of_type = |types: &[&str]| -> Vec<&PlannedFault> {
+            let faults = plan.faults.iter().filter(|fault| !outline.slow_disks.contains(&fault.id));
+            faults.filter(|fault| types.contains(&fault.action.keyword())).collect()
+        };
+        let (stops, crashes) =
+            (of_type(&["crash", "shutdown", "pause", "rolling_restart"]), of_type(&["crash", "disk"]));
+        outline.max_stopped = max_brokers_hit(plan, &stops);
+        outline.max_crashed = max_brokers_hit(plan, &crashes);
+        outline.has_single_fault =
+            !outline.has_other_faults && stops.iter().map(|fault| max_firings(fault)).sum::<usize>() <= 1;
         outline
     }
 
@@ -76,9 +93,6 @@ impl PlanOutline {
         match target {
             Follower(_) | IsrFollower(_) | NonIsr(_) => self.targets_all_replicas = true,
             Brokers | Controllers => self.targets_all_nodes = true,
-            Leader(of) | PreferredLeader(of) | Replica(of, _) => {
-                self.targets_all_nodes |= of.partition == PartitionIndex::All
-            }
             Union(one, other) | Intersection(one, other) => {
                 self.add_target(one);
                 self.add_target(other);
@@ -86,5 +100,55 @@ impl PlanOutline {
             Minus(all, _) => self.add_target(all),
             _ => {}
         }
+    }
+}
+
+/// Returns the most brokers that these faults can hit, or 0 if neither their targets nor their times depend on
+/// the run.
+fn max_brokers_hit(plan: &Plan, faults: &[&PlannedFault]) -> usize {
+    let (mut named, mut chosen, mut rolling) = (VecSet::new(), 0, 0);
+    for fault in faults {
+        if fault.action.keyword() == "rolling_restart" {
+            rolling += max_firings(fault);
+            continue;
+        }
+        for target in fault.action.targets() {
+            named.extend(plan.static_members(target));
+            chosen += max_chosen_brokers(plan, target) * max_firings(fault);
+        }
+    }
+    let is_scheduled = faults.iter().all(|fault| matches!(fault.trigger, PlannedTrigger::At { .. }));
+    if chosen == 0 && is_scheduled {
+        return 0;
+    }
+    plan.brokers().into_iter().filter(|broker| named.contains(broker)).count() + chosen + rolling
+}
+
+fn max_firings(fault: &PlannedFault) -> usize {
+    /// More than a cluster has brokers.
+    const UNLIMITED: usize = 10_000;
+    match fault.trigger {
+        PlannedTrigger::Every { count, .. } => count.map_or(UNLIMITED, |count| count as usize),
+        PlannedTrigger::When { once: false, .. } => UNLIMITED,
+        _ => 1,
+    }
+}
+
+/// Returns the most brokers of a target that are chosen during the run.
+fn max_chosen_brokers(plan: &Plan, target: &Target) -> usize {
+    use Target::*;
+    match target {
+        Broker(_) | Controller(_) | Client(_) | Rack(_) | Members(_) | Brokers | Controllers | Clients => 0,
+        Random { of, .. } if matches!(**of, Members(_) | Clients) => 0,
+        Random { count, .. } => *count as usize,
+        Leader(of) | PreferredLeader(of) | Replica(of, _) if of.partition == PartitionIndex::All => {
+            plan.brokers().len()
+        }
+        Follower(_) | IsrFollower(_) | NonIsr(_) => plan.brokers().len() - 1,
+        Union(one, other) | Intersection(one, other) => {
+            max_chosen_brokers(plan, one) + max_chosen_brokers(plan, other)
+        }
+        Minus(all, _) => max_chosen_brokers(plan, all),
+        _ => 1,
     }
 }

@@ -2,6 +2,7 @@
 
 use broker::group::OFFSETS_TOPIC;
 use scenarios::Parsed;
+use scenarios::catalogue::librdkafka::JAVA_NAMES;
 use scenarios::draft::Draft;
 
 use crate::checks::Change;
@@ -98,6 +99,9 @@ impl<'a> Editor<'a> {
     /// Sets a config, unless the table does not accept it.
     fn set_if_valid(&mut self, table: &str, name: &str, value: &str) {
         let (mut changed, path) = (self.draft.clone(), format!("{table}.config.{name}"));
+        let aliases = JAVA_NAMES.iter().filter(|(_, java)| *java == name);
+        aliases.for_each(|(alias, _)| changed.remove(&format!("{table}.config.{alias}")));
+        // Adding a config, unlike replacing it, also removes the configs that it excludes.
         changed.remove(&path);
         changed.set(&path, value);
         if LANGUAGE.parse("remedy.toml", &changed.to_string()).is_ok() {
@@ -144,15 +148,15 @@ impl<'a> Editor<'a> {
         let Some((table, topic)) = self.topic(name) else {
             return self.set_on_nodes(ReplicationKeys::of(name).factor, &count.to_string());
         };
-        self.set(&format!("{table}.replication_factor"), count);
-        if let Some(mut assignment) = topic.assignment.clone() {
-            for replicas in &mut assignment {
-                let others: Vec<u32> = (0..count as u32).filter(|id| !replicas.contains(id)).collect();
-                replicas.extend(others);
-                replicas.truncate(count);
-            }
-            self.set(&format!("{table}.assignment"), format!("{assignment:?}"));
+        let Some(mut assignment) = topic.assignment.clone() else {
+            return self.set(&format!("{table}.replication_factor"), count);
+        };
+        for replicas in &mut assignment {
+            let others: Vec<u32> = (0..count as u32).filter(|id| !replicas.contains(id)).collect();
+            replicas.extend(others);
+            replicas.truncate(count);
         }
+        self.set(&format!("{table}.assignment"), format!("{assignment:?}"));
     }
 
     /// Places the replicas of all declared topics on the remaining brokers.
@@ -163,7 +167,8 @@ impl<'a> Editor<'a> {
             let count = remaining.clone().count().min(topic.replication_factor as usize);
             let replicas = |partition| remaining.clone().cycle().skip(partition).take(count).collect();
             let assignment: Vec<Vec<u32>> = (0..topic.partitions as usize).map(replicas).collect();
-            self.set(&format!("{table}.replication_factor"), count);
+            self.draft.remove(&format!("{table}.replication_factor"));
+            self.draft.remove(&format!("{table}.partitions"));
             self.set(&format!("{table}.assignment"), format!("{assignment:?}"));
         }
     }

@@ -19,14 +19,18 @@ fn shipped(name: &str) -> Parsed {
     LANGUAGE.load(&root().join(format!("scenarios/{name}.toml"))).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Asserts that a scenario prints this remedy and no other, and that it works.
+/// Asserts that a scenario has an anomaly with this root cause and remedy, and that all its remedies work.
 fn assert_remedy(parsed: &Parsed, outage: Option<OutageCause>, remedy: Option<&str>) {
     let outcome = run(parsed);
     let losses = outcome.losses();
-    assert!(losses.iter().any(|(_, loss)| loss.outage == outage), "expected {outage:?}, got {losses:#?}");
+    let mut found = losses.iter().map(|(_, loss)| (loss.outage, loss.remedy.prevented_by()));
+    let expected = (outage, remedy.map(str::to_owned));
+    assert!(found.any(|one| one == expected), "expected {expected:?}, got {losses:#?}");
     let tests = remedies::test_all(parsed, &outcome);
-    let results: Vec<_> = tests.iter().map(|test| (test.remedy.as_str(), test.failure.as_deref())).collect();
-    assert_eq!(results, Vec::from_iter(remedy.map(|remedy| (remedy, None))));
+    assert!(
+        tests.is_empty() == remedy.is_none() && tests.iter().all(|test| test.failure.is_none()),
+        "{tests:#?}"
+    );
 }
 
 #[test]
@@ -73,7 +77,12 @@ fn the_remedy_for_expired_sends_fits_the_root_cause() {
     let timeout = Some("delivery.timeout.ms=120000");
     for (replicas, fault, cause, remedy) in [
         ("[0, 1, 2]", "pause = 'broker(0) + broker(1)'", NoQuorum, None),
-        ("[0]", "pause = 'broker(0)'", NoEligibleReplica, Some("replication.factor=3")),
+        (
+            "[0]",
+            "pause = 'broker(0)'",
+            NoEligibleReplica,
+            Some("replication.factor=3 with delivery.timeout.ms=120000"),
+        ),
         ("[0, 1, 2]", "partition = { isolate = 'clients' }", LeaderUnreachable, timeout),
         ("[0, 1, 2]", "pause = 'broker(1)'", FollowerUnreachable, timeout),
     ] {

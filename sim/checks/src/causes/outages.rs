@@ -31,6 +31,8 @@ pub enum RootCause {
     SlowDisk,
     /// The producer's quota, in bytes per second.
     Throttled(u64),
+    /// A replication throttle of this many bytes per second delays a follower that writes need (KIP-73).
+    ReplicationThrottled(i64),
     LeaderUnreachable,
     FollowerUnreachable,
 }
@@ -43,6 +45,7 @@ impl RootCause {
             RootCause::BelowMinIsr { .. } => OutageCause::BelowMinIsr,
             RootCause::DiskFull => OutageCause::DiskFull,
             RootCause::SlowDisk => OutageCause::SlowDisk,
+            RootCause::ReplicationThrottled(_) => OutageCause::ReplicationThrottled,
             RootCause::Throttled(_) => OutageCause::Throttled,
             RootCause::LeaderUnreachable => OutageCause::LeaderUnreachable,
             RootCause::FollowerUnreachable => OutageCause::FollowerUnreachable,
@@ -59,6 +62,7 @@ impl fmt::Display for RootCause {
                 write!(f, "={wanted} ({in_sync} in sync, NOT_ENOUGH_REPLICAS)")
             }
             RootCause::Throttled(rate) => write!(f, " (producer_byte_rate={rate})"),
+            RootCause::ReplicationThrottled(rate) => write!(f, " ({rate} bytes/s, NOT_ENOUGH_REPLICAS)"),
             _ => Ok(()),
         }
     }
@@ -76,6 +80,8 @@ pub(super) struct Outages {
     network_faults: VecMap<(String, u32), Vec<HostId>>,
     /// The same for the faults that slow a disk.
     slow_disks: VecMap<(String, u32), Vec<HostId>>,
+    /// By log and follower, the rate of the throttle that has delayed it since it left the ISR.
+    throttles: VecMap<(usize, NodeId), i64>,
     /// The nodes that have run out of disk space since they last started.
     full_disks: VecSet<HostId>,
     /// The brokers that have had an unclean shutdown or lost a log directory.
@@ -84,6 +90,8 @@ pub(super) struct Outages {
     pub removed_brokers: VecSet<NodeId>,
     /// The most brokers that were out of service or out of sync at once.
     pub most_brokers_out: usize,
+    /// Whether a node was ever paused, or stopped without a controlled shutdown.
+    pub has_unannounced_stop: bool,
     /// Whether a majority of the voters was ever stopped.
     pub has_lost_majority: bool,
 }
@@ -100,6 +108,11 @@ impl Outages {
                 self.on_failure(host, reason, model);
                 self.update_all(model);
             }
+            (EventData::Node(Observation::ReplicaThrottled { log, follower, rate, .. }), _) => {
+                let Some(index) = model.index_of(log) else { return };
+                self.throttles.insert((index, *follower), *rate);
+                self.update(index, model);
+            }
             (EventData::Node(Observation::ControllerActive { .. }), _) => self.update_all(model),
             _ => {}
         }
@@ -114,7 +127,13 @@ impl Outages {
         needs_isr: bool,
     ) -> Option<RootCause> {
         let applies = |cause: &RootCause| {
-            needs_isr || !matches!(cause, RootCause::BelowMinIsr { .. } | RootCause::FollowerUnreachable)
+            needs_isr
+                || !matches!(
+                    cause,
+                    RootCause::BelowMinIsr { .. }
+                        | RootCause::ReplicationThrottled(_)
+                        | RootCause::FollowerUnreachable
+                )
         };
         let mut times: VecMap<RootCause, Duration> = VecMap::new();
         for history in logs.into_iter().filter_map(|log| self.history.get(&log)) {
@@ -166,7 +185,7 @@ impl Outages {
                 self.full_disks.remove(&host);
                 self.removed_brokers.remove(&node);
             }
-            (WorldEvent::Paused | WorldEvent::Resumed, Some(_)) => {}
+            (WorldEvent::Paused | WorldEvent::Resumed, Some(_)) => self.has_unannounced_stop = true,
             _ => return,
         }
         self.update_all(model);
@@ -179,6 +198,7 @@ impl Outages {
 
     fn on_failure(&mut self, host: HostId, reason: &str, model: &Model) {
         self.unclean_brokers.extend(model.node_of(host).filter(|node| is_broker(*node, model)).map(|_| host));
+        self.has_unannounced_stop = true;
         if reason.contains(&DiskError::Full.to_string()) {
             self.full_disks.insert(host);
         }
@@ -186,6 +206,9 @@ impl Outages {
 
     fn on_partition_changed(&mut self, index: usize, before: Option<&PartitionSnapshot>, model: &Model) {
         let log = model.log(index);
+        for member in log.partition.iter().flat_map(|state| &state.isr) {
+            self.throttles.remove(&(index, *member));
+        }
         // A leader behind a network fault that removes followers from the ISR has been waiting for them.
         if let Some((before, now)) = before.zip(log.partition.as_ref())
             && before.leader == now.leader
@@ -204,7 +227,7 @@ impl Outages {
     }
 
     fn update(&mut self, index: usize, model: &Model) {
-        let cause = self.current_cause(model.log(index), model);
+        let cause = self.current_cause(index, model);
         let history = self.history.entry(index).or_default();
         if history.last().and_then(|(_, last)| *last) != cause {
             history.push((model.now(), cause));
@@ -213,7 +236,8 @@ impl Outages {
 
     /// Returns what keeps a log from accepting writes now. Of several causes it returns the one that the
     /// others follow from.
-    fn current_cause(&self, log: &LogModel, model: &Model) -> Option<RootCause> {
+    fn current_cause(&self, index: usize, model: &Model) -> Option<RootCause> {
+        let log = model.log(index);
         let state = log.partition.as_ref()?;
         let works = |node: &NodeId| is_working(log, *node, model);
         let is_full = |node: &NodeId| {
@@ -230,7 +254,13 @@ impl Outages {
                 RootCause::NoQuorum { running, voters }
             }
             () if state.leader.is_none() => RootCause::NoEligibleReplica,
-            () if state.isr.len() < wanted => RootCause::BelowMinIsr { wanted, in_sync: state.isr.len() },
+            () if state.isr.len() < wanted => {
+                let running = state.replicas.iter().filter(|node| works(node));
+                match running.filter_map(|node| self.throttles.get(&(index, *node))).min() {
+                    Some(rate) => RootCause::ReplicationThrottled(*rate),
+                    None => RootCause::BelowMinIsr { wanted, in_sync: state.isr.len() },
+                }
+            }
             () if !state.leader.iter().all(works) => RootCause::LeaderUnreachable,
             () if !state.isr.iter().all(works) => RootCause::FollowerUnreachable,
             () => return self.active_fault(state, model),

@@ -102,7 +102,7 @@ impl Remedies<'_> {
         let timeout = match delay {
             Some(Delay::TopicDeleted) => None,
             Some(Delay::Outage(root)) => match self.of_outage(root.kind(), topic) {
-                Some(remedy) => return Some(remedy),
+                Some(remedy) => return Some(self.with_time_for_failover(remedy, name, ms)),
                 None => longer,
             },
             // Without an outage, the producer may be writing more than the cluster can take.
@@ -110,6 +110,20 @@ impl Remedies<'_> {
         };
         let trade_off = Some("sends wait until the outage ends".to_owned());
         Some(Remedy::Changes { changes: vec![clients(name, timeout?)], trade_off })
+    }
+
+    /// Adds a longer timeout to a remedy that needs a failover, if the current one would expire during it.
+    fn with_time_for_failover(&self, mut remedy: Remedy, name: &'static str, ms: u128) -> Remedy {
+        let request = self.highest(|limits| limits.request_timeout).as_millis();
+        let failover = 2 * self.model.config().broker_session_timeout.as_millis() + request;
+        if let Remedy::Changes { changes, .. } = &mut remedy
+            && matches!(changes[..], [Change::Replicas { .. } | Change::MinIsr { .. }])
+            && self.causes.outages.has_unannounced_stop
+            && ms < failover
+        {
+            changes.push(clients(name, failover.next_multiple_of(DELIVERY_TIMEOUT_MS)));
+        }
+        remedy
     }
 
     fn of_retries(&self, delay: Option<Delay>, topic: &str) -> Option<Remedy> {
@@ -125,7 +139,7 @@ impl Remedies<'_> {
 
     /// Returns a timeout, in milliseconds, that outlasts every outage of the run. Returns `None` if an outage
     /// of the topic never ended, or if a transaction would time out first.
-    fn sufficient_timeout(&self, topic: &str) -> Option<u128> {
+    pub(super) fn sufficient_timeout(&self, topic: &str) -> Option<u128> {
         let (model, config) = (self.model, self.model.config());
         let mut logs = model.logs_of(topic).filter_map(|log| model.index_of(&log.id));
         let mut producers = config.producers.iter().filter(|one| one.topic == topic);
@@ -150,6 +164,7 @@ impl Remedies<'_> {
             OutageCause::DiskFull => self
                 .size_limit()
                 .or_else(|| suggest("larger disks, or retention.bytes on the largest topics")),
+            OutageCause::ReplicationThrottled => suggest("removing the replication throttle"),
             OutageCause::SlowDisk => suggest("moving the replicas off the slow disk"),
             OutageCause::Throttled => Some(Remedy::of([Change::NoQuota(PRODUCER_RATE)])),
             OutageCause::LeaderUnreachable | OutageCause::FollowerUnreachable => None,
@@ -166,11 +181,16 @@ impl Remedies<'_> {
             return None;
         }
         let (replicas, min_isr) = (spec.replication_factor as usize, usize::try_from(spec.min_isr).ok()?);
-        let (brokers, out) = (outages::brokers(self.model).count(), outages.most_brokers_out);
+        let (brokers, out) =
+            (outages::brokers(self.model).count(), outages.most_brokers_out.max(config.outline.max_stopped));
         let topic = name.to_owned();
         if min_isr + out <= replicas {
             None
-        } else if out > 0 && outages.removed_brokers.len() == out && replicas + out <= brokers {
+        } else if out > 0
+            && config.outline.max_stopped == 0
+            && outages.removed_brokers.len() == out
+            && replicas + out <= brokers
+        {
             Some(Change::Reassign(outages.removed_brokers.iter().map(|node| node.0 as u32).collect()))
         } else if replicas >= out + 2 {
             Some(Change::MinIsr { topic, count: replicas - out })

@@ -10,6 +10,9 @@ use crate::{Change, Remedy};
 
 const UNCLEAN_ELECTIONS: &str = "unclean.leader.election.enable";
 
+/// The highest replication factor that is advised.
+const MAX_REPLICAS: usize = 5;
+
 impl Remedies<'_> {
     pub(super) fn of_loss(&self, reason: LossReason) -> Option<Remedy> {
         let unclean_requests = self.model.config().unclean_requests.len();
@@ -41,13 +44,14 @@ impl Remedies<'_> {
         if config.outline.changes_replication || !is_configurable {
             return None;
         }
-        let copies = copies.max(self.causes.outages.unclean_brokers.len() + 1);
+        let copies =
+            copies.max(self.causes.outages.unclean_brokers.len().max(config.outline.max_crashed) + 1);
         let mut changes = Vec::new();
         if copies > replicas {
             let needs_brokers = copies >= brokers(model).count();
             let grows_faults =
                 config.outline.targets_all_replicas || needs_brokers && config.outline.targets_all_nodes;
-            if !may_add_replicas || grows_faults {
+            if !may_add_replicas || copies >= MAX_REPLICAS || grows_faults {
                 return None;
             }
             changes.push(Change::Replicas { topic: topic.clone(), count: copies + 1, needs_brokers });
@@ -65,7 +69,6 @@ impl Remedies<'_> {
     /// lose metadata too (KIP-853).
     pub(super) fn of_lost_metadata(&self) -> Option<Remedy> {
         let outline = &self.model.config().outline;
-        (!outline.has_other_faults && !outline.targets_all_nodes)
-            .then(|| Remedy::of([Change::Controllers(3)]))
+        (outline.has_single_fault && !outline.targets_all_nodes).then(|| Remedy::of([Change::Controllers(3)]))
     }
 }

@@ -15,7 +15,8 @@ use engine::history::Acks;
 
 use super::Causes;
 use super::cause::{
-    AbortReason, BlockReason, Carryover, Cause, ClientSetting, Expiry, ResetTrigger, RetentionRule, StaleRole,
+    AbortReason, BlockReason, Carryover, Cause, ClientSetting, Expiry, Limit, ResetTrigger, RetentionRule,
+    SendFailure, StaleRole,
 };
 use crate::{Change, Measurements, Model, NotIdempotent, Remedy, SendLimits};
 
@@ -61,7 +62,14 @@ impl<'a> Remedies<'a> {
             Cause::CommittedSuffixLost(reason) => self.of_loss(*reason),
             Cause::MetadataLost { controllers: 1, .. } => self.of_lost_metadata(),
             Cause::SendFailed(failure) => self.of_failed_send(&failure.limit, topic),
-            Cause::SequenceReset(ResetTrigger::After(cause)) => Some(self.of_cause(cause, topic)),
+            Cause::SequenceReset(ResetTrigger::After(cause)) => match &**cause {
+                // A batch that expires in any outage resets the sequences.
+                Cause::SendFailed(SendFailure { limit: Limit::DeliveryTimeout { ms, .. }, .. }) => {
+                    let longer = self.sufficient_timeout(topic).filter(|longer| longer > ms);
+                    longer.map(|ms| Remedy::of([clients("delivery.timeout.ms", ms)]))
+                }
+                other => Some(self.of_cause(other, topic)),
+            },
             Cause::ClientSetting(ClientSetting::NotIdempotent { .. }) => Some(self.idempotence()),
             Cause::ClientSetting(ClientSetting::Aborted(AbortReason::Timeout { ms, .. })) => {
                 self.longer_transactions(*ms)
