@@ -106,7 +106,7 @@ fn the_delay_of_a_crash_loop_doubles_up_to_its_maximum() {
 #[test]
 fn a_probe_kills_a_client_only_while_records_wait_for_it() {
     let policy = r#"restart_policy = [{ target = "members(g)", probe = { period = "3s" } }]"#;
-    for (at, kills) in [("8s", 1), ("15s", 0)] {
+    for (at, kills) in [("6s", 1), ("15s", 0)] {
         let fault =
             format!(r#"fault = [{{ at = "{at}", partition = {{ isolate = "members(g)" }}, for = "15s" }}]"#);
         assert_eq!(run(&[GROUP, policy, &fault]).operations.exits.len(), kills, "{at}");
