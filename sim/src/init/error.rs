@@ -22,7 +22,8 @@ pub enum FileError {
     NoConfig,
     /// The YAML is invalid at this line.
     #[error(
-        "line {0} is not valid YAML, or is nested too deeply; if the file is a Helm template, use the output of `helm template`"
+        "the file contains no Kafka config that can be read: it is not properties, and line {0} is not valid YAML \
+         or is nested too deeply; for a Helm template, use the output of `helm template`"
     )]
     Yaml(usize),
     /// The configs fit more than one of broker, producer and consumer.

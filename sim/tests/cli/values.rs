@@ -50,8 +50,9 @@ fn plans_with_largest_values() -> Vec<(String, Plan)> {
     ] {
         for config in LANGUAGE.configs.of(section) {
             let ConfigKind::Int { max, .. } = config.kind else { continue };
-            // A heartbeat interval must be shorter than its session.
-            let is_bounded = config.name.ends_with("heartbeat.interval.ms");
+            // A heartbeat interval must be shorter than its session, and librdkafka has lower limits.
+            let is_bounded = config.name.ends_with("heartbeat.interval.ms")
+                || config.name == "sticky.partitioning.linger.ms";
             if config.effect != Effect::Modelled || ["count", "none"].contains(&config.unit) || is_bounded {
                 continue;
             }
