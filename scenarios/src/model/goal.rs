@@ -87,7 +87,7 @@ table! {
         /// Coverage goals. A run that misses one is inconclusive.
         /// Their names are in [`crate::Language::goals`].
         reach: BTreeMap<String, Vec<Comparison>> = reach() as Reach, "{}", BTreeMap::new();
-        /// Permitted anomalies to accept: lost, duplicated, reordered, unread, aborted, damaged, failed.
+        /// Permitted anomalies to accept: kinds of harm, such as lost or duplicated, and names of causes.
         /// See [`crate::Language::anomalies`]. A run with only these passes.
         accept: BTreeSet<String> = anomalies() as Texts, "[]", BTreeSet::new();
         /// How a fault that never fires, or work that a phase cuts short, affects the run: inconclusive, or accepted.

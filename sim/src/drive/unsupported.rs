@@ -14,6 +14,9 @@ pub fn unsupported_features(plan: &Plan) -> Vec<String> {
     if plan.members.iter().any(|member| plan.standby.contains(&member.host)) {
         all.push("group members that start later need a simulated cluster: leave their table out".into());
     }
+    if !plan.data.is_default() {
+        all.push("[data] needs a simulated cluster: leave it out".into());
+    }
     if !plan.restart_policies.is_empty() {
         all.push("a [[restart_policy]] needs a simulated cluster: leave it out".into());
     }

@@ -41,6 +41,6 @@ fn recovery_hint(outcome: &Outcome) -> Option<String> {
             fault.kind == "crash" && fault.targets.iter().any(|host| host.starts_with("broker-"))
         });
     let hint = "log recovery covered only what this run wrote, and a real broker has far more to recover: \
-        declare it, as in [data] unflushed = \"50GB\"";
+        declare it, as in [data] unflushed = \"50GB\" (see `kafkasim show probe-kills-recovering-broker`)";
     (is_awaited && has_crash && outcome.plan.data.unflushed == 0).then(|| hint.to_owned())
 }

@@ -11,6 +11,7 @@
 //! | `actions.rs` | fault actions on machines and messages |
 //! | `admin.rs` | admin operations |
 //! | `errors.rs` | error responses |
+//! | `data.rs` | declared data, throttles and slow appends |
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
@@ -19,6 +20,7 @@
 mod actions;
 mod admin;
 mod base;
+mod data;
 mod errors;
 mod rng;
 mod script;
@@ -83,8 +85,12 @@ fn generate(kind: Kind, seed: u64) -> RandomScenario {
         base.stream(&mut rng);
     }
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/script"));
-    let (mut faults, footer) = script::generate(&base, &mut rng);
+    let (mut faults, mut footer) = script::generate(&base, &mut rng);
     faults.extend(errors::generate(&mut SimRng::new(Seed(seed), &format!("soak/{kind}/errors"))));
+    let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/data"));
+    if rng.one_in(16) {
+        footer.push_str(&data::add(kind, &mut faults, &mut rng));
+    }
     let header = format!(
         "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"10m\"\n\
          allow = {ALLOWED}\n\n{}",
