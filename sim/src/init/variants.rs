@@ -55,7 +55,7 @@ pub fn fault_variants(description: &ClusterDescription) -> [FaultVariant; 5] {
             "How long are partitions unavailable when a leader crashes?",
             vec![crash(10, &leader, "process")],
         ),
-        ("rolling-restart", "Does a rolling restart affect clients?", rolling_restart(description, down)),
+        ("rolling-restart", "Does a rolling restart affect clients?", rolling_restart(description)),
         (
             "slow-followers",
             "What if a leader crashes while its followers are behind?",
@@ -71,9 +71,8 @@ pub fn fault_variants(description: &ClusterDescription) -> [FaultVariant; 5] {
     .map(|(name, title, faults)| FaultVariant { name, title, faults })
 }
 
-/// Returns the faults of a rolling restart, in which a broker with ephemeral storage loses its disk. Such a
-/// restart takes `down` seconds.
-fn rolling_restart(description: &ClusterDescription, down: usize) -> Vec<String> {
+/// Returns the faults of a rolling restart, in which a broker with ephemeral storage loses its disk.
+fn rolling_restart(description: &ClusterDescription) -> Vec<String> {
     if !description.brokers.values().any(|broker| broker.is_ephemeral) {
         return vec![r#"at = "10s", rolling_restart = { target = "brokers" }"#.to_owned()];
     }
@@ -81,14 +80,17 @@ fn rolling_restart(description: &ClusterDescription, down: usize) -> Vec<String>
     for (n, id) in
         in_scenario_order(description.brokers.keys().copied(), &description.voters).iter().enumerate()
     {
+        let broker = format!("broker({n})");
+        faults.push(format!(r#"id = "stop-{n}", {trigger}, shutdown = "{broker}""#));
+        trigger = format!(r#"after = "stop-{n}", when = "state({broker}) == down""#);
         if description.brokers[id].is_ephemeral {
-            faults.push(format!(r#"id = "stop-{n}", {trigger}, shutdown = "broker({n})""#));
-            faults.push(format!(r#"id = "replace-{n}", after = "stop-{n}", when = "state(broker({n})) == down", crash = {{ target = "broker({n})", mode = "wipe" }}, for = "{down}s""#));
-        } else {
-            faults
-                .push(format!(r#"id = "replace-{n}", {trigger}, shutdown = "broker({n})", for = "{down}s""#));
+            faults.push(format!(
+                r#"id = "wipe-{n}", {trigger}, crash = {{ target = "{broker}", mode = "wipe" }}"#
+            ));
+            trigger = format!(r#"after = "wipe-{n}""#);
         }
-        trigger = format!(r#"after = "replace-{n}", when = "state(broker({n})) == running && all_isr_full""#);
+        faults.push(format!(r#"id = "start-{n}", {trigger}, restart = "{broker}""#));
+        trigger = format!(r#"after = "start-{n}", when = "state({broker}) == running && all_isr_full""#);
     }
     faults
 }
