@@ -13,6 +13,8 @@ const RECORD_OVERHEAD_BYTES: u64 = 100;
 /// The load and the kinds of faults of a plan. Only advice depends on it, and no verdict.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct PlanOutline {
+    /// The replication factors of `__consumer_offsets` and `__transaction_state`.
+    pub(crate) internal_replication: (i32, i32),
     /// The bytes per second that producers write, by topic.
     pub(crate) write_rates: BTreeMap<String, u64>,
     /// The capacity of the smallest disk in bytes, if a fault limits it.
@@ -41,6 +43,9 @@ impl PlanOutline {
     /// Returns the outline of a plan.
     pub fn of(plan: &Plan) -> PlanOutline {
         let mut outline = PlanOutline { targets_all_nodes: !plan.standby.is_empty(), ..Default::default() };
+        let broker = plan.first_broker_config();
+        outline.internal_replication =
+            (broker.offsets_topic_replication_factor, broker.transaction_topic_replication_factor);
         for producer in &plan.producers {
             let bytes = u64::from(producer.value_bytes.max) + RECORD_OVERHEAD_BYTES;
             *outline.write_rates.entry(producer.topic.clone()).or_default() +=

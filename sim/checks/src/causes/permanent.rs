@@ -79,7 +79,8 @@ pub(super) fn host_blocks(model: &Model) -> Vec<Blocking> {
         return all;
     }
     let of_host = |host: HostId| {
-        let (_, state) = model.out_of_service().find(|(other, _)| *other == host)?;
+        let (_, state) =
+            model.out_of_service().find(|(other, _)| *other == host && !model.fails_without_reason(host))?;
         let reason = state.failure.clone().unwrap_or_else(|| format!("{} never returns", model.name(host)));
         taint(HostLoss::Host(reason), Subject::Client(host).whole(), |other| other == host, model)
     };
@@ -100,8 +101,11 @@ pub(super) fn host_blocks(model: &Model) -> Vec<Blocking> {
         all.extend(last.map(|taint| Blocking::permanent(taint.derive(group()))));
         let writers = config.producers.iter().filter(|one| spec.members.contains(&one.host));
         let mut ids = writers.filter_map(|one| one.transactional_id.as_ref());
-        if model.offsets_log(name).is_none()
-            || ids.any(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id).is_none())
+        let (offsets, transactions) = config.outline.internal_replication;
+        let brokers = model.cluster().nodes().filter(|(node, _)| model.is_serving(*node)).count() as i32;
+        if brokers < offsets && model.offsets_log(name).is_none()
+            || brokers < transactions
+                && ids.any(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id).is_none())
         {
             let is_node = |host| model.node_of(host).is_some();
             all.extend(taint(HostLoss::InternalTopic, group(), is_node, model).map(Blocking::temporary));

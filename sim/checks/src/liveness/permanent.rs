@@ -11,7 +11,7 @@ use crate::{Findings, Model, WHOLE_TOPIC};
 /// unwritable.
 pub(super) fn report_unavailable(model: &Model, findings: &mut Findings) {
     let mut report = |subject: Subject, location: TopicPartition| {
-        let summary = format!("{} stays unavailable", location.topic);
+        let summary = format!("{} stays unavailable, which no fault or setting explains", location.topic);
         let anomaly = Anomaly::new(AnomalyKind::Unavailable, [subject.at(Offset::MAX - 1)], summary);
         findings.anomaly(anomaly.reported_under(location).with_record_count(1));
     };
@@ -34,4 +34,31 @@ fn has_coordinator_in_use(log: usize, model: &Model) -> bool {
     let mut ids = config.producers.iter().filter_map(|one| one.transactional_id.as_ref());
     config.groups.keys().any(|group| model.offsets_log(group) == Some(log))
         || ids.any(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id) == Some(log))
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::trace::Observation;
+    use engine::plan::HostId;
+    use engine::trace::WorldEvent;
+    use reports::model::ProcessExit;
+
+    use crate::CheckResult;
+    use crate::fixture::{TraceBuilder, config};
+
+    #[test]
+    fn a_crash_loop_is_a_violation_if_the_broker_had_time_to_start() {
+        for (ms, expected) in [(5_000, CheckResult::PermittedLoss), (60_000, CheckResult::Violated)] {
+            let (mut trace, host) = (TraceBuilder::started(config()), HostId(2));
+            trace.node(0, Observation::ControllerActive { epoch: 1, active: true });
+            for n in 1..=3 {
+                let (id, kind, what) = (ProcessExit::PROBE.to_owned(), "crash".to_owned(), String::new());
+                trace.world(2, WorldEvent::Started { incarnation: n }).wait(ms);
+                trace.world(2, WorldEvent::FaultFired { id, n, kind, what, targets: vec![host] });
+            }
+            trace.world(2, WorldEvent::OutOfService { host, failure: Some("crash loop".to_owned()) });
+            let end = crate::EndOfRun { settle_started: None, ..trace.end() };
+            assert_eq!(trace.verdict_at(&end, "liveness").result, expected, "{ms} ms");
+        }
+    }
 }

@@ -409,6 +409,7 @@ impl Model {
     /// Processes one event and records its effect in `step`, which must be empty.
     pub fn observe(&mut self, event: &TraceEvent, step: &mut Step) {
         self.now = event.at;
+        self.track_failures(event);
         step.is_new_metadata = self.cluster.observe(event.host, &event.data);
         step.topic_deletion = self.topics.observe(event, step.is_new_metadata, &self.config);
         if step.is_new_metadata

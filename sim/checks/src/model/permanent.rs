@@ -1,9 +1,16 @@
 //! The hosts that stay out of service at the end of a run, and what cannot recover without them.
 
 use broker::ids::NodeId;
+use broker::time::Duration;
+use broker::trace::{Load, Observation};
 use engine::plan::HostId;
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use reports::model::ProcessExit;
 
 use super::{ContributingEvent, LogModel, Model};
+
+/// The time that a broker gets to be unfenced, beyond the expiry of its old session. Source: ours.
+const STARTUP_TIME: Duration = Duration::from_secs(20);
 
 /// A host that stays down, paused or isolated.
 #[derive(Debug, Clone)]
@@ -26,6 +33,38 @@ pub enum PermanentOutage {
 }
 
 impl Model {
+    /// Notes whether a node that exits or is killed by its probe should have been serving. Call it before the
+    /// event changes the model.
+    pub(super) fn track_failures(&mut self, event: &TraceEvent) {
+        let Some(id) = event.host else { return };
+        let index = id.0 as usize;
+        let is_overdue = match &event.data {
+            EventData::Node(Observation::LoadStarted { load: Load::Logs, time, .. }) => {
+                self.hosts[index].recovered_at = Some(event.at + *time);
+                return;
+            }
+            EventData::World(WorldEvent::FaultFired { id: fault, .. }) if fault == ProcessExit::PROBE => {
+                let ready = self.undisturbed_since().max(self.hosts[index].recovered_at);
+                let allowed = self.config.broker_session_timeout + STARTUP_TIME;
+                self.is_running(id) && ready.is_some_and(|ready| event.at > ready + allowed)
+            }
+            EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { .. } }) => {
+                !kind.is_controlled_shutdown()
+            }
+            _ => return,
+        };
+        if self.node_of(id).is_some() {
+            let is_healthy = self.undisturbed_since().is_some() && self.cluster.controller().is_some();
+            let failures = &mut self.hosts[index].unexplained_failures;
+            *failures = if is_overdue && is_healthy { *failures + 1 } else { 0 };
+        }
+    }
+
+    /// Returns whether a node keeps failing in a healthy cluster, so that no cause explains its crash loop.
+    pub fn fails_without_reason(&self, host: HostId) -> bool {
+        self.hosts.get(host.0 as usize).is_some_and(|host| host.unexplained_failures >= 2)
+    }
+
     /// Returns the hosts that the settle phase does not bring back.
     pub fn out_of_service(&self) -> impl Iterator<Item = (HostId, &OutOfService)> {
         self.out_of_service.iter().map(|(host, state)| (*host, state))

@@ -20,6 +20,10 @@ pub struct Host {
     pub last_voters: Vec<NodeId>,
     /// Whether the host's last stop was a clean shutdown.
     pub(super) was_clean_shutdown: bool,
+    /// The time at which the node's last log recovery was due to end.
+    pub(super) recovered_at: Option<broker::time::Instant>,
+    /// How many of the node's latest exits and probe kills, in a row, neither a fault nor its start-up explains.
+    pub(super) unexplained_failures: u32,
     pub(super) faults: Vec<ContributingEvent>,
 }
 

@@ -14,16 +14,13 @@ pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<Experiment>> {
     let plan = &context.outcome.plan;
     let mut rows = Vec::new();
     for firing in context.firings().iter().filter(|firing| firing.occurrence == 1) {
+        // A kill by a liveness probe is not in the plan.
+        let Some(index) = plan.faults.iter().position(|fault| fault.id == firing.id) else { continue };
         let change = match firing.kind.as_str() {
             "heal" | "restart" => format!("delayed to the end of the run: {}", firing.description),
             _ => format!("without {}", firing.description),
         };
         (context.effort.progress)(&change);
-        let index = plan
-            .faults
-            .iter()
-            .position(|fault| fault.id == firing.id)
-            .expect("every fired fault is in the plan");
         let with = context.run_continuations(plan, firing.event - 1, SuppressedFaults::Nothing)?.failed;
         let without =
             with_the_same_faults(context, plan.clone(), firing.event - 1, SuppressedFaults::Fault(index))?;
