@@ -25,7 +25,8 @@ pub(super) fn add(report: &Report, entries: &mut Vec<Entry>) {
     for period in outage::named(report) {
         let of = |t_us, text| entry(t_us, None, period.partition, text);
         entries.push(of(period.from_us, format!("{} stop", period.what)));
-        let end = if period.to_us < report.time.end_us { "resume" } else { "are stopped until the run ends" };
+        let end =
+            if period.to_us < report.time.end_us { "resume" } else { "have not resumed when the run ends" };
         entries.push(of(period.to_us, format!("{} {end}", period.what)));
     }
 }
@@ -40,7 +41,7 @@ fn add_operations(report: &Report, entries: &mut Vec<Entry>) {
     let exits = report.operations.exits.iter().filter(|exit| exit.error != ProcessExit::PROBE);
     entries.extend(exits.take(EXITS).filter_map(|exit| {
         let detail = exit.detail.as_ref().map(|detail| format!(" ({detail})")).unwrap_or_default();
-        Some(entry(*exit.times_us.first()?, None, &exit.host, format!("exits with {}{detail}", exit.error)))
+        Some(entry(*exit.times_us.first()?, None, &exit.host, format!("exits: {}{detail}", exit.error)))
     }));
 }
 

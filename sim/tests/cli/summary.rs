@@ -70,13 +70,13 @@ fn the_timeline_has_every_broker_that_a_full_disk_stopped() {
     let out = kafkasim(directory(&[("a.toml", &text)]).path(), &["run", "a.toml"]).out;
     let count =
         |words: &str| out.lines().filter(|line| line.starts_with("  ") && line.contains(words)).count();
-    assert!(count("  exits with") > 0 && count("  exits with") == count("  ! broker-"), "{out}");
+    assert!(count("  exits: ") > 0 && count("  exits: ") == count("  ! broker-"), "{out}");
 }
 
 #[test]
 fn an_exceeded_limit_fails_a_suite_and_appears_in_junit_and_html() {
     let dir = directory(&[("a.toml", &scenario("slow-consumer", "max_lag = 45"))]);
-    for arguments in [["suite", "a.toml", "--junit", "out.xml"], ["run", "a.toml", "--html", "out.html"]] {
+    for arguments in [["suite", ".", "--junit", "out.xml"], ["run", "a.toml", "--html", "out.html"]] {
         let ended = kafkasim(dir.path(), &arguments);
         assert!(ended.code == Some(1) && ended.out.starts_with("FAIL"), "{ended:?}");
         assert_has(&read(dir.path(), arguments[3]), &["billing reached 55, expected at most 45 (max_lag)"]);
