@@ -17,7 +17,7 @@ def client(case):
     if case.client in ("plain", "idempotent"):
         return "producer", keys | {"name": case.name, "topic": "out", "rate": "4/s"}
     if case.client == "transactional":
-        return "transform", keys | {"id": case.name, "from": "in", "to": "out"}
+        return "transform", keys | {"name": case.name, "transactional_id": case.name, "members": 1, "from": "in", "to": "out"}
     return "group", keys | {"id": case.name, "members": 1, "topics": ["in"]}
 
 
@@ -41,7 +41,7 @@ def run(kafkasim, scenario, cases):
     """Returns the reaction of each case, and the run's summary if a check failed."""
     write_scenario(scenario, cases, map(client, cases))
     done = subprocess.run([kafkasim, "replay", scenario, "--trace", "debug"], capture_output=True, text=True, env=os.environ | LOG)
-    assert done.stdout, done.stderr
+    assert done.stdout, done.stderr[-2000:]
     by_id = {case.id: case for case in cases}
     for case in cases:
         read_trace(case, done.stdout)
