@@ -20,6 +20,7 @@ class Case:
         self.name = f"case{next(numbers)}"
         self.id = f"{self.name}-0"
         self.is_injected = False
+        self.must_continue = True
         self.requests = []  # the APIs of the requests that followed the error
         self.seen = {}  # what the application saw, with the client's message
         self.successes = 0  # since the error
@@ -41,7 +42,7 @@ class Case:
     def reaction(self):
         if "fatal" in self.seen:
             return "fatal"
-        if not self.is_injected or self.successes < 3:
+        if not self.is_injected or self.must_continue and self.successes < 3:
             return "no progress" if self.is_injected else "not sent"
         words = set(self.seen) | self.words_from_requests()
         return "+".join(word for word in WORDS if word in words) or "retry"
@@ -105,8 +106,10 @@ def write_scenario(path, cases, clients=()):
         "fault": [outage_fault(outage)] if outage else [fault for case in cases for fault in error_faults(case)],
         "phase": [{"name": "run", "for": f"{seconds}s"}],
     }
-    if outage == "coordinator" or cases[0].client == "transactional":
+    if outage == "coordinator":
         scenario["group"] = [{"id": "any", "members": 1, "topics": ["in"]}]
+    if request == "InitProducerId":  # A transform's consumer has the same client id, and must find its coordinator first.
+        scenario["fault"].insert(0, {"at": "0s", "for": "2s", "hold": {"message": "InitProducerId request"}})
     for table, keys in clients:
         scenario.setdefault(table, []).append(keys)
     path.write_text("".join(f"{key} = {toml(value)}\n" for key, value in scenario.items()))

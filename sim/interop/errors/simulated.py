@@ -10,6 +10,8 @@ PRODUCER = {" acked ": "ok", " failed ": "fail", " unknown outcome of ": "fail"}
 MEMBER = {" consumes ": "ok", " lost, no longer": "lose"}
 TRANSACTIONS = {"committed its transaction": "ok", "aborted its transaction": "abort", "commit has an unknown outcome": "abort"}
 EVENTS = {"plain": PRODUCER, "idempotent": PRODUCER, "transactional": TRANSACTIONS, "classic": MEMBER, "consumer": MEMBER}
+# The client only aborts after these, but the simulated application then exits, because a retry would fail again.
+CONFIG_ERRORS = {"INVALID_RECORD", "MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE"}
 
 
 def client(case):
@@ -30,7 +32,9 @@ def read_trace(case, trace):
         is_commit_open &= " committed " not in text
         if is_commit_open and " consumes " in text:
             case.on_event("fail")
-        if " halts: " in text and "controlled shutdown" not in text:
+        if " halts: " in text and "abort" in case.seen and case.error in CONFIG_ERRORS:
+            case.must_continue = False
+        elif " halts: " in text and "controlled shutdown" not in text:
             case.on_event("fatal", text)
         for sign, word in EVENTS[case.client].items():
             if sign in text:
