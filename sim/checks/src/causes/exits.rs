@@ -27,6 +27,8 @@ struct Incarnation {
     has_late_predecessor: bool,
     /// Whether a recorded cause explains the last sequence gap that a broker reported to the client.
     has_explained_gap: bool,
+    paused_at: Instant,
+    resumed_at: Option<Instant>,
     /// The session of an earlier incarnation.
     old_session: OldSession,
     /// The recorded cause that explains why the client exited.
@@ -62,6 +64,14 @@ impl Exits {
                 | HistoryEvent::TransactionEnded { .. }),
             ) => {
                 return self.0.entry(host).or_default().observe(host, data, failure, model);
+            }
+            EventData::World(WorldEvent::Paused) => {
+                self.0.entry(host).or_default().paused_at = event.at;
+                return;
+            }
+            EventData::World(WorldEvent::Resumed) => {
+                self.0.entry(host).or_default().resumed_at = Some(event.at);
+                return;
             }
             EventData::Client(HistoryEvent::OutOfSequence { partition, first, .. }) => {
                 let cause = taints.at(&Subject::Records(Some(partition.clone())), first.0 as i64);
@@ -122,10 +132,12 @@ impl Incarnation {
         reason: &str,
         Observed { event, model, .. }: Observed<'_>,
     ) -> Option<Taint> {
-        let error = reason.split(':').next()?;
+        let (error, _) = StopKind::error_and_detail(reason);
+        // A client exits as soon as it reads the response, which a pause delays.
+        let received_since = if self.resumed_at == Some(event.at) { self.paused_at } else { event.at };
         let mut refusals = model.config().groups.values().flat_map(|group| &group.refusals);
         let why = match error {
-            _ if model.client(host).injected.contains_key(error) => "injected by a fault",
+            _ if model.client(host).was_injected(error, received_since) => "injected by a fault",
             _ if refusals.any(|one| one.0 == host && one.1 == error) => {
                 "the coordinator refuses the member's configs"
             }

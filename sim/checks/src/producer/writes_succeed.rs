@@ -457,6 +457,21 @@ mod tests {
     }
 
     #[test]
+    fn an_injected_error_explains_only_an_immediate_exit() {
+        for (ms, expected) in [(0, CheckResult::PermittedLoss), (1_000, CheckResult::Violated)] {
+            let (api, broker) = (broker::wire::ApiKey::JoinGroup, engine::plan::HostId(0));
+            let (fault, error) = ("f".to_owned(), "INVALID_GROUP_ID".to_owned());
+            let kind = StopKind::Halt { reason: error.clone() };
+            let mut trace = TraceBuilder::started(group_config());
+            trace
+                .wait(1)
+                .world(CONSUMER, WorldEvent::ErrorInjected { fault, api, error, is_applied: false, broker });
+            trace.wait(ms).at_same_time().world(CONSUMER, WorldEvent::Stopped { kind });
+            assert_eq!(trace.outcome("no-fatal-errors"), expected, "after {ms} ms");
+        }
+    }
+
+    #[test]
     fn an_exit_is_explained_only_if_its_error_was_legitimate() {
         for (largest_record, reason, expected) in [
             (100, "controlled shutdown", CheckResult::Held),

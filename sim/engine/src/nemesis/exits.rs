@@ -17,7 +17,7 @@ pub(super) struct ExitLog {
 impl ExitLog {
     /// Records an exit. `reason` is the name of the error, optionally followed by a colon and details.
     pub fn record(&mut self, host: HostId, name: &str, reason: &str, now: Instant) {
-        let (error, detail) = reason.split_once(": ").map_or((reason, None), |(one, rest)| (one, Some(rest)));
+        let (error, detail) = crate::trace::StopKind::error_and_detail(reason);
         let known = self.all.iter().position(|exit| exit.host == name && exit.error == error);
         let index = known.unwrap_or_else(|| {
             let (host, error, detail) = (name.to_owned(), error.to_owned(), detail.map(str::to_owned));

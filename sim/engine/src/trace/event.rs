@@ -23,6 +23,11 @@ pub enum StopKind {
 }
 
 impl StopKind {
+    /// Splits the reason of a [`StopKind::Halt`], which is `ERROR` or `ERROR: detail`.
+    pub fn error_and_detail(reason: &str) -> (&str, Option<&str>) {
+        reason.split_once(": ").map_or((reason, None), |(error, detail)| (error, Some(detail)))
+    }
+
     /// Returns whether the machine stopped through a controlled shutdown.
     pub fn is_controlled_shutdown(&self) -> bool {
         matches!(self, StopKind::Halt { reason } if reason == "controlled shutdown")
