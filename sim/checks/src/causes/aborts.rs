@@ -13,7 +13,7 @@ use super::cause::{AbortReason, Cause, ClientSetting};
 use super::{Observed, Taint, Taints};
 use crate::ProducerSpec;
 use crate::anomaly::Subject;
-use crate::model::ContributingEvent;
+use crate::model::{ContributingEvent, Model};
 
 #[derive(Debug)]
 struct Transaction {
@@ -21,9 +21,11 @@ struct Transaction {
     records: Range<i64>,
     began: Instant,
     is_checkpointed: bool,
+    /// The first reason for its abort. It also covers the records that are sent afterwards.
+    abort: Option<Taint>,
 }
 
-/// The transaction of each producer that has neither ended nor a reason to be aborted.
+/// The open or checkpointed transaction of each producer.
 #[derive(Debug, Default)]
 pub(super) struct Aborts(VecMap<HostId, Transaction>);
 
@@ -48,10 +50,16 @@ impl Aborts {
                 None | Some(Transaction { is_checkpointed: true, .. }),
             ) => {
                 let records = value.0 as i64..value.0 as i64 + 1;
-                self.0.insert(host, Transaction { records, began: event.at, is_checkpointed: false });
+                self.0.insert(
+                    host,
+                    Transaction { records, began: event.at, is_checkpointed: false, abort: None },
+                );
             }
             (EventData::Client(HistoryEvent::Sent { value, .. }), Some(open)) => {
-                open.records.end = value.0 as i64 + 1
+                open.records.end = value.0 as i64 + 1;
+                if let Some(abort) = &open.abort {
+                    taints.add(abort.derive(Subject::Records(None).at(value.0 as i64)));
+                }
             }
             (EventData::Client(HistoryEvent::TransactionCheckpointed), Some(open)) => {
                 open.is_checkpointed = true
@@ -59,19 +67,24 @@ impl Aborts {
             (EventData::Client(HistoryEvent::TransactionEnded { is_committed: Some(true) }), _) => {
                 _ = self.0.remove(&host)
             }
-            (_, Some(open)) => {
-                let Some((reason, what)) = open.abort_reason(producer, observed, failure) else { return };
-                let cause = Cause::ClientSetting(ClientSetting::Aborted(reason));
-                let responsible = ContributingEvent::event(
-                    event,
-                    format!("the transaction of {} {what}", model.name(host)),
+            (data, Some(open)) => {
+                if open.abort.is_none()
+                    && let Some((reason, what)) = open.abort_reason(producer, observed, failure)
+                {
+                    let cause = Cause::ClientSetting(ClientSetting::Aborted(reason));
+                    let what = format!("the transaction of {} {what}", model.name(host));
+                    let scope = Subject::Records(None).over(open.records.clone());
+                    let taint = Taint::caused_by(cause, scope, ContributingEvent::event(event, what));
+                    taints.add(open.abort.insert(taint).clone());
+                }
+                let ends = matches!(
+                    data,
+                    EventData::Client(HistoryEvent::TransactionEnded { .. })
+                        | EventData::World(WorldEvent::Stopped { .. })
                 );
-                taints.add(Taint::caused_by(
-                    cause,
-                    Subject::Records(None).over(open.records.clone()),
-                    responsible,
-                ));
-                self.0.remove(&host);
+                if ends && !open.is_checkpointed {
+                    self.0.remove(&host);
+                }
             }
             _ => {}
         }
@@ -101,10 +114,22 @@ impl Transaction {
             EventData::Client(HistoryEvent::Failed { .. }) => {
                 Some((AbortReason::Error(Some(Box::new(failure?.clone()))), "fails"))
             }
-            EventData::Client(HistoryEvent::TransactionEnded { .. }) => {
+            EventData::Client(HistoryEvent::TransactionEnded { .. })
+                if self.may_get_error(producer, model) =>
+            {
                 Some((AbortReason::Error(None), "fails"))
             }
             _ => None,
         }
+    }
+
+    /// Returns whether a fault can have affected a request of the transaction, or its id can have expired.
+    fn may_get_error(&self, producer: &ProducerSpec, model: &Model) -> bool {
+        let (config, clients) = (model.config(), [producer.host]);
+        let window = (model.now() - self.began).saturating_add(producer.limits.request_timeout);
+        let elapsed = (model.now() - Instant::ZERO).saturating_add(model.nodes_clock_gain());
+        model.disturbed_for(window, &clients).is_some()
+            || !model.is_fault_free_for(window, &clients)
+            || config.settings.nodes.iter().any(|node| node.transactional_id_expiration <= elapsed)
     }
 }

@@ -159,7 +159,7 @@ pub const CAUSES: &[CauseRow] = &[
     CauseRow {
         kind: ClientSetting,
         recorded_when: "A transaction of a `[[producer]]` times out; or, unless it is checkpointed, its \
-            producer stops or gets an error.",
+            producer stops, a send fails for a cause, or it gets an error during a fault.",
         scope: "The records of that transaction.",
         closes: "Never.",
         explains: "That they are not committed",
@@ -241,7 +241,7 @@ pub const CAUSES: &[CauseRow] = &[
         scope: "That record. With `retry`, the rest of its partition; with `crash`, the exit and the group.",
         closes: "When the group gets past the record, except for the record itself.",
         explains: "Unread records, members that exit",
-        source: "",
+        source: "`KafkaConsumer.seek`",
     },
     CauseRow {
         kind: Blocked,
@@ -249,7 +249,7 @@ pub const CAUSES: &[CauseRow] = &[
         scope: "The group's reads of that topic.",
         closes: "When a subscriber starts.",
         explains: "Unread records",
-        source: "",
+        source: "`KafkaConsumer.subscribe`",
     },
     CauseRow {
         kind: Blocked,

@@ -108,3 +108,23 @@ fn a_member_that_skips_a_poison_record_will_finish_the_rest_of_its_poll() {
     trace.positioned(0).poll(0, values(0..8));
     assert_explained(&trace.verdict("group-reads-all"), CauseKind::Blocked);
 }
+
+#[test]
+fn without_a_fault_only_a_timeout_explains_an_abort_and_also_of_later_records() {
+    let finding = |id: &str| {
+        let mut config = config();
+        config.has_steady_network = true;
+        config.producers[0].transactional_id = Some("job".to_owned());
+        config.producers[0].transactions =
+            Some(PlannedTransactions { version: 2, commit_interval_us: 1, commit_delay_us: None });
+        let mut trace = TraceBuilder::started(config);
+        trace.wait(600_000).client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1)).wait(60_000);
+        trace.node(0, Observation::TransactionTimedOut { transactional_id: id.into() }).send(values(1..2));
+        trace
+            .client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(false) })
+            .halt(PRODUCER, "PRODUCER_FENCED");
+        trace.verdict("transactions-commit")
+    };
+    assert_explained(&finding("job"), CauseKind::ClientSetting);
+    assert_violated(&finding("other"));
+}
