@@ -67,7 +67,7 @@ fn dropped(report: &Report) -> impl Iterator<Item = Entry> {
 }
 
 /// Returns the last faults that are responsible for an anomaly. For a loss, also returns the last responsible
-/// event and the truncation that removed the records.
+/// election and event, and the truncation that removed the records.
 fn of_anomaly(loss: &PermittedAnomaly, report: &Report) -> Vec<Entry> {
     let responsible = |one: &ResponsibleEvent| {
         let (node, description) = one.node_and_description();
@@ -79,7 +79,10 @@ fn of_anomaly(loss: &PermittedAnomaly, report: &Report) -> Vec<Entry> {
     if loss.anomaly != Anomaly::Lost {
         return entries;
     }
-    entries.extend(loss.responsible.last().map(responsible));
+    // A loss that is only found in the final logs has a last event at the end of the run.
+    let events = || loss.responsible.iter().rev().filter(|one| one.t_us < report.time.end_us);
+    let election = events().find(|one| report.failovers.iter().any(|known| known.event == Some(one.event)));
+    entries.extend(election.into_iter().chain(events().next()).map(responsible));
     let since = loss.responsible.first().map_or(0, |first| first.event);
     let truncation = report.truncations.iter().find(|one| {
         let overlaps = one.offsets[0].0 <= loss.offsets[1].0 && loss.offsets[0].0 <= one.offsets[1].0;

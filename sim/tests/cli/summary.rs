@@ -74,6 +74,12 @@ fn the_timeline_has_every_broker_that_a_full_disk_stopped() {
 }
 
 #[test]
+fn a_read_outage_ends_when_the_open_transaction_is_aborted() {
+    let out = run(&read(&root(), "scenarios/deployments/checkpointed-transaction-times-out.toml"), 0);
+    assert_has(&out, &["reads of sink/0 unavailable for 11."]);
+}
+
+#[test]
 fn an_exceeded_limit_fails_a_suite_and_appears_in_junit_and_html() {
     let dir = directory(&[("a.toml", &scenario("slow-consumer", "max_lag = 45"))]);
     for arguments in [["suite", ".", "--junit", "out.xml"], ["run", "a.toml", "--html", "out.html"]] {

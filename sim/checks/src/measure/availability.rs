@@ -40,7 +40,8 @@ pub(super) struct AvailabilityTracker {
     needs_isr: bool,
     /// The records that await a response, by producer.
     waiting: VecMap<HostId, InFlightRecords>,
-    /// The send time of the first record that failed since the last successful write.
+    /// The send time of the first record that failed, or stalled at a stale leader, since the last successful
+    /// write.
     failed: Option<Instant>,
     /// The time at which a record last failed.
     failed_at: Instant,
@@ -56,6 +57,8 @@ pub(super) struct AvailabilityTracker {
     first_unstable: Option<(Offset, Instant)>,
     /// How long transactions were open since the last delivery to a consumer.
     open_transaction_time: Duration,
+    /// The first offset of a transaction that has just ended after blocking reads, if no record is being sent.
+    pub ended_transaction: Option<Offset>,
 }
 
 /// The reason for an interruption during which the leader must reject `acks=all` writes.
@@ -85,6 +88,7 @@ impl Default for AvailabilityTracker {
             unread_since: None,
             first_unstable: None,
             open_transaction_time: Duration::ZERO,
+            ended_transaction: None,
         }
     }
 }
@@ -168,16 +172,18 @@ impl AvailabilityTracker {
     }
 
     /// Records the first offset of the oldest open transaction in the leader's log, or `None` if there is
-    /// none. If that ends a long read outage and no record is being sent, returns the offset at which it began.
-    pub fn set_first_unstable_offset(&mut self, at: Instant, first: Option<Offset>) -> Option<Offset> {
+    /// none.
+    pub fn set_first_unstable_offset(&mut self, at: Instant, first: Option<Offset>) {
         if self.first_unstable.map(|(offset, _)| offset) == first {
-            return None;
+            return;
         }
         let before = std::mem::replace(&mut self.first_unstable, first.map(|offset| (offset, at)));
         self.open_transaction_time +=
             before.map_or(Duration::ZERO, |(_, since)| at - since.max(self.read_at.unwrap_or(since)));
         let is_idle = first.is_none() && self.waiting.values().all(InFlightRecords::is_empty);
-        before.filter(|_| is_idle && self.open_transaction_time >= STALL_THRESHOLD).map(|(offset, _)| offset)
+        self.ended_transaction = before
+            .filter(|_| is_idle && self.open_transaction_time >= STALL_THRESHOLD)
+            .map(|(offset, _)| offset);
     }
 
     /// Records a delivery to a consumer that takes no processing time. `transactions` describes the setting
@@ -194,6 +200,13 @@ impl AvailabilityTracker {
             let is_due_to_transaction = pause >= STALL_THRESHOLD && open_transaction_time >= pause / 2;
             self.availability.unreadable_reason = is_due_to_transaction.then(transactions).flatten();
         }
+    }
+
+    /// Records an acknowledgement that may come from a stale leader. If its records had waited long, their
+    /// outage lasts until the current leader acknowledges a write.
+    pub fn on_unproven_ack(&mut self, at: Instant, sent_at: Option<Instant>) {
+        let stalled = sent_at.filter(|sent| at - *sent >= STALL_THRESHOLD + self.linger);
+        self.failed = self.failed.into_iter().chain(stalled).min();
     }
 
     /// Stops waiting for these records. Returns the send time of the earliest.

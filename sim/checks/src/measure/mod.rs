@@ -18,7 +18,7 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, TruncationReason};
-use engine::history::HistoryEvent;
+use engine::history::{Acks, HistoryEvent};
 use engine::plan::HostId;
 use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::model::{
@@ -141,6 +141,7 @@ is_recovery: !matches!(observation, Observation::Truncated { reason, .. } if *re
             let lost_from = step.conflict.or(step.takeover.iter().flatten().map(|loss| loss.from).next());
             self.commit_times.entry(index).or_default().set_end(log.committed.end(), event.at);
             self.progress.on_log_changed(index, lost_from, model);
+            self.end_outage_at_abort(index, model);
         }
     }
 
@@ -180,7 +181,8 @@ is_recovery: !matches!(observation, Observation::Truncated { reason, .. } if *re
                 }
             }
             Observation::FirstUndecided { log, offset } if leads(host, log, model) => {
-                self.on_first_unstable_offset(event.at, &log.partition, *offset, model)
+                let tracker = &mut self.partitions.entry(log.partition.clone()).or_default().tracker;
+                tracker.set_first_unstable_offset(event.at, *offset);
             }
             Observation::Truncated { log, from, to, reason } if *reason != TruncationReason::Recovery => {
                 self.truncated(&log.partition, (from - to).max(0) as u64);
@@ -199,20 +201,15 @@ is_recovery: !matches!(observation, Observation::Truncated { reason, .. } if *re
         }
     }
 
-    /// Tracks open transactions. An abort that leaves nothing to read ends a read outage, as a delivery does.
-    fn on_first_unstable_offset(
-        &mut self,
-        at: Instant,
-        partition: &TopicPartition,
-        first: Option<Offset>,
-        model: &Model,
-    ) {
-        let tracker = &mut self.partitions.entry(partition.clone()).or_default().tracker;
-        if let Some(from) = tracker.set_first_unstable_offset(at, first)
-            && let Some(log) = model.log_of(partition).map(|log| model.log(log))
+    /// Ends a read outage, as a delivery does, if an abort has just been committed that leaves nothing to read.
+    fn end_outage_at_abort(&mut self, index: usize, model: &Model) {
+        let log = model.log(index);
+        if let Some(PartitionMeter { tracker, .. }) = self.partitions.get_mut(&log.id.partition)
+            && let Some(from) = tracker.ended_transaction.take()
             && log.first_readable(from, log.committed.end().max(from), true).is_none()
         {
-            tracker.read(at, || model.config().describe_transaction_timeout(&partition.topic));
+            tracker
+                .read(model.now(), || model.config().describe_transaction_timeout(&log.id.partition.topic));
         }
     }
 
@@ -348,14 +345,19 @@ is_recovery: !matches!(observation, Observation::Truncated { reason, .. } if *re
             HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {
                 let Some(current) = self.partitions.get_mut(partition) else { return };
                 let waited_since = current.tracker.oldest_pending_send();
-                current.tracker.complete(host, values);
+                let sent_at = current.tracker.complete(host, values);
                 let newest = base_offset.map(|base| base + values.len() as Offset - 1);
                 let is_on_leader = || newest.is_some_and(|newest| leader_has(partition, newest, model));
                 let proves_availability = current.tracker.proves_availability(*acks, is_on_leader);
                 let epoch = newest
                     .filter(|_| proves_availability)
                     .and_then(|newest| current.tracker.serving_epoch(newest));
-                let Some(epoch) = epoch else { return };
+                let Some(epoch) = epoch else {
+                    return current.tracker.on_unproven_ack(
+                        event.at,
+                        sent_at.filter(|_| *acks == Acks::Leader && !is_on_leader()),
+                    );
+                };
                 current.tracker.succeeded(event.at, waited_since);
                 for index in take_completed(&mut current.unacked, &self.measured.failovers, epoch) {
                     let failover = &mut self.measured.failovers[index];
@@ -508,7 +510,6 @@ fn isr_reason(
 mod tests {
     use super::super::fixture::*;
     use super::*;
-    use engine::history::Acks;
     use engine::trace::CrashMode;
 
     /// Returns a trace in which broker 0 crashes and is fenced, and broker 1 takes over. Each event takes one
@@ -582,8 +583,8 @@ mod tests {
     fn with_acks_1_an_isolated_leader_is_an_outage_until_its_successor_acknowledges() {
         let mut trace = TraceBuilder::started(config());
         trace.send(values(1..3)).wait(9_000).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
-        trace.wait(1_000).ack_as(Acks::Leader, 0, values(1..2));
-        trace.wait(15_000).write(1, &[2], batch(0, 1, 1, 1)).ack_as(Acks::Leader, 0, values(2..3));
+        trace.wait(15_000).ack_as(Acks::Leader, 0, values(1..3)).send(values(3..4));
+        trace.wait(1_000).write(1, &[2], batch(0, 1, 1, 1)).ack_as(Acks::Leader, 0, values(3..4));
         assert_eq!(
             measured(trace).1.unwritable_us / 1_000_000,
             16,
