@@ -43,6 +43,8 @@ pub enum Change {
     Feature(&'static str),
     /// No quota of this name.
     NoQuota(&'static str),
+    /// No replication throttle.
+    NoThrottle,
     /// No static group membership.
     DynamicMembers,
 }
@@ -125,6 +127,7 @@ impl fmt::Display for Change {
             Change::Controllers(count) => write!(f, "a quorum of {count} controllers"),
             Change::Feature(name) => write!(f, "{name}=1"),
             Change::NoQuota(name) => write!(f, "removing the {name} quota"),
+            Change::NoThrottle => f.write_str("removing the replication throttle"),
             Change::DynamicMembers => f.write_str("a group without group.instance.id"),
         }
     }

@@ -88,6 +88,13 @@ impl<'a> Editor<'a> {
             }
             Change::Feature(name) => self.enable_feature(name),
             Change::NoQuota(name) => self.overwrite(&format!(".quota.{name}"), "0"),
+            Change::NoThrottle => {
+                self.overwrite(".throttled.rate", &i64::MAX.to_string());
+                for part in self.draft.parts().iter().filter(|part| part.path.ends_with(".reassign.throttle"))
+                {
+                    self.draft.remove(&part.path);
+                }
+            }
             Change::DynamicMembers => self.overwrite(".static", "false"),
         }
     }

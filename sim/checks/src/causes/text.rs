@@ -333,10 +333,9 @@ fn blocked(block: &BlockReason) -> CauseDescription {
         BlockReason::NoSubscriber { group, topic } => {
             plain(format!("no running member of group {group} subscribes to {topic}"))
         }
-        BlockReason::ReplicationThrottle { config, rate, follower } => text(
-            format!("{config}={rate} keeps {follower} out of the ISR for as long as the writes continue"),
-            "removing the throttle",
-        ),
+        BlockReason::ReplicationThrottle { config, rate, follower } => plain(format!(
+            "{config}={rate} keeps {follower} out of the ISR for as long as the writes continue"
+        )),
         BlockReason::LeftPaused => text(STAYS_PAUSED.0, STAYS_PAUSED.1),
         BlockReason::StaticAssignment => plain(STALE_ASSIGNMENT),
         BlockReason::OutputDeleted(topic) => plain(format!("deletion of {topic} by request")),

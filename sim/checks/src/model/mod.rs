@@ -341,7 +341,7 @@ impl Model {
         self.cluster.has_metadata() || self.cluster.controller().is_some()
     }
 
-    /// Returns the index of a log.
+    /// Returns the index of a log, also after its topic was deleted.
     pub fn index_of(&self, id: &LogId) -> Option<usize> {
         self.index.get(id).copied()
     }

@@ -164,7 +164,7 @@ impl Remedies<'_> {
             OutageCause::DiskFull => self
                 .size_limit()
                 .or_else(|| suggest("larger disks, or retention.bytes on the largest topics")),
-            OutageCause::ReplicationThrottled => suggest("removing the replication throttle"),
+            OutageCause::ReplicationThrottled => Some(Remedy::of([Change::NoThrottle])),
             OutageCause::SlowDisk => suggest("moving the replicas off the slow disk"),
             OutageCause::Throttled => Some(Remedy::of([Change::NoQuota(PRODUCER_RATE)])),
             OutageCause::LeaderUnreachable | OutageCause::FollowerUnreachable => None,

@@ -115,6 +115,7 @@ impl<'a> Remedies<'a> {
                 topics("delete.retention.ms", self.above_any_age(DAY))
             }
             Cause::Blocked(BlockReason::FeatureOff(name)) => Change::Feature(name),
+            Cause::Blocked(BlockReason::ReplicationThrottle { .. }) => Change::NoThrottle,
             Cause::Blocked(BlockReason::Quota(name, _)) => Change::NoQuota(name),
             _ => return None,
         })
