@@ -45,6 +45,13 @@ fn stopped_nodes_stay_down_unless_the_file_heals_them() {
 }
 
 #[test]
+fn a_node_that_another_fault_restarted_does_not_count_as_stopped() {
+    let faults = r#"fault = [{ at = "5s", shutdown = "broker(2)" }, { at = "5.5s", crash = "broker(2)", for = "1s" }]"#;
+    let report = run(&[faults, SHORT]);
+    assert_eq!((report.faults.len(), report.operations.is_empty()), (2, true));
+}
+
+#[test]
 fn a_lost_quorum_is_reported_while_partitions_keep_working() {
     let report = run(&[r#"fault = [{ at = "8s", crash = "controllers" }]"#, SHORT]);
     assert_eq!((report.verdict, report.clients.acked), (Verdict::PermittedLoss, 8));
@@ -115,7 +122,7 @@ fn a_probe_kills_a_client_only_while_records_wait_for_it() {
 
 #[test]
 fn a_fatal_error_is_in_the_first_line_and_is_followed_by_restarts() {
-    let directory = directory(&[("s.toml", &shipped("static-member-restarts-in-place"))]);
+    let directory = directory(&[("s.toml", &shipped("static-member-crash-loop"))]);
     let out =
         kafkasim(directory.path(), &["run", "s.toml"]).out.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(

@@ -15,9 +15,8 @@ pub(super) struct ExitLog {
 }
 
 impl ExitLog {
-    /// Records an exit. `reason` is the name of the error, optionally followed by a colon and details.
-    pub fn record(&mut self, host: HostId, name: &str, reason: &str, now: Instant) {
-        let (error, detail) = crate::trace::StopKind::error_and_detail(reason);
+    /// Records an exit.
+    pub fn record(&mut self, host: HostId, name: &str, error: &str, detail: Option<&str>, now: Instant) {
         let known = self.all.iter().position(|exit| exit.host == name && exit.error == error);
         let index = known.unwrap_or_else(|| {
             let (host, error, detail) = (name.to_owned(), error.to_owned(), detail.map(str::to_owned));

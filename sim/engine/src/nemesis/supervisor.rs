@@ -4,7 +4,6 @@
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
-use reports::model::ProcessExit;
 use scenarios::model::{Micros, RestartPolicy};
 
 use super::ClusterView;
@@ -48,7 +47,7 @@ struct ProbeState {
 /// What a supervisor asks to be done to its process.
 pub(super) enum Action {
     Restart,
-    /// Kill it, with this exit reason.
+    /// Kill it, for this reason.
     Kill(String),
 }
 
@@ -134,7 +133,7 @@ impl Supervisor {
         probe.failures = if problem.is_some() { probe.failures + 1 } else { 0 };
         let problem = problem.filter(|_| probe.failures >= settings.failure_threshold)?;
         let age = reports::time::seconds(now.0 - self.started_at.0);
-        Some(Action::Kill(format!("{}: {problem}, {age} after its start", ProcessExit::PROBE)))
+        Some(Action::Kill(format!("{problem}, {age} after its start")))
     }
 
     /// Returns whether the process is down after a failure.

@@ -22,7 +22,12 @@ impl Director {
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
                 if !kind.is_controlled_shutdown() =>
             {
-                self.exits.record(host, self.plan.host_name(host), reason, now);
+                // A client names its error first, and a node last, after the operation that failed.
+                let (error, detail) = match reason.rsplit_once(": ") {
+                    Some((operation, error)) if self.plan.node_id(host).is_some() => (error, Some(operation)),
+                    _ => StopKind::error_and_detail(reason),
+                };
+                self.exits.record(host, self.plan.host_name(host), error, detail, now);
                 self.on_failure(host, now);
             }
             EventData::World(WorldEvent::Stopped { .. }) => {
@@ -72,7 +77,7 @@ impl Director {
         }
     }
 
-    /// Tells a supervisor that its process runs, whoever started it.
+    /// Tells a supervisor that its process runs, also if a fault started it.
     fn note_start(&mut self, host: HostId, now: Instant, control: &mut dyn Control) {
         let Some(supervisor) = self.supervisors.get_mut(&host) else { return };
         if control.state(host) == HostState::Down || !supervisor.on_running(now) {
@@ -92,7 +97,7 @@ impl Director {
     fn record_kill(&mut self, host: HostId, reason: &str, now: Instant) {
         self.probe_kills += 1;
         let (name, n) = (self.plan.host_name(host), self.probe_kills);
-        self.exits.record(host, name, reason, now);
+        self.exits.record(host, name, ProcessExit::PROBE, Some(reason), now);
         self.pending_events.push(WorldEvent::FaultFired {
             id: ProcessExit::PROBE.to_owned(),
             n,

@@ -8,6 +8,11 @@ use crate::plan::HostId;
 use crate::trace::HostState;
 
 impl ClusterView {
+    /// Returns whether a broker has begun a controlled shutdown and not exited yet.
+    pub fn is_shutting_down(&self, host: HostId) -> bool {
+        self.shutting_down.contains(&host)
+    }
+
     /// Returns whether the settle phase does not bring this host back.
     pub fn is_out_of_service(&self, host: HostId) -> bool {
         self.out_of_service.contains(&host)
