@@ -105,7 +105,7 @@ mod tests {
         fn names<'a>(list: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<&'a str> {
             list.map(|(name, _)| name).collect()
         }
-        let expected = "crash restart shutdown rolling_restart pause partition link reset half_open hold drop metadata_lag fence heal elect move_leader \
+        let expected = "crash restart shutdown rolling_restart pause partition link reset half_open hold drop error metadata_lag fence heal elect move_leader \
                         reassign alter admin disk clock";
         assert_eq!(names(actions()).join(" "), expected);
         assert_eq!(names(triggers()), ["at", "every", "when", "after", "on"]);
