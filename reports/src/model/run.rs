@@ -76,10 +76,10 @@ pub struct Report {
     /// The ISR changes, in chronological order.
     pub isr_changes: Vec<IsrChange>,
     /// The truncations of partition replicas, in chronological order.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub truncations: Vec<super::Truncation>,
     /// Records that are gone although no guarantee of Kafka was broken. They do not affect the verdict.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dropped_records: Vec<super::DroppedRecords>,
     /// The delays that depend on the amount of data or on a slow disk, in chronological order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -106,6 +106,8 @@ pub(super) fn named<'a>(report: &'a Report) -> Vec<NamedOutage<'a>> {
     let is_long = |one: &NamedOutage<'_>| one.to_us - one.from_us >= LONG_US;
     let unowned = report.groups.iter().filter_map(|(name, group)| application::without_consumer(name, group));
     let unowned = unowned.filter(is_long).max_by_key(|one| one.to_us - one.from_us);
+    // A short stall would distract from a long time without a consumer.
+    let stall = stall.filter(|one| unowned.is_none() || is_long(one) || one.to_us >= report.time.end_us);
     let all = [
         writes.map(|one| of_partition("writes", one)),
         reads.map(|one| of_partition("reads", one)),

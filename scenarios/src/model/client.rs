@@ -228,9 +228,10 @@ pub struct Processing {
     /// `failures`: the probability that processing a record fails, after which the application seeks back to
     /// it. Default 0.
     pub failures: Ppm,
-    /// The id of the record whose processing always fails, and the reaction. Set when a run is planned.
+    /// The record whose processing always fails: its producer's number and its index among that producer's
+    /// records, with the member's reaction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub poison: Option<(u64, OnFailure)>,
+    pub poison: Option<(u32, u64, OnFailure)>,
 }
 
 /// A rate of records.

@@ -8,9 +8,8 @@ use broker::config::BrokerConfig;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::metadata::STREAMS_VERSION;
 use broker::time::Duration;
-use engine::config::KeyHash;
 use engine::history::{Acks, Value};
-use engine::plan::{HostId, HostKind, PlannedTransactions};
+use engine::plan::{HostId, HostKind, KeyHash, PlannedTransactions};
 use engine::trace::{EventData, TraceEvent, WorldEvent};
 use scenarios::model::{AlterTarget, ConfigMap, Level};
 

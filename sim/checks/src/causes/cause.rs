@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use broker::ids::{Offset, TopicPartition};
-use engine::config::KeyHash;
 use engine::history::Acks;
+use engine::plan::KeyHash;
 use reports::model::{CauseKind, OutageCause};
 use scenarios::model::OnFailure;
 

@@ -7,7 +7,6 @@ use scenarios::model::{
 use serde::{Deserialize, Serialize};
 
 use super::{HostId, Plan, PlanError, PlannedProducer};
-use crate::history::Value;
 
 /// How a producer's process ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +68,7 @@ pub(super) fn processing(
     })?;
     let n =
         (poison.at.0 / producer.interval_us).min(producer.records.map_or(u64::MAX, |records| records - 1));
-    let poison = Some((Value::new(producer.number * Value::INCARNATIONS, n).0, poison.on_failure));
+    let poison = Some((producer.number, n, poison.on_failure));
     Ok(group.processing().map(|processing| Processing { poison, ..processing }))
 }
 

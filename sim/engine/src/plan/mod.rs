@@ -34,6 +34,7 @@ mod sample;
 mod stream;
 mod transform;
 
+pub use crate::config::KeyHash;
 pub use application::{PlannedTransactions, ProducerExit};
 pub use build::PlanError;
 pub use clocks::{ClockErrors, clock_errors, clock_errors_of, max_timestamp_age};

@@ -9,7 +9,7 @@ use broker::time::{Duration, Instant};
 use scenarios::model::{OnFailure, Ppm, Processing};
 
 use crate::client::{GroupConsumer, Polled};
-use crate::history::HistoryEvent;
+use crate::history::{HistoryEvent, Value};
 use crate::host::Outputs;
 use crate::plan::{below, sample};
 use crate::seed::ChaCha8Rng;
@@ -107,7 +107,8 @@ impl Application {
         if processing.failures == Ppm::ONE {
             return Some((polled.first, OnFailure::Retry));
         }
-        let (id, reaction) = processing.poison?;
+        let (producer, n, reaction) = processing.poison?;
+        let id = Value::new(producer * Value::INCARNATIONS, n).0;
         let mut records = events.iter().flat_map(|event| match event {
             HistoryEvent::Polled { partition, records } if *partition == polled.partition => &records[..],
             _ => &[],

@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use broker::ids::TopicPartition;
 use broker::trace::Observation;
-use engine::config::KeyHash;
 use engine::history::{HistoryEvent, Value};
-use engine::plan::PlannedTransactions;
+use engine::plan::{KeyHash, PlannedTransactions};
 use reports::model::CauseKind;
 use scenarios::model::OnFailure;
 
@@ -20,6 +19,7 @@ use crate::{EndOfRun, ProducerSpec};
 fn only_different_hashes_explain_a_key_in_two_partitions() {
     let finding = |hash| {
         let mut config = config();
+        config.topic_deletions.clear();
         let first = ProducerSpec {
             partitions_by_key: true,
             key_hash: Some(KeyHash::Murmur2),
