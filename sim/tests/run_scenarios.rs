@@ -108,6 +108,7 @@ const FAULTS: &[&str] = &[
     r#"half_open = "leader(orders/0)""#,
     r#"hold = { message = "Fetch request", from = "brokers", to = "leader(orders/0)", nth = 3 }"#,
     r#"drop = { message = "Produce response", from = "leader(orders/0)", nth = 1 }"#,
+    r#"error = { request = "Produce", code = "NOT_ENOUGH_REPLICAS", nth = 1 }"#,
     r#"metadata_lag = "leader(orders/0)""#,
     r#"fence = "leader(orders/0)""#,
     r#"heal = "all""#,

@@ -34,6 +34,13 @@ fn the_first_line_and_the_timeline_have_the_write_outage_and_the_longer_stall() 
 }
 
 #[test]
+fn a_group_that_resumes_just_before_the_end_is_not_stuck() {
+    let text = scenario("one-copy-of-consumer-offsets", "").replace("\"75s\"", "\"56s\"");
+    let out = run(&text.replace("session.timeout.ms = 10000", "session.timeout.ms = 20000"), 0);
+    assert!(out.contains("group app made no progress") && !out.contains("is stuck"), "{out}");
+}
+
+#[test]
 fn buffered_records_are_lost_and_lingering_is_not_an_outage() {
     let out = run(&scenario("exit-without-flush", ""), 0);
     assert_has(&out, &["WARNING: 65 records were lost unsent", "acknowledged, 65 unsent"]);

@@ -10,10 +10,9 @@ use reports::model::CauseKind;
 use scenarios::model::OnFailure;
 
 use super::{assert_explained, assert_violated};
-use crate::config::FinalRecord;
 use crate::fixture::*;
 use crate::group::fixture::{GROUP, group_config};
-use crate::{EndOfRun, ProducerSpec};
+use crate::{EndOfRun, FinalRecord, ProducerSpec};
 
 #[test]
 fn only_different_hashes_explain_a_key_in_two_partitions() {
