@@ -145,7 +145,7 @@ fn set_reaches_every_kind_of_table() {
         "3"
     );
     assert_eq!(set("topic.1.config.min.insync.replicas", "3").topics[1].config["min.insync.replicas"], "3");
-    assert_eq!(set("producer.p2.count", "9").producers[1].count, Value::Fixed(9));
+    assert_eq!(set("producer.p3.count", "9").producers[2].count, Value::Fixed(9));
     assert_eq!(
         set("fault.chase-leader.crash.mode", "process").fault("chase-leader").unwrap().action,
         FaultAction::Crash {
