@@ -17,7 +17,7 @@ pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<Experiment>> {
         // A kill by a liveness probe is not in the plan.
         let Some(index) = plan.faults.iter().position(|fault| fault.id == firing.id) else { continue };
         let change = match firing.kind.as_str() {
-            "heal" | "restart" => format!("delayed to the end of the run: {}", firing.description),
+            "heal" => format!("delayed to the end of the run: {}", firing.description),
             _ => format!("without {}", firing.description),
         };
         (context.effort.progress)(&change);

@@ -333,17 +333,17 @@ impl Reader {
         // Commits also stop during a processing stall, and between two automatic commits.
         let usual = group.longest_stall_us().saturating_add(micros(self.commit_interval + GRACE));
         group.stalls.retain(|stall| stall.kind == StallKind::Processing || stall.duration_us() > usual);
-        // A group that has only just resumed is not stuck: its next commit is not due yet.
-        let commit_due = |stall: &Stall| stall.to_us.saturating_add(micros(self.commit_interval + GRACE));
-        let has_just_resumed = group.stalls.iter().any(|stall| {
+        // A group that has only just resumed is not stuck for the same reason: its next commit is not due yet.
+        let has_just_ended = |stall: &&Stall| {
             stall.kind == StallKind::Processing
                 && stall.is_resolved
-                && stall.duration_us() > micros(GRACE)
-                && commit_due(stall) > now.0
-        });
-        group
-            .stalls
-            .retain(|stall| stall.kind == StallKind::Processing || stall.is_resolved || !has_just_resumed);
+                && stall.to_us.saturating_add(micros(self.commit_interval + GRACE)) > now.0
+        };
+        if let Some(reason) = group.stalls.iter().find(has_just_ended).and_then(|stall| stall.reason.clone())
+        {
+            let is_open_commit = |stall: &Stall| stall.kind == StallKind::Commit && !stall.is_resolved;
+            group.stalls.retain(|stall| !is_open_commit(stall) || stall.reason.as_ref() != Some(&reason));
+        }
         (group.max_delay_us, group.max_delay_reason) = (micros(self.max_delay.0), self.max_delay.1);
         self.lag.sample_until(now);
         (group.max_lag, group.lag) = (self.lag.max, self.lag.samples);
