@@ -135,11 +135,12 @@ fn expected(listener: Listener, api_key: ApiKey, version: i16) -> Option<ErrorCo
         | ApiKey::StreamsGroupHeartbeat
         | ApiKey::StreamsGroupDescribe
         | ApiKey::AddPartitionsToTxn
+        | ApiKey::AddOffsetsToTxn
         | ApiKey::TxnOffsetCommit
         | ApiKey::EndTxn
         | ApiKey::DescribeTransactions => Some(ErrorCode::NotCoordinator),
         ApiKey::FindCoordinator if version > 0 => Some(ErrorCode::InvalidRequest),
-        ApiKey::AddOffsetsToTxn | ApiKey::FindCoordinator => Some(ErrorCode::CoordinatorNotAvailable),
+        ApiKey::FindCoordinator => Some(ErrorCode::CoordinatorNotAvailable),
         _ => None,
     }
 }
