@@ -52,13 +52,13 @@ pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[Ex
 
 /// Returns the faults that may have been necessary for the symptom. Those before the cause come first. Among
 /// them, held messages and data loss come first, since the other lines do not reveal them; then the most
-/// recent.
+/// recent. Restarts come last, because they only undo other faults.
 fn needed(context: &ExplainContext<'_>, faults: &[Experiment], cause: &Symptom) -> Vec<Step> {
     let is_idle = |event| faults.iter().any(|row| row.event == Some(event) && row.effect == Effect::None);
     let mut needed: Vec<&Fault> = context.firings().iter().rev().filter(|one| !is_idle(one.event)).collect();
     let is_informative =
         |one: &Fault| one.kind == "hold" || one.mode.as_ref().is_some_and(|mode| mode != "process");
-    sort_by_key(&mut needed, |one| (one.event > cause.event(), !is_informative(one)));
+    sort_by_key(&mut needed, |one| (one.event > cause.event(), !is_informative(one), one.kind == "restart"));
     needed.into_iter().map(fault_step).collect()
 }
 
