@@ -152,3 +152,9 @@ fn random_plans_with_permanent_faults_violate_no_check() {
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
+
+#[test]
+fn a_requested_stop_during_startup_is_not_reported_as_an_exit() {
+    let ended = kafkasim(directory(&[]).path(), &["run", "regressions/011-stop-while-booting"]);
+    assert!(ended.out.starts_with("PASS: "), "{ended:?}");
+}
