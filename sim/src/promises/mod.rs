@@ -139,22 +139,13 @@ fn of_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee
 /// Builds a guarantee from the rules that it breaks. All of them are named, because all their remedies are
 /// needed.
 fn promise(subject: &str, failure_mode: FailureMode, broken: Vec<BrokenRule>) -> Guarantee {
-    let joined = |part: fn(&BrokenRule) -> &str, separator: &str| {
-        let mut parts: Vec<&str> = Vec::new();
-        for text in broken.iter().flat_map(|rule| part(rule).split(separator)) {
-            if !parts.contains(&text) {
-                parts.push(text);
-            }
-        }
-        (!parts.is_empty()).then(|| parts.join(separator))
-    };
     Guarantee {
         subject: subject.to_owned(),
         failure_mode,
         holds: broken.is_empty(),
-        risk: joined(|rule| &rule.effect, "; "),
-        reason: joined(|rule| &rule.because, " and "),
-        remedy: joined(|rule| &rule.remedy, " and "),
+        risk: join_distinct(broken.iter().map(|rule| &rule.effect), "; "),
+        reason: join_distinct(broken.iter().map(|rule| &rule.because), " and "),
+        remedy: join_distinct(broken.iter().flat_map(|rule| &rule.remedy), " and "),
         causes: broken
             .iter()
             .flat_map(|rule| rule.causes)
@@ -162,8 +153,15 @@ fn promise(subject: &str, failure_mode: FailureMode, broken: Vec<BrokenRule>) ->
             .collect::<VecSet<_>>()
             .into_iter()
             .collect(),
-        source: joined(|rule| rule.source, ", "),
+        source: join_distinct(broken.iter().flat_map(|rule| rule.source.split(", ")), ", "),
     }
+}
+
+/// Joins the parts in order, without repetitions. Returns `None` if there are none.
+fn join_distinct(parts: impl Iterator<Item = impl ToString>, separator: &str) -> Option<String> {
+    let mut seen = VecSet::new();
+    let texts = Vec::from_iter(parts.map(|part| part.to_string()).filter(|text| seen.insert(text.clone())));
+    (!texts.is_empty()).then(|| texts.join(separator))
 }
 
 #[cfg(test)]

@@ -3,16 +3,14 @@
 use reports::model::CauseKind::{CommittedSuffixLost, MetadataLost};
 use reports::model::FailureMode::{self, RackLoss, RackOutage};
 
-use super::rules::{Rule, Setting};
+use super::remedy::Change;
+use super::rules::{Rule, Setting, with_remedy};
 use super::settings::{Log, Quorum};
 use crate::history::Acks;
-use crate::plan::{HostId, Plan, PlannedTopic, ReplicationKeys};
+use crate::plan::{HostId, Plan, PlannedTopic};
 
 /// The failure modes that need racks.
 pub(super) const FAILURE_MODES: [FailureMode; 2] = [RackOutage, RackLoss];
-
-/// The words of a remedy that puts each replica in a rack of its own.
-pub(super) const SPREAD: &str = "across 3 racks";
 
 /// Returns the largest number of these hosts that share a rack.
 pub(super) fn most_in_one_rack(plan: &Plan, hosts: &[HostId]) -> usize {
@@ -49,7 +47,8 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "cannot be written until the rack is back",
         setting: |log| {
             let needed = if log.writer.config.acks == Acks::All { log.min_isr } else { 1 };
-            (log.replicas < log.most_in_rack + needed).then(|| (placement(log), three_racks(log)))
+            (log.replicas < log.most_in_rack + needed)
+                .then(|| with_remedy(placement(log), Change::ThreeRacks(log.replication_keys)))
         },
         causes: &[],
         source: "KIP-36",
@@ -59,10 +58,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "may be lost, because all in-sync replicas can be in one rack",
         setting: |log| {
             let remedy = match log.most_in_rack < log.replicas {
-                true => format!("{}={}", log.replication_keys.min_isr, log.most_in_rack + 1),
-                false => three_racks(log),
+                true => Change::MinIsr(log.replication_keys.min_isr, log.most_in_rack + 1),
+                false => Change::ThreeRacks(log.replication_keys),
             };
-            (log.most_in_rack >= log.min_isr).then(|| (placement(log), remedy))
+            (log.most_in_rack >= log.min_isr).then(|| with_remedy(placement(log), remedy))
         },
         causes: &[CommittedSuffixLost],
         source: "KIP-36, KIP-966",
@@ -92,11 +91,6 @@ fn placement(log: &Log) -> String {
     format!("{most_in_rack} of {replicas} replicas in one rack with {}={min_isr}", replication_keys.min_isr)
 }
 
-fn three_racks(log: &Log) -> String {
-    let ReplicationKeys { factor, min_isr } = log.replication_keys;
-    format!("{factor}=3 {SPREAD} with {min_isr}=2")
-}
-
 /// Returns the placement of the controllers if the loss of one rack can leave them without a majority.
 fn voters_in_one_rack(quorum: &Quorum) -> Option<Setting> {
     let Quorum { voters, most_in_rack, without_rack } = *quorum;
@@ -104,5 +98,5 @@ fn voters_in_one_rack(quorum: &Quorum) -> Option<Setting> {
         true => format!("{most_in_rack} of {voters} controllers in one rack"),
         false => "controllers that [cluster] controller_racks does not place".to_owned(),
     };
-    ((most_in_rack + without_rack) * 2 >= voters).then(|| (because, "3 controllers in 3 racks".to_owned()))
+    ((most_in_rack + without_rack) * 2 >= voters).then(|| with_remedy(because, "3 controllers in 3 racks"))
 }

@@ -8,7 +8,7 @@ use reports::model::FailureMode::{
 };
 use scenarios::model::RestartPolicy;
 
-use super::rules::{Rule, Setting};
+use super::rules::{Rule, Setting, with_remedy};
 use super::settings::Log;
 use crate::plan::{HostId, Plan, PlannedProducer, PlannedTopic};
 
@@ -61,7 +61,7 @@ pub(super) fn policy_of(plan: &Plan, host: HostId) -> Option<&RestartPolicy> {
 pub(super) fn failing_restart(plan: &Plan) -> Option<Setting> {
     let policies = Vec::from_iter(plan.brokers().into_iter().filter_map(|host| policy_of(plan, host)));
     if policies.iter().any(|policy| !policy.restart) {
-        return Some(("restart=false".to_owned(), "restart=true".to_owned()));
+        return Some(with_remedy("restart=false", "restart=true"));
     }
     let probed = policies.iter().filter(|policy| policy.probe.is_some());
     let allowed = probed.map(|policy| policy.startup_limit().0 / 1_000_000).min()?;
@@ -73,7 +73,7 @@ pub(super) fn failing_restart(plan: &Plan) -> Option<Setting> {
     let delay = recovery * 2 + plan.first_controller_config().session_timeout.as_secs();
     (allowed <= recovery).then(|| {
         let because = format!("a liveness probe that allows {allowed}s for a start of {recovery}s");
-        (because, format!("probe.initial_delay={delay}s"))
+        with_remedy(because, format!("probe.initial_delay={delay}s"))
     })
 }
 
@@ -95,11 +95,10 @@ pub(super) fn low_throttle(plan: &Plan, topic: &PlannedTopic) -> Option<Setting>
         let needed: u64 = plan.topics.iter().filter(|topic| is_throttled(topic)).map(traffic).sum();
         let name = side.rate_config();
         (is_throttled(topic) && rate <= needed)
-            .then(|| (format!("{name}={rate}"), format!("{name}={}", needed * 2)))
+            .then(|| with_remedy(format!("{name}={rate}"), format!("{name}={}", needed * 2)))
     };
-    let (settings, remedies): (Vec<String>, Vec<String>) =
-        ThrottleSide::ALL.into_iter().filter_map(of_side).unzip();
-    (!settings.is_empty()).then(|| (settings.join(" and "), remedies.join(" and ")))
+    let (settings, remedies): (Vec<_>, Vec<_>) = ThrottleSide::ALL.into_iter().filter_map(of_side).unzip();
+    (!settings.is_empty()).then(|| (settings.join(" and "), remedies.concat()))
 }
 
 /// Returns the bytes per second that are written to a topic. An application's output is assumed to be as large
@@ -119,6 +118,7 @@ pub(super) fn short_transaction_timeout(plan: &Plan, producer: &PlannedProducer)
     let open_ms = transactions.commit_interval_us.saturating_add(transactions.commit_delay_us?) / 1_000;
     let failover = plan.first_controller_config().session_timeout + config.request_timeout;
     let (own, needed) = (config.transaction_timeout.as_millis(), u128::from(open_ms) + failover.as_millis());
-    (own <= needed)
-        .then(|| (format!("transaction.timeout.ms={own}"), format!("transaction.timeout.ms={}", needed * 2)))
+    (own <= needed).then(|| {
+        with_remedy(format!("transaction.timeout.ms={own}"), format!("transaction.timeout.ms={}", needed * 2))
+    })
 }

@@ -14,13 +14,14 @@ use reports::model::FailureMode::{
 use reports::model::Guarantee;
 
 use super::recovery::INTERRUPTIONS;
+use super::remedy::Change;
 use super::settings::{Group, Log, Quorum};
 use crate::client::{Assignor, ProducerConfig};
 use crate::history::{Acks, STAYS_PAUSED};
 use crate::plan::ReplicationKeys;
 
 /// The setting responsible for a risk, and its remedy.
-pub(super) type Setting = (String, String);
+pub(super) type Setting = (String, Vec<Change>);
 
 /// A rule: if `setting` finds an unsafe setting, each of the failure modes in `modes` may have the effect
 /// `effect`.
@@ -39,7 +40,7 @@ pub(super) struct Rule<F> {
 pub(super) struct BrokenRule {
     pub effect: String,
     pub because: String,
-    pub remedy: String,
+    pub remedy: Vec<Change>,
     /// The causes with which the checker explains the resulting anomalies.
     pub causes: &'static [CauseKind],
     pub source: &'static str,
@@ -107,7 +108,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
             ProducerRetry,
         ],
         effect: "may be lost without an error to the producer",
-        setting: |log| (log.writer.config.acks == Acks::None).then(|| with_remedy("acks=0", "acks=all")),
+        setting: |log| (log.writer.config.acks == Acks::None).then(|| with_remedy("acks=0", Change::AcksAll)),
         causes: &[WeakAck],
         source: "recipe P02",
     },
@@ -116,7 +117,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "may be lost",
         setting: |log| {
             let is_alone = log.writer.config.acks == Acks::Leader && log.replicas > 1;
-            is_alone.then(|| with_remedy("acks=1", "acks=all"))
+            is_alone.then(|| with_remedy("acks=1", Change::AcksAll))
         },
         causes: &[WeakAck],
         source: "KAFKA-4793",
@@ -193,7 +194,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
             let batch = log.writer.config.batch_size;
             let is_refused = log.writer.config.enable_idempotence && i64::from(batch) > log.segment_bytes;
             let because = format!("batch.size={batch} above segment.bytes={}", log.segment_bytes);
-            is_refused.then(|| (because, format!("segment.bytes of at least {batch}")))
+            is_refused.then(|| with_remedy(because, format!("segment.bytes of at least {batch}")))
         },
         causes: &[SendFailed, SequenceReset],
         source: "KIP-360",
@@ -203,7 +204,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "cannot be written until the broker is back",
         setting: |log| {
             let name = log.replication_keys.factor;
-            (log.replicas == 1).then(|| (format!("{name}=1"), format!("{name}=3")))
+            (log.replicas == 1).then(|| with_remedy(format!("{name}=1"), Change::Replicas(name, 3)))
         },
         causes: &[],
         source: "recipe P08",
@@ -215,8 +216,9 @@ pub(super) const LOGS: &[Rule<Log>] = &[
             let needs_all =
                 log.writer.config.acks == Acks::All && log.replicas > 1 && log.min_isr == log.replicas;
             let ReplicationKeys { factor, min_isr } = log.replication_keys;
-            let remedy = if log.replicas > 2 { format!("{min_isr}=2") } else { format!("{factor}=3") };
-            needs_all.then(|| (format!("{min_isr}={0} of {0} replicas", log.replicas), remedy))
+            let remedy =
+                if log.replicas > 2 { Change::MinIsr(min_isr, 2) } else { Change::Replicas(factor, 3) };
+            needs_all.then(|| with_remedy(format!("{min_isr}={0} of {0} replicas", log.replicas), remedy))
         },
         causes: &[],
         source: "recipe P20",
@@ -228,7 +230,7 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
     Rule {
         modes: &[Rebalance],
         effect: "are never fully processed, even without a fault",
-        setting: |group| group.blocking_setting.clone(),
+        setting: |group| group.blocking_setting.clone().map(|(because, remedy)| with_remedy(because, remedy)),
         causes: &[Blocked],
         source: "KIP-62, KIP-98",
     },
@@ -301,7 +303,7 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
             group
                 .config
                 .skipping_reset_policy()
-                .map(|setting| with_remedy(&setting, "auto.offset.reset=earliest"))
+                .map(|setting| with_remedy(setting, "auto.offset.reset=earliest"))
         },
         causes: &[ClientSetting],
         source: "KAFKA-12261, KIP-1327",
@@ -313,7 +315,7 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
             let minutes = group.offsets_retention.as_micros() / 60_000_000;
             let is_short = group.offsets_retention < group.max_downtime;
             is_short.then(|| {
-                (format!("offsets.retention.minutes={minutes}"), "offsets.retention.minutes=10080".to_owned())
+                with_remedy(format!("offsets.retention.minutes={minutes}"), "offsets.retention.minutes=10080")
             })
         },
         causes: &[StateExpired, ClientSetting],
@@ -353,8 +355,9 @@ pub(super) const QUORUM: &[Rule<Quorum>] = &[
     },
 ];
 
-fn with_remedy(because: &str, remedy: &str) -> Setting {
-    (because.to_owned(), remedy.to_owned())
+/// Returns a setting whose remedy is a single change.
+pub(super) fn with_remedy(because: impl Into<String>, remedy: impl Into<Change>) -> Setting {
+    (because.into(), vec![remedy.into()])
 }
 
 fn unsynced(log: &Log) -> Option<Setting> {
@@ -370,15 +373,17 @@ fn unsynced(log: &Log) -> Option<Setting> {
 fn unclean(log: &Log) -> Option<Setting> {
     let is_open = log.is_unclean && log.replicas > 1;
     let name = "unclean.leader.election.enable";
-    is_open.then(|| (format!("{name}=true"), format!("{name}=false")))
+    is_open.then(|| with_remedy(format!("{name}=true"), format!("{name}=false")))
 }
 
 /// Returns the setting that lets a committed record exist on only one disk.
 fn single_copy(log: &Log) -> Option<Setting> {
     let ReplicationKeys { factor, min_isr } = log.replication_keys;
     match (log.replicas, log.min_isr) {
-        (1, _) => Some((format!("{factor}=1"), format!("{factor}=3 and {min_isr}=2"))),
-        (_, 1) => Some((format!("{min_isr}=1"), format!("{min_isr}=2"))),
+        (1, _) => {
+            Some((format!("{factor}=1"), vec![Change::Replicas(factor, 3), Change::MinIsr(min_isr, 2)]))
+        }
+        (_, 1) => Some(with_remedy(format!("{min_isr}=1"), Change::MinIsr(min_isr, 2))),
         _ => None,
     }
 }
@@ -387,7 +392,9 @@ fn single_copy(log: &Log) -> Option<Setting> {
 /// loses data.
 fn elr_disabled(log: &Log) -> Option<Setting> {
     let is_stuck = !log.has_elr && log.replicas > 1;
-    is_stuck.then(|| (format!("{ELIGIBLE_LEADER_REPLICAS}=0"), format!("{ELIGIBLE_LEADER_REPLICAS}=1")))
+    is_stuck.then(|| {
+        with_remedy(format!("{ELIGIBLE_LEADER_REPLICAS}=0"), format!("{ELIGIBLE_LEADER_REPLICAS}=1"))
+    })
 }
 
 /// Returns the setting that disables idempotence for a producer that retries. Unless `enable.idempotence` is
@@ -402,15 +409,17 @@ fn without_idempotence(config: &ProducerConfig) -> Option<Setting> {
         config
             .given
             .contains_key("enable.idempotence")
-            .then(|| with_remedy("enable.idempotence=false", "enable.idempotence=true")),
-        (config.acks == Acks::Leader).then(|| with_remedy("acks=1, which disables idempotence", "acks=all")),
-        (in_flight > 5)
-            .then(|| (format!("{name}={in_flight}, which disables idempotence"), format!("{name}=5"))),
+            .then(|| with_remedy("enable.idempotence=false", Change::Idempotence)),
+        (config.acks == Acks::Leader)
+            .then(|| with_remedy("acks=1, which disables idempotence", Change::AcksAll)),
+        (in_flight > 5).then(|| {
+            with_remedy(format!("{name}={in_flight}, which disables idempotence"), format!("{name}=5"))
+        }),
     ];
     blocking_settings
         .into_iter()
         .flatten()
-        .reduce(|(because, remedy), (_, more)| (because, format!("{remedy} and {more}")))
+        .reduce(|(because, remedy), (_, more)| (because, [remedy, more].concat()))
 }
 
 /// Returns a short `delivery.timeout.ms` if the application resends failed records. A timed-out record may be
@@ -420,5 +429,5 @@ fn resent_after_timeout(log: &Log) -> Option<Setting> {
     let ms = own.as_micros() / 1_000;
     let is_early = log.writer.resends && own < default;
     let because = format!("delivery.timeout.ms={ms} in an application that resends failed records");
-    is_early.then(|| (because, format!("delivery.timeout.ms={}", default.as_micros() / 1_000)))
+    is_early.then(|| with_remedy(because, format!("delivery.timeout.ms={}", default.as_micros() / 1_000)))
 }
