@@ -6,6 +6,7 @@
 //! [`Input::DiskSynced`]. A node that guarantees durability waits for that.
 
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -122,7 +123,68 @@ pub enum Effect {
     /// Emit an event for checkers and traces. It never influences the run.
     Observe(Observation),
     /// Terminate the process, reporting `reason` to the operator.
-    Halt { reason: String },
+    Halt { reason: ExitReason },
+}
+
+/// The reason why a broker, controller or client process exits.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ExitReason {
+    /// The process was asked to stop, and shut down cleanly.
+    ControlledShutdown,
+    /// The node was asked to stop before it had started. That is not a failure.
+    ShutdownDuringStartup,
+    /// A fatal error, such as the name of a Kafka error code, with an optional explanation.
+    Fatal { error: String, detail: Option<String> },
+    /// An operation of a node, such as an append to a log, failed with this error.
+    Failed { operation: String, error: String },
+}
+
+impl ExitReason {
+    /// Returns an [`ExitReason::Fatal`] without an explanation.
+    pub fn fatal(error: impl Into<String>) -> ExitReason {
+        ExitReason::Fatal { error: error.into(), detail: None }
+    }
+
+    /// Returns an [`ExitReason::Failed`] for an operation and its error.
+    pub fn failed(operation: impl Into<String>, error: impl ToString) -> ExitReason {
+        ExitReason::Failed { operation: operation.into(), error: error.to_string() }
+    }
+
+    /// Returns the error that ended the process; `None` if it stopped on request.
+    pub fn error(&self) -> Option<&str> {
+        match self {
+            ExitReason::Fatal { error, .. } | ExitReason::Failed { error, .. } => Some(error),
+            ExitReason::ControlledShutdown | ExitReason::ShutdownDuringStartup => None,
+        }
+    }
+
+    /// Returns the explanation of the error, or the operation that failed.
+    pub fn detail(&self) -> Option<&str> {
+        match self {
+            ExitReason::Fatal { detail, .. } => detail.as_deref(),
+            ExitReason::Failed { operation, .. } => Some(operation),
+            ExitReason::ControlledShutdown | ExitReason::ShutdownDuringStartup => None,
+        }
+    }
+}
+
+impl fmt::Display for ExitReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ExitReason::ControlledShutdown => f.write_str("controlled shutdown"),
+            ExitReason::ShutdownDuringStartup => f.write_str("shutdown requested during startup"),
+            ExitReason::Fatal { error, detail: None } => f.write_str(error),
+            ExitReason::Fatal { error, detail: Some(detail) } => write!(f, "{error}: {detail}"),
+            ExitReason::Failed { operation, error } => write!(f, "{operation}: {error}"),
+        }
+    }
+}
+
+// The fingerprints in existing reports cover the text of the reason.
+impl Hash for ExitReason {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.to_string().hash(state);
+    }
 }
 
 /// The I/O actions that a node outputs while it handles one input, in order.

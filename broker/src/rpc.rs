@@ -8,7 +8,7 @@
 use bytes::Bytes;
 
 use crate::ids::NodeId;
-use crate::io::{ConnectionId, Listener};
+use crate::io::{ConnectionId, ExitReason, Listener};
 use crate::log::LogDir;
 use crate::time::Duration;
 use crate::trace::Observation;
@@ -102,9 +102,9 @@ pub enum Outgoing {
     /// Emit an event to observers.
     Event(Observation),
     /// Halt the node after a fatal error (disk failure, inconsistent quorum).
-    Halt { reason: String },
+    Halt { reason: ExitReason },
     /// Take one of several log directories offline (`LogDirFailureChannel`).
-    LogDirFailed { log_dir: LogDir, reason: String },
+    LogDirFailed { log_dir: LogDir, reason: ExitReason },
 }
 
 /// The actions that one call into a component produces, in order.
@@ -132,7 +132,8 @@ impl Outbox {
 
     /// Reports a failed log directory. The first directory holds the metadata log, so its failure halts the
     /// node (KIP-858).
-    pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String) {
+    pub fn fail_log_dir(&mut self, log_dir: LogDir, operation: impl Into<String>, error: impl ToString) {
+        let reason = ExitReason::failed(operation, error);
         match log_dir {
             LogDir::FIRST => self.halt(reason),
             _ => self.list.push(Outgoing::LogDirFailed { log_dir, reason }),
@@ -140,7 +141,7 @@ impl Outbox {
     }
 
     /// Halts the node with the given reason.
-    pub fn halt(&mut self, reason: impl Into<String>) {
-        self.list.push(Outgoing::Halt { reason: reason.into() });
+    pub fn halt(&mut self, reason: ExitReason) {
+        self.list.push(Outgoing::Halt { reason });
     }
 }

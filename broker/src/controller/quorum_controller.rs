@@ -6,6 +6,7 @@ use super::term::Term;
 use crate::config::NodeConfig;
 use crate::defects::Defect;
 use crate::ids::LeaderEpoch;
+use crate::io::ExitReason;
 use crate::metadata::{
     CommittedBatch, MetadataDelta, MetadataImage, MetadataLog, MetadataRecord, MetadataSnapshot,
 };
@@ -54,7 +55,9 @@ impl Controller {
         for (offset, bytes) in &batch.records {
             let record = match MetadataRecord::decode(bytes.clone()) {
                 Ok(record) => record,
-                Err(error) => return out.halt(format!("metadata log at offset {offset}: {error}")),
+                Err(error) => {
+                    return out.halt(ExitReason::failed(format!("metadata log at offset {offset}"), error));
+                }
             };
             if let Some(kept) = &mut self.unreverted {
                 kept.apply(*offset, &record, &mut MetadataDelta::default());
@@ -76,7 +79,10 @@ impl Controller {
         self.on_resignation(now, out);
         match MetadataImage::from_snapshot(snapshot) {
             Ok(image) => self.committed = image,
-            Err(error) => out.halt(format!("metadata snapshot at offset {}: {error}", snapshot.end_offset)),
+            Err(error) => out.halt(ExitReason::failed(
+                format!("metadata snapshot at offset {}", snapshot.end_offset),
+                error,
+            )),
         }
     }
 

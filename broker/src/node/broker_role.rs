@@ -17,7 +17,7 @@ use super::verification::Verifications;
 use crate::config::NodeConfig;
 use crate::group::GroupCoordinator;
 use crate::ids::{BrokerEpoch, NodeId, Uuid};
-use crate::io::{ConnectionId, Disk};
+use crate::io::{ConnectionId, Disk, ExitReason};
 use crate::log::LogError;
 use crate::metadata::{CommittedBatch, MetadataDelta, MetadataImage, MetadataSnapshot, QuotaKey};
 use crate::quota::ClientQuotaManager;
@@ -100,11 +100,11 @@ impl BrokerRole {
     /// # Errors
     ///
     /// Fails if a record cannot be decoded, which halts the node.
-    pub fn load(&mut self, batch: &CommittedBatch) -> Result<(), String> {
+    pub fn load(&mut self, batch: &CommittedBatch) -> Result<(), ExitReason> {
         self.has_unpublished = true;
-        self.image
-            .apply_batch(batch, &mut self.pending_delta)
-            .map_err(|error| format!("metadata batch at offset {} is unreadable: {error}", batch.base_offset))
+        self.image.apply_batch(batch, &mut self.pending_delta).map_err(|error| {
+            ExitReason::failed(format!("metadata batch at offset {} is unreadable", batch.base_offset), error)
+        })
     }
 
     /// Publishes everything loaded since the last call as one change, so a broker that was partitioned for a
@@ -134,9 +134,12 @@ impl BrokerRole {
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
-    ) -> Result<(), String> {
+    ) -> Result<(), ExitReason> {
         let image = MetadataImage::from_snapshot(snapshot).map_err(|error| {
-            format!("metadata snapshot at offset {} is unreadable: {error}", snapshot.end_offset)
+            ExitReason::failed(
+                format!("metadata snapshot at offset {} is unreadable", snapshot.end_offset),
+                error,
+            )
         })?;
         self.publish(now, disk, out);
         let delta = MetadataDelta::between(&self.image, &image);

@@ -12,7 +12,7 @@
 
 use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, Offset, Uuid};
-use crate::io::{Address, Listener};
+use crate::io::{Address, ExitReason, Listener};
 use crate::metadata::{CORDONED_TAG, FEATURES, listener_name};
 use crate::records::tagged;
 use crate::replica::LogDirIds;
@@ -211,7 +211,7 @@ impl LifecycleManager {
     pub fn handle_timer(&mut self, applied: Offset, now: Instant, out: &mut Outbox) {
         if self.log_dir_failure_deadline.is_some_and(|at| at <= now) {
             return out
-                .halt("a failed log directory could not be reported to the controller within log.dir.failure.timeout.ms");
+                .halt(ExitReason::fatal("a failed log directory could not be reported to the controller within log.dir.failure.timeout.ms"));
         }
         let Some(controller) = self.controller else { return };
         if self.in_flight.is_some() || self.is_closing || now < self.next_at {

@@ -9,7 +9,9 @@ use super::slow_appends::SlowAppends;
 use crate::config::NodeConfig;
 use crate::controller::Controller;
 use crate::ids::NodeId;
-use crate::io::{Address, ConnectionId, Disk, DiskError, Effect, Effects, Input, Listener, SyncToken};
+use crate::io::{
+    Address, ConnectionId, Disk, DiskError, Effect, Effects, ExitReason, Input, Listener, SyncToken,
+};
 use crate::log::LogError;
 use crate::raft::{Raft, RaftError, RaftEvent};
 use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
@@ -248,9 +250,9 @@ impl Node {
             let all_dirs_online =
                 self.broker.as_ref().is_none_or(|broker| !broker.replica.has_failed_log_dir());
             self.outbox.halt(match (is_clean, all_dirs_online) {
-                (true, true) => "controlled shutdown",
-                (true, false) => "shutdown with a failed log directory",
-                (false, _) => "shutdown requested during startup",
+                (true, true) => ExitReason::ControlledShutdown,
+                (true, false) => ExitReason::fatal("shutdown with a failed log directory"),
+                (false, _) => ExitReason::ShutdownDuringStartup,
             });
         }
     }
@@ -331,7 +333,7 @@ impl Node {
             Outgoing::LogDirFailed { log_dir, reason } => {
                 if let Some(broker) = &mut self.broker {
                     broker.with_replica(now, disk, &mut self.outbox, |replica, scope| {
-                        replica.fail_log_dir(log_dir, reason, scope)
+                        replica.fail_log_dir(log_dir, reason.to_string(), scope)
                     });
                     broker.report_log_dirs(now);
                 }

@@ -326,7 +326,7 @@ mod tests {
         let fetch = calls(&list).pop().expect("the remaining log is flushed, so the next fetch is sent");
         let list = harness.fetched(&fetch, 5, FetchOutcome::Diverging { epoch: 2, end_offset: 0 }, Some(1));
         assert!(
-            matches!(&list[..], [.., Outgoing::Halt { reason }] if reason.contains("high watermark")),
+            matches!(&list[..], [.., Outgoing::Halt { reason }] if reason.to_string().contains("high watermark")),
             "{list:?}"
         );
     }
@@ -390,7 +390,7 @@ mod tests {
         let list = harness
             .result(&fetch, Ok(super::super::fetch_messages::fetch_response(response, at, None).into()));
         assert!(
-            matches!(&list[..], [Outgoing::Halt { reason }] if reason.contains("two leaders")),
+            matches!(&list[..], [Outgoing::Halt { reason }] if reason.to_string().contains("two leaders")),
             "{list:?}"
         );
         assert_eq!(harness.raft.next_deadline(), None);

@@ -22,7 +22,7 @@ use crate::collections::VecMap;
 use crate::config::NodeConfig;
 use crate::defects::Defect;
 use crate::ids::{LeaderEpoch, NodeId, Offset};
-use crate::io::{Address, Disk, DiskError, SyncToken};
+use crate::io::{Address, Disk, DiskError, ExitReason, SyncToken};
 use crate::metadata::{MetadataSnapshot, NotLeader};
 use crate::rpc::{CallResult, Outbox, Outgoing, ReplyTo};
 use crate::time::{Duration, Instant, earliest};
@@ -333,7 +333,7 @@ impl Raft {
         if let Err(error) = outcome.and_then(|()| self.drive_until_idle(now, disk, out)) {
             self.halted = true;
             self.emit_log_events(out);
-            out.halt(format!("metadata quorum: {error}"));
+            out.halt(ExitReason::failed("metadata quorum", error));
         }
     }
 

@@ -73,7 +73,8 @@ impl Reconciler<'_> {
             let log_dir = self.partitions[&key].log.log_dir();
             scope.out.fail_log_dir(
                 log_dir,
-                format!("failed to change the role of {}-{}: {error}", topic.name, key.1),
+                format!("failed to change the role of {}-{}", topic.name, key.1),
+                error,
             );
         }
     }
@@ -134,7 +135,7 @@ impl Reconciler<'_> {
         let Some(log) = self.stop_serving(key, out) else { return };
         let log_dir = log.log_dir();
         if let Err(error) = log.delete(disk, out) {
-            out.fail_log_dir(log_dir, format!("failed to delete a log: {error}"));
+            out.fail_log_dir(log_dir, "failed to delete a log", error);
         }
     }
 

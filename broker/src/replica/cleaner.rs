@@ -79,7 +79,7 @@ impl LogCleaner {
         if let Some(log) = log
             && let Err(error) = log.abort_cleaning(disk)
         {
-            out.fail_log_dir(log.log_dir(), format!("failed to stop the cleaner: {error}"));
+            out.fail_log_dir(log.log_dir(), "failed to stop the cleaner", error);
         }
     }
 
@@ -105,7 +105,7 @@ impl LogCleaner {
         match begun.and_then(|()| log.clean(scope.now, scope.disk, scope.out)) {
             Ok(cleaning) => return cleaning,
             Err(LogError::Disk(error)) => {
-                scope.out.fail_log_dir(log.log_dir(), format!("failed to clean {}: {error}", log.id()))
+                scope.out.fail_log_dir(log.log_dir(), format!("failed to clean {}", log.id()), error)
             }
             Err(error) => {
                 tracing::warn!("{} cannot be compacted, and is left as it is: {error}", log.id());

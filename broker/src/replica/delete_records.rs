@@ -196,7 +196,8 @@ fn delete_below(
             if let LogError::Disk(error) = &error {
                 scope.out.fail_log_dir(
                     log.log_dir(),
-                    format!("failed to move the start of {}: {error}", log.id()),
+                    format!("failed to move the start of {}", log.id()),
+                    error,
                 );
             }
             Err(error.code())

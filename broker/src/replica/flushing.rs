@@ -55,7 +55,7 @@ impl FlushManager {
         if let Err(error) = result
             && let Some(log_dir) = of_file.or_else(|| Some(partitions.log_mut(&key?)?.log_dir()))
         {
-            scope.out.fail_log_dir(log_dir, format!("failed to sync the log directory: {error}"));
+            scope.out.fail_log_dir(log_dir, "failed to sync the log directory", error);
         }
         key.filter(|key| self.log_synced(partitions, *key, token, result, scope))
     }
@@ -87,7 +87,8 @@ impl FlushManager {
         if let Err(error) = log.delete_obsolete_segments(scope.disk) {
             scope.out.fail_log_dir(
                 log.log_dir(),
-                format!("failed to remove old segments of {}: {error}", log.id()),
+                format!("failed to remove old segments of {}", log.id()),
+                error,
             );
         }
         let target = self.ends.get(&key).map(|end| (*end).min(log.log_end_offset()));
@@ -186,7 +187,7 @@ impl FileSyncs {
     fn note(&mut self, log_dir: LogDir, written: Result<Option<SyncToken>, DiskError>, out: &mut Outbox) {
         match written {
             Ok(token) => self.0.extend(token.map(|token| (token, log_dir))),
-            Err(error) => out.fail_log_dir(log_dir, format!("failed to write a checkpoint: {error}")),
+            Err(error) => out.fail_log_dir(log_dir, "failed to write a checkpoint", error),
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::collections::VecMap;
 use crate::config::{BrokerConfig, NodeConfig, TopicConfig};
 use crate::defects::DefectSet;
 use crate::ids::{BrokerEpoch, LeaderEpoch, LogId, NO_EPOCH, TopicId, TopicPartition, Uuid};
-use crate::io::Disk;
+use crate::io::{Disk, ExitReason};
 use crate::log::{
     CompactionSettings, LogDir, LogError, LogLocation, LogSettings, PartitionLog, RecoveryHints, find_logs,
 };
@@ -125,7 +125,7 @@ impl Partitions {
             };
             epochs.push(match open() {
                 Err(LogError::Disk(error)) if log_dir != LogDir::FIRST => {
-                    out.fail_log_dir(log_dir, format!("failed to open its logs: {error}"));
+                    out.fail_log_dir(log_dir, "failed to open its logs", error);
                     None
                 }
                 result => result?,
@@ -337,7 +337,7 @@ impl Partitions {
                 Ok((key, log)) => {
                     self.found.insert(key, log);
                 }
-                Err(error) => scope.out.halt(format!("failed to rename a log: {error}")),
+                Err(error) => scope.out.halt(ExitReason::failed("failed to rename a log", error)),
             }
         }
     }
@@ -370,7 +370,8 @@ impl Partitions {
                         self.offline.insert(key, (id, self.log_dirs.get(location.log_dir).id));
                         return scope.out.fail_log_dir(
                             location.log_dir,
-                            format!("failed to open {}-{}: {error}", topic.name, key.1),
+                            format!("failed to open {}-{}", topic.name, key.1),
+                            error,
                         );
                     }
                 }
@@ -393,7 +394,8 @@ impl Partitions {
             if let Err(error) = partition.log.apply_retention(scope.now, scope.disk, scope.out) {
                 scope.out.fail_log_dir(
                     partition.log.log_dir(),
-                    format!("failed to apply retention to {}: {error}", partition.log.id()),
+                    format!("failed to apply retention to {}", partition.log.id()),
+                    error,
                 );
             }
             if partition.log.log_start_offset() != before {

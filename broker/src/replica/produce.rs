@@ -266,7 +266,8 @@ pub(super) fn append(
             if let AppendError::Disk(error) = &error {
                 scope.out.fail_log_dir(
                     partition.log.log_dir(),
-                    format!("failed to append to {}: {error}", partition.log.id()),
+                    format!("failed to append to {}", partition.log.id()),
+                    error,
                 );
             }
             return Err(AppendFailure { error: error.code(), log_error: Some(error) });

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use broker::config::BrokerConfig;
 use broker::ids::{LogId, NodeId, Offset, TopicId, TopicPartition};
+use broker::io::ExitReason;
 use broker::time::{Duration, Instant};
 use broker::trace::{
     AppendRole, BatchSummary, Election, ExpiredSegment, LeaderView, MetadataEvent, Observation,
@@ -459,7 +460,12 @@ impl TraceBuilder {
 
     /// Makes a client exit with this error.
     pub fn halt(&mut self, host: u32, error: &str) -> &mut TraceBuilder {
-        self.world(host, WorldEvent::Stopped { kind: StopKind::Halt { reason: error.to_owned() } })
+        self.exit(host, ExitReason::fatal(error))
+    }
+
+    /// Records that a host's process exits.
+    pub fn exit(&mut self, host: u32, reason: ExitReason) -> &mut TraceBuilder {
+        self.world(host, WorldEvent::Stopped { kind: StopKind::Halt { reason } })
     }
 
     /// Deletes the topic of [`log`].

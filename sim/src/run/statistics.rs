@@ -121,7 +121,7 @@ impl RunStats {
         match kind {
             StopKind::Panic { message } => self.panics.push(panic(name, event, message)),
             kind if kind.is_controlled_shutdown() => {}
-            StopKind::Halt { reason } => self.halts.push((name, event.at, reason.clone())),
+            StopKind::Halt { reason } => self.halts.push((name, event.at, reason.to_string())),
             StopKind::Crash(_) | StopKind::End => {}
         }
         if let Some(lost) = self.in_flight.remove(&host) {

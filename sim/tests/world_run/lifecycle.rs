@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::io::{Effect, Input};
+use broker::io::{Effect, ExitReason, Input};
 use broker::time::Instant;
 use kafkasim::host::EndReason;
 use kafkasim::plan::HostId;
@@ -98,7 +98,10 @@ fn clocks_drift_and_deadlines_use_each_machines_own_clock() {
     let machine = |id, clock| {
         let mut spec = host(id, |turn, input| match input {
             None => *turn.deadline = Some(turn.now + Duration::from_secs(10)),
-            Some(_) => turn.out.effects.push(Effect::Halt { reason: format!("at {}", turn.now.0) }),
+            Some(_) => turn
+                .out
+                .effects
+                .push(Effect::Halt { reason: ExitReason::fatal(format!("at {}", turn.now.0)) }),
         });
         spec.clock = clock;
         spec
@@ -157,7 +160,7 @@ fn a_panic_stops_its_machine_only_and_says_where() {
 fn a_boot_that_panics_or_halts_leaves_the_machine_down_until_it_is_started_again() {
     let flaky = host(0, |turn, _| match turn.incarnation {
         0 => panic!("corrupt"),
-        1 => turn.out.effects.push(Effect::Halt { reason: "no quorum".to_owned() }),
+        1 => turn.out.effects.push(Effect::Halt { reason: ExitReason::fatal("no quorum") }),
         _ => {}
     });
     let mut recorder = Recorder::default();
@@ -172,7 +175,7 @@ fn a_boot_that_panics_or_halts_leaves_the_machine_down_until_it_is_started_again
         recorder.at(3 * MS, |control| assert_eq!(control.state(HostId(0)), HostState::Up)),
     );
     assert_eq!(recorder.times(0, "Panic").len(), 1);
-    assert_eq!(recorder.times(0, "Halt { reason: \"no quorum\" }").len(), 1);
+    assert_eq!(recorder.times(0, "Halt { reason: Fatal { error: \"no quorum\"").len(), 1);
     assert_eq!(recorder.times(0, "Started").len(), 3);
 }
 

@@ -1,6 +1,6 @@
 //! Tests the guarantees of the simulated network (`SimNet`).
 
-use broker::io::{ConnectionId, Effect, Input};
+use broker::io::{ConnectionId, Effect, ExitReason, Input};
 use kafkasim::plan::HostId;
 use kafkasim::trace::CrashMode;
 use kafkasim::world::{Intercept, InterceptAction, LatencyDist, NetworkPartition, TrafficClass};
@@ -182,7 +182,7 @@ fn the_end_of_a_connection_comes_after_its_frames() {
             if let Some(Input::FrameReceived { connection, .. }) = input {
                 (0..5).for_each(|n| turn.send(connection, n));
                 turn.out.effects.push(if ends_by_halt {
-                    Effect::Halt { reason: "shutdown".to_owned() }
+                    Effect::Halt { reason: ExitReason::fatal("shutdown") }
                 } else {
                     Effect::Close { connection }
                 });

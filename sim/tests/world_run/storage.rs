@@ -1,6 +1,6 @@
 //! Tests the guarantees of the simulated disk (`SimDisk`).
 
-use broker::io::{Disk, Effect, Input};
+use broker::io::{Disk, Effect, ExitReason, Input};
 use broker::time::Instant;
 use bytes::Bytes;
 use kafkasim::plan::HostId;
@@ -21,7 +21,7 @@ fn survives(
         None if turn.incarnation == 0 => write(turn.disk),
         None => {
             let seen = check(turn.disk);
-            turn.out.effects.push(Effect::Halt { reason: format!("seen:{seen}") });
+            turn.out.effects.push(Effect::Halt { reason: ExitReason::fatal(format!("seen:{seen}")) });
         }
         Some(Input::DiskSynced { result: Ok(()), .. }) if turn.memory.is_empty() => {
             turn.memory.push(1);
@@ -132,7 +132,7 @@ fn a_replaced_file_is_old_or_new_and_new_once_the_token_came_back() {
             None if turn.incarnation == 0 => write(turn.disk),
             None => {
                 let seen = content(turn.disk, "meta");
-                turn.out.effects.push(Effect::Halt { reason: seen });
+                turn.out.effects.push(Effect::Halt { reason: ExitReason::fatal(seen) });
             }
             Some(Input::DiskSynced { .. }) if turn.memory.is_empty() => {
                 turn.memory.push(1);

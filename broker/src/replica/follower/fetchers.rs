@@ -245,7 +245,8 @@ impl ReplicaFetcherManager {
         {
             scope.out.fail_log_dir(
                 partition.log.log_dir(),
-                format!("failed to copy to {}: {error}", partition.log.id()),
+                format!("failed to copy to {}", partition.log.id()),
+                error,
             );
         }
         partitions.push_event(key, PartitionEvent::HighWatermark);
@@ -283,7 +284,8 @@ impl ReplicaFetcherManager {
             ReplicationOutcome::Failed(error) => {
                 scope.out.fail_log_dir(
                     partition.log.log_dir(),
-                    format!("failed to copy to {}: {error}", partition.log.id()),
+                    format!("failed to copy to {}", partition.log.id()),
+                    error,
                 );
             }
         }

@@ -58,7 +58,7 @@ impl LogDirMoves {
                         after,
                     }),
                     Err(error) => {
-                        out.fail_log_dir(log.log_dir(), format!("failed to open {}: {error}", log.id()))
+                        out.fail_log_dir(log.log_dir(), format!("failed to open {}", log.id()), error)
                     }
                 }
             }
@@ -139,7 +139,7 @@ impl LogDirMoves {
         let log = &mut partition.log;
         if log.log_dir() != to {
             let future = FutureLog::begin(log, to, scope.disk).map_err(|error| {
-                scope.out.fail_log_dir(log.log_dir(), format!("failed to move {}: {error}", log.id()));
+                scope.out.fail_log_dir(log.log_dir(), format!("failed to move {}", log.id()), error);
                 ErrorCode::KafkaStorageError
             })?;
             self.futures.insert(key, future);
@@ -171,9 +171,7 @@ impl LogDirMoves {
                     leftovers.push(Leftover { key: *key, partition: id.partition.clone(), log_dir, after });
                     scope.out.emit(Observation::LogMoved { log: id, path });
                 }
-                Err(error) => {
-                    scope.out.fail_log_dir(future.log_dir(), format!("failed to move {id}: {error}"))
-                }
+                Err(error) => scope.out.fail_log_dir(future.log_dir(), format!("failed to move {id}"), error),
             }
             log.is_moving()
         });
@@ -184,9 +182,7 @@ impl LogDirMoves {
     pub fn on_synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
         for future in self.futures.values_mut() {
             if let (true, Err(error)) = (future.on_synced(token), result) {
-                scope
-                    .out
-                    .fail_log_dir(future.log_dir(), format!("failed to sync the copy of a log: {error}"));
+                scope.out.fail_log_dir(future.log_dir(), "failed to sync the copy of a log", error);
             }
         }
         for leftover in self.leftovers.extract_if(.., |leftover| leftover.after == token && result.is_ok()) {
@@ -242,6 +238,6 @@ impl LogDirMoves {
 
 fn delete_copy(log_dir: LogDir, partition: &TopicPartition, disk: &mut dyn Disk, out: &mut Outbox) {
     if let Err(error) = remove_leftover(log_dir, partition, disk) {
-        out.fail_log_dir(log_dir, format!("failed to remove a copy of {partition}: {error}"));
+        out.fail_log_dir(log_dir, format!("failed to remove a copy of {partition}"), error);
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use kafkasim_broker::config::{BrokerConfig, NodeConfig};
 use kafkasim_broker::ids::{METADATA_TOPIC, NodeId, TopicId};
-use kafkasim_broker::io::{Address, ConnectionId, Disk, Effect, Effects, Input, Listener};
+use kafkasim_broker::io::{Address, ConnectionId, Disk, Effect, Effects, ExitReason, Input, Listener};
 use kafkasim_broker::log::{BatchBuilder, batches, list_partitions};
 use kafkasim_broker::node::Node;
 use kafkasim_broker::testing::quorum_config;
@@ -243,7 +243,7 @@ impl Cluster {
                 }
                 Effect::Observe(_) => {}
                 Effect::Halt { reason } => {
-                    assert_eq!(reason, "controlled shutdown", "{from} halted");
+                    assert_eq!(reason, ExitReason::ControlledShutdown, "{from} halted");
                     self.halted.push(from);
                     self.machines.get_mut(&from).expect("a known node").process = None;
                 }

@@ -229,6 +229,7 @@ pub fn feed_messages(node: NodeId, reported: &[Fields]) {
             match outgoing {
                 Outgoing::Call(call) => calls.push(call),
                 Outgoing::Halt { reason } => {
+                    let reason = reason.to_string();
                     assert!(reason.contains("two leaders") || reason.contains("high watermark"), "{reason}");
                     return;
                 }

@@ -1,6 +1,7 @@
 //! Clients that exit with an error. An exit is explained only if the error was itself legitimate.
 
 use broker::collections::VecMap;
+use broker::io::ExitReason;
 use broker::time::Instant;
 use engine::history::{FENCED_INSTANCE_ID, HistoryEvent};
 use engine::plan::HostId;
@@ -84,17 +85,18 @@ impl Exits {
                 fenced_by_new_coordinator(host, group, *is_written, observed, taints)
                     .or_else(|| fenced_by_late_join(host, group, observed).filter(|_| is_overtaken))
                     .or_else(|| {
-                        self.0.entry(host).or_default().fatal_response(host, FENCED_INSTANCE_ID, observed)
+                        let reason = ExitReason::fatal(FENCED_INSTANCE_ID);
+                        self.0.entry(host).or_default().fatal_response(host, &reason, observed)
                     })
             }
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
                 if !kind.is_controlled_shutdown()
                     && model.node_of(host).is_none()
-                    && reason != FENCED_INSTANCE_ID =>
+                    && reason.error() != Some(FENCED_INSTANCE_ID) =>
             {
                 let own = self.0.entry(host).or_default();
                 own.fatal_response(host, reason, observed)
-                    .or_else(|| own.exit_taint(host, reason, observed, taints))
+                    .or_else(|| own.exit_taint(host, &reason.to_string(), observed, taints))
             }
             _ => return,
         };
@@ -130,10 +132,10 @@ impl Incarnation {
     fn fatal_response(
         &self,
         host: HostId,
-        reason: &str,
+        reason: &ExitReason,
         Observed { event, model, .. }: Observed<'_>,
     ) -> Option<Taint> {
-        let (error, _) = StopKind::error_and_detail(reason);
+        let error = reason.error()?;
         // A client exits as soon as it reads the response, which a pause delays.
         let received_since = if self.resumed_at == Some(event.at) { self.paused_at } else { event.at };
         let mut refusals = model.config().groups.values().flat_map(|group| &group.refusals);

@@ -190,6 +190,7 @@ impl Check for AutoCommitsRun {
 
 #[cfg(test)]
 mod tests {
+    use broker::io::ExitReason;
     use engine::trace::CrashMode;
 
     use super::super::fixture::{GROUP, group_config};
@@ -239,7 +240,7 @@ mod tests {
             if commits {
                 trace.commit_acked(2);
             }
-            trace.halt(CONSUMER, "controlled shutdown");
+            trace.exit(CONSUMER, ExitReason::ControlledShutdown);
             assert_eq!(trace.outcome("auto-commits-run"), expected, "{commits}");
         }
     }

@@ -167,6 +167,7 @@ impl Coverage {
 #[cfg(test)]
 mod tests {
     use broker::ids::NodeId;
+    use broker::io::ExitReason;
     use engine::plan::HostId;
 
     use super::*;
@@ -204,8 +205,8 @@ mod tests {
         let (from, to) = (HostId(0), HostId(1));
         trace.world(1, WorldEvent::MessageHeld { fault: fault.clone(), message: message.clone(), from, to });
         trace.world(1, WorldEvent::MessageDropped { fault, message, from, to });
-        for reason in ["controlled shutdown", "disk failure"] {
-            trace.world(0, WorldEvent::Stopped { kind: StopKind::Halt { reason: reason.to_owned() } });
+        for reason in [ExitReason::ControlledShutdown, ExitReason::fatal("disk failure")] {
+            trace.world(0, WorldEvent::Stopped { kind: StopKind::Halt { reason } });
         }
         trace.client(CONSUMER, HistoryEvent::Referred { partition: partition(), replica: NodeId(1) });
         let coverage = trace.finish().coverage;

@@ -186,11 +186,11 @@ impl Check for NoFatalErrors {
         let Some(host) = event.host.filter(|host| model.node_of(*host).is_none()) else { return };
         let error = match &event.data {
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
-                if !kind.is_controlled_shutdown() && reason != FENCED_INSTANCE_ID =>
+                if !kind.is_controlled_shutdown() && reason.error() != Some(FENCED_INSTANCE_ID) =>
             {
-                reason
+                reason.to_string()
             }
-            EventData::Client(HistoryEvent::GroupFenced { .. }) => FENCED_INSTANCE_ID,
+            EventData::Client(HistoryEvent::GroupFenced { .. }) => FENCED_INSTANCE_ID.to_owned(),
             EventData::World(_) => return findings.count_comparison(1),
             _ => return,
         };
@@ -214,6 +214,7 @@ mod tests {
     use crate::fixture::*;
     use crate::group::fixture::{GROUP, group_config};
     use crate::{CheckResult, CheckerConfig};
+    use broker::io::ExitReason;
     use broker::time::Duration;
     use engine::history::Acks;
     use reports::model::Anomaly as Harm;
@@ -420,7 +421,7 @@ mod tests {
     #[test]
     fn an_instance_id_is_unreleased_only_within_a_session_after_a_crash() {
         let crash = StopKind::Crash(scenarios::model::CrashMode::Process);
-        let leave = StopKind::Halt { reason: "controlled shutdown".to_owned() };
+        let leave = StopKind::Halt { reason: ExitReason::ControlledShutdown };
         for (kind, down_ms, expected) in [
             (crash.clone(), 2_000, CheckResult::PermittedLoss),
             (crash, 50_000, CheckResult::Violated),
@@ -433,7 +434,7 @@ mod tests {
             trace.coordinate(0).owns(1, vec![partition()]);
             trace.world(CONSUMER, WorldEvent::Stopped { kind }).wait(down_ms);
             trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });
-            let kind = StopKind::Halt { reason: "UNRELEASED_INSTANCE_ID".to_owned() };
+            let kind = StopKind::Halt { reason: ExitReason::fatal("UNRELEASED_INSTANCE_ID") };
             trace.world(CONSUMER, WorldEvent::Stopped { kind });
             assert_eq!(trace.outcome("no-fatal-errors"), expected, "after {down_ms} ms");
         }
@@ -461,7 +462,7 @@ mod tests {
         for (ms, expected) in [(0, CheckResult::PermittedLoss), (1_000, CheckResult::Violated)] {
             let (api, broker) = (broker::wire::ApiKey::JoinGroup, engine::plan::HostId(0));
             let (fault, error) = ("f".to_owned(), "INVALID_GROUP_ID".to_owned());
-            let kind = StopKind::Halt { reason: error.clone() };
+            let kind = StopKind::Halt { reason: ExitReason::fatal(&error) };
             let mut trace = TraceBuilder::started(group_config());
             trace
                 .wait(1)
@@ -474,15 +475,15 @@ mod tests {
     #[test]
     fn an_exit_is_explained_only_if_its_error_was_legitimate() {
         for (largest_record, reason, expected) in [
-            (100, "controlled shutdown", CheckResult::Held),
-            (2 << 20, "MESSAGE_TOO_LARGE", CheckResult::PermittedLoss),
-            (100, "MESSAGE_TOO_LARGE", CheckResult::Violated),
-            (2 << 20, "INVALID_TXN_STATE", CheckResult::Violated),
+            (100, ExitReason::ControlledShutdown, CheckResult::Held),
+            (2 << 20, ExitReason::fatal("MESSAGE_TOO_LARGE"), CheckResult::PermittedLoss),
+            (100, ExitReason::fatal("MESSAGE_TOO_LARGE"), CheckResult::Violated),
+            (2 << 20, ExitReason::fatal("INVALID_TXN_STATE"), CheckResult::Violated),
         ] {
             let mut trace = TraceBuilder::started(
                 transform_config().with_producer(|one| one.limits.max_record_bytes = largest_record),
             );
-            trace.send(values(1..2)).fail("MESSAGE_TOO_LARGE", values(1..2)).halt(PRODUCER, reason);
+            trace.send(values(1..2)).fail("MESSAGE_TOO_LARGE", values(1..2)).exit(PRODUCER, reason.clone());
             assert_eq!(trace.outcome("no-fatal-errors"), expected, "{largest_record} {reason}");
         }
     }

@@ -302,6 +302,7 @@ impl Check for SingleActiveController {
 #[cfg(test)]
 mod tests {
     use QuorumRole::{Candidate, Follower, Leader, Prospective, Resigned, Unattached};
+    use broker::io::ExitReason;
 
     use super::*;
     use crate::fixture::*;
@@ -507,9 +508,10 @@ mod tests {
 
         #[test]
         fn a_paused_or_dead_one_does_not_count() {
-            for data in
-                [WorldEvent::Paused, WorldEvent::Stopped { kind: StopKind::Halt { reason: String::new() } }]
-            {
+            for data in [
+                WorldEvent::Paused,
+                WorldEvent::Stopped { kind: StopKind::Halt { reason: ExitReason::fatal(String::new()) } },
+            ] {
                 let mut trace = overlap(1_000);
                 trace.world(0, data).wait(60_000).node(1, active(2, false));
                 assert_eq!(trace.outcome(NAME), CheckResult::Held);

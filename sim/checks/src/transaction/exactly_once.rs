@@ -320,6 +320,7 @@ impl Check for ExactlyOnce {
 #[cfg(test)]
 mod tests {
     use broker::ids::{NodeId, TopicId, TopicPartition};
+    use broker::io::ExitReason;
     use broker::trace::{AppendRole, Election, MetadataEvent};
     use engine::history::{Acks, HistoryEvent, PositionReason};
     use engine::trace::{CrashMode, EventData, WorldEvent};
@@ -597,13 +598,13 @@ mod tests {
     fn kip_1050_an_application_may_exit_when_its_output_can_never_be_written() {
         const ERROR: &str = "RECORD_LIST_TOO_LARGE";
         for (batch_size, reason, wanted) in [
-            (2 << 30, ERROR, (CheckResult::PermittedLoss, 2)),
-            (16_384, ERROR, (CheckResult::Violated, 0)),
-            (2 << 30, "controlled shutdown", (CheckResult::Violated, 0)),
+            (2 << 30, ExitReason::fatal(ERROR), (CheckResult::PermittedLoss, 2)),
+            (16_384, ExitReason::fatal(ERROR), (CheckResult::Violated, 0)),
+            (2 << 30, ExitReason::ControlledShutdown, (CheckResult::Violated, 0)),
         ] {
             let mut trace =
                 copied(transform_config().with_producer(|one| one.limits.batch_size = batch_size));
-            trace.poll_output(0, values(1..2)).fail(ERROR, values(2..4)).halt(PRODUCER, reason);
+            trace.poll_output(0, values(1..2)).fail(ERROR, values(2..4)).exit(PRODUCER, reason.clone());
             let result = trace.verdict(NAME);
             assert_eq!((result.result, result.explained), wanted, "{batch_size} {reason}");
         }

@@ -182,7 +182,7 @@ impl<C: Client> FakeCluster<C> {
                     self.receive(ReceivedRequest { connection, broker, head, request });
                 }
                 Effect::Observe(_) => {}
-                Effect::Halt { reason } => self.exit = Some(reason),
+                Effect::Halt { reason } => self.exit = Some(reason.to_string()),
             }
         }
     }

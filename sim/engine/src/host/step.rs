@@ -3,7 +3,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use broker::io::{Effect, Input};
+use broker::io::{Effect, ExitReason, Input};
 use broker::time::Instant;
 
 use crate::history::HistoryEvent;
@@ -59,9 +59,19 @@ fn boot(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
             slot.machine = Some(machine);
             None
         }
-        Ok(Err(reason)) => Some(StopKind::Halt { reason: format!("failed to boot: {reason}") }),
+        Ok(Err(error)) => Some(StopKind::Halt { reason: boot_failure(&error) }),
         Err(message) => Some(StopKind::Panic { message }),
     }
+}
+
+/// Returns the exit reason for a failed boot. Its error is the innermost one, so that exits are grouped by it.
+fn boot_failure(error: &dyn std::error::Error) -> ExitReason {
+    let mut innermost = error;
+    while let Some(source) = innermost.source() {
+        innermost = source;
+    }
+    let message = format!("failed to boot: {error}");
+    ExitReason::failed(message.trim_end_matches(&format!(": {innermost}")), innermost)
 }
 
 fn step(sim: &mut Sim, host: u32, input: Input, out: &mut Outputs) -> Option<StopKind> {

@@ -1,6 +1,7 @@
 //! The types of event in a run.
 
 use broker::ids::LogId;
+use broker::io::ExitReason;
 use broker::time::Instant;
 use broker::trace::{BatchSummary, Observation};
 use broker::wire::ApiKey;
@@ -15,31 +16,22 @@ pub enum StopKind {
     /// A fault crashed the machine.
     Crash(CrashMode),
     /// The process exited on its own.
-    Halt { reason: String },
+    Halt { reason: ExitReason },
     /// The process panicked: a bug in the system under test.
     Panic { message: String },
     /// The run is over.
     End,
 }
 
-/// The reason that a node gives if it is asked to stop before it has started. That is not a failure.
-const STOPPED_DURING_STARTUP: &str = "shutdown requested during startup";
-
 impl StopKind {
     /// Returns whether the process exited because of an error, and not on request.
     pub fn is_error_exit(&self) -> bool {
-        matches!(self, StopKind::Halt { reason } if reason != STOPPED_DURING_STARTUP)
-            && !self.is_controlled_shutdown()
-    }
-
-    /// Splits the reason of a [`StopKind::Halt`], which is `ERROR` or `ERROR: detail`.
-    pub fn error_and_detail(reason: &str) -> (&str, Option<&str>) {
-        reason.split_once(": ").map_or((reason, None), |(error, detail)| (error, Some(detail)))
+        matches!(self, StopKind::Halt { reason } if reason.error().is_some())
     }
 
     /// Returns whether the machine stopped through a controlled shutdown.
     pub fn is_controlled_shutdown(&self) -> bool {
-        matches!(self, StopKind::Halt { reason } if reason == "controlled shutdown")
+        matches!(self, StopKind::Halt { reason: ExitReason::ControlledShutdown })
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
-use broker::io::Effect;
+use broker::io::{Effect, ExitReason};
 use broker::time::{Duration, Instant};
 use scenarios::model::{OnFailure, Ppm, Processing};
 
@@ -168,7 +168,10 @@ impl Application {
                     OnFailure::Retry => fails_at = Some(offset),
                     OnFailure::Crash => {
                         self.has_crashed = true;
-                        let reason = format!("an uncaught exception: offset {offset} of {partition}");
+                        let reason = ExitReason::Fatal {
+                            error: "an uncaught exception".to_owned(),
+                            detail: Some(format!("offset {offset} of {partition}")),
+                        };
                         return out.effects.push(Effect::Halt { reason });
                     }
                 }

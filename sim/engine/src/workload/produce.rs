@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use broker::defects::DefectSet;
-use broker::io::{Address, Disk, Effect, Input};
+use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use bytes::Bytes;
 use rand::Rng;
@@ -171,7 +171,7 @@ impl ProduceMachine {
         }
         let is_at_end = self.is_at_end();
         if is_at_end && self.load.exit == Some(ProducerExit::WithoutFlush) {
-            return self.exit("controlled shutdown".to_owned(), out);
+            return self.exit(ExitReason::ControlledShutdown, out);
         }
         if let Some(transactions) = &mut self.transactions {
             transactions.commit_if_due(is_at_end, &mut self.producer, now, out);
@@ -190,13 +190,13 @@ impl ProduceMachine {
             && matches!(stage, None | Some(TransactionStage::Starting | TransactionStage::Ready));
         self.load.gauge.set_done(is_done);
         if stage == Some(TransactionStage::Fenced) {
-            self.exit(self.producer.fatal_error(), out);
+            self.exit(ExitReason::fatal(self.producer.fatal_error()), out);
         } else if is_done && self.is_stopped && self.load.exit.is_some() {
-            self.exit("controlled shutdown".to_owned(), out);
+            self.exit(ExitReason::ControlledShutdown, out);
         }
     }
 
-    fn exit(&self, reason: String, out: &mut Outputs) {
+    fn exit(&self, reason: ExitReason, out: &mut Outputs) {
         self.load.gauge.set_done(true);
         out.effects.push(Effect::Halt { reason });
     }

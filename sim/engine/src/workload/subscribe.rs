@@ -1,6 +1,6 @@
 //! A workload that reads as a member of a consumer group.
 
-use broker::io::{Address, Disk, Effect, Input};
+use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Instant, earliest};
 use scenarios::model::Processing;
 
@@ -47,7 +47,7 @@ impl Machine for SubscribeMachine {
         self.consumer.step(now, input, out);
         self.application.run(&mut self.consumer, now, out);
         if self.consumer.is_closed() {
-            out.effects.push(Effect::Halt { reason: "controlled shutdown".to_owned() });
+            out.effects.push(Effect::Halt { reason: ExitReason::ControlledShutdown });
         }
     }
 

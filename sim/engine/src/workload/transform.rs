@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
-use broker::io::{Address, Disk, Effect, Input};
+use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use scenarios::model::Distribution;
 
@@ -131,8 +131,8 @@ impl TransformMachine {
                     true
                 }
                 Some(TransactionStage::Fenced) if !self.load.member.library.is_java() => {
-                    out.effects
-                        .push(Effect::Halt { reason: format!("{}: {FATAL}", self.producer.fatal_error()) });
+                    let (error, detail) = (self.producer.fatal_error(), Some(FATAL.to_owned()));
+                    out.effects.push(Effect::Halt { reason: ExitReason::Fatal { error, detail } });
                     false
                 }
                 Some(TransactionStage::Fenced) => {
@@ -234,7 +234,7 @@ impl Machine for TransformMachine {
         self.producer.step(now, input, out);
         self.advance(now, out);
         if self.consumer.is_closed() {
-            let reason = self.config_error.take().unwrap_or_else(|| "controlled shutdown".to_owned());
+            let reason = self.config_error.take().map_or(ExitReason::ControlledShutdown, ExitReason::fatal);
             out.effects.push(Effect::Halt { reason });
         }
     }

@@ -194,10 +194,12 @@ impl Core {
             StopKind::Crash(CrashMode::Process) | StopKind::Panic { .. } => Termination::Crash,
         };
         let slot = &mut self.hosts[host as usize];
-        if let StopKind::Halt { reason } | StopKind::Panic { message: reason } = &kind
-            && !kind.is_controlled_shutdown()
-        {
-            tracing::error!("{} ends: {reason}", slot.name);
+        match &kind {
+            StopKind::Halt { reason } if !kind.is_controlled_shutdown() => {
+                tracing::error!("{} ends: {reason}", slot.name)
+            }
+            StopKind::Panic { message } => tracing::error!("{} ends: {message}", slot.name),
+            _ => {}
         }
         (slot.state, slot.runs_at) = (HostState::Down, None);
         slot.is_powered = termination != Termination::PowerLoss;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker::ids::TopicPartition;
+use broker::io::ExitReason;
 use broker::trace::Observation;
 use engine::history::{HistoryEvent, Value};
 use engine::plan::{KeyHash, PlannedTransactions};
@@ -57,7 +58,7 @@ fn only_its_timeout_explains_the_abort_of_a_checkpointed_transaction() {
         trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1)).ack(0, values(0..1));
         trace
             .client(PRODUCER, HistoryEvent::TransactionCheckpointed)
-            .halt(PRODUCER, "controlled shutdown")
+            .exit(PRODUCER, ExitReason::ControlledShutdown)
             .wait(down_ms);
         trace
             .node(0, Observation::TransactionTimedOut { transactional_id: id.into() })
@@ -140,7 +141,7 @@ fn an_exit_explains_the_abort_only_of_the_transaction_that_it_leaves_open() {
         let (mut trace, abort) =
             (TraceBuilder::started(config), || HistoryEvent::TransactionEnded { is_committed: Some(false) });
         trace.wait(600_000).client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1));
-        trace.halt(host, "controlled shutdown").world(host, WorldEvent::Started { incarnation: 1 });
+        trace.exit(host, ExitReason::ControlledShutdown).world(host, WorldEvent::Started { incarnation: 1 });
         if host != PRODUCER {
             trace.client(PRODUCER, abort());
         }

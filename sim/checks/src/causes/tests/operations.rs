@@ -2,6 +2,7 @@
 
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::TopicPartition;
+use broker::io::ExitReason;
 use broker::time::Duration;
 use broker::trace::{Load, Observation};
 use broker::wire::ApiKey;
@@ -63,7 +64,7 @@ fn a_topic_may_stay_unread_only_while_a_deployment_leaves_it_without_a_subscribe
             group.has_standby_members = is_deployment;
             group.subscriptions = vec![(HostId(CONSUMER), group.topics.clone())];
         }));
-        trace.positioned(0).halt(CONSUMER, "controlled shutdown");
+        trace.positioned(0).exit(CONSUMER, ExitReason::ControlledShutdown);
         trace.write(0, &[1, 2], batch(0, 8, 0, 1)).commit(0, 0, 0, 8);
         if returns {
             trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use broker::io::Effect;
+use broker::io::{Effect, ExitReason};
 use broker::wire::{ApiKey, ErrorCode, REJECTABLE};
 use scenarios::model::ClientLibrary;
 
@@ -106,7 +106,7 @@ impl Reaction {
 
 /// Ends the client's process with a fatal error.
 pub(super) fn exit(error: ErrorCode, out: &mut Outputs) {
-    out.effects.push(Effect::Halt { reason: error_name(error) });
+    out.effects.push(Effect::Halt { reason: ExitReason::fatal(error_name(error)) });
 }
 
 #[cfg(test)]

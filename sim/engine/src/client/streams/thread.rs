@@ -6,7 +6,7 @@ use std::sync::Arc;
 use broker::collections::VecSet;
 use broker::defects::Defect;
 use broker::ids::TopicPartition;
-use broker::io::{Disk, Effect, Input};
+use broker::io::{Disk, Effect, ExitReason, Input};
 use broker::time::{Instant, earliest};
 
 use super::Application;
@@ -44,7 +44,7 @@ pub struct StreamThread {
     commit_at: Instant,
     probe_at: Option<Instant>,
     /// The reason for shutting down, once there is one.
-    shutdown_reason: Option<String>,
+    shutdown_reason: Option<ExitReason>,
     /// Whether the instance last reported that it has work to do: joining, restoring, processing or
     /// committing.
     is_busy: bool,
@@ -101,8 +101,10 @@ impl StreamThread {
                 }
                 HistoryEvent::Failed { error, setting, .. } if stage.is_none() => {
                     has_failed = true;
-                    self.shutdown_reason =
-                        self.shutdown_reason.take().or(setting.is_none().then(|| error.clone()));
+                    self.shutdown_reason = self
+                        .shutdown_reason
+                        .take()
+                        .or(setting.is_none().then(|| ExitReason::fatal(error.clone())));
                 }
                 HistoryEvent::TransactionEnded { is_committed } if self.stage == Stage::Committing => {
                     has_failed |= *is_committed != Some(true);
@@ -122,7 +124,7 @@ impl StreamThread {
         }
         self.collector.waiting.clear();
         let producer = &mut self.collector.producer;
-        self.shutdown_reason = producer.config_error().or(self.shutdown_reason.take());
+        self.shutdown_reason = producer.config_error().map(ExitReason::fatal).or(self.shutdown_reason.take());
         match producer.transaction() {
             Some(TransactionStage::Fenced) => producer.restart(self.now, out),
             _ => producer.abort(self.now, out),
@@ -134,7 +136,7 @@ impl StreamThread {
         match self.collector.send(&self.application, self.now, out) {
             Ok(()) => {}
             Err(SendError::RecordTooLarge { .. }) => {
-                self.shutdown_reason = Some("RecordTooLargeException".to_owned());
+                self.shutdown_reason = Some(ExitReason::fatal("RecordTooLargeException"));
                 self.handle_lost_tasks(disk, out);
             }
             Err(_) => return false,
@@ -196,7 +198,7 @@ impl StreamThread {
         if let Some((given, partitions)) = assignment.filter(|_| member.is_some()) {
             self.tasks.assign(&given, &partitions, disk, out);
             self.probe_at = given.is_warming.then(|| now + self.application.config.probing_interval);
-            self.shutdown_reason = given.error.or(self.shutdown_reason.take());
+            self.shutdown_reason = given.error.map(ExitReason::fatal).or(self.shutdown_reason.take());
         }
         if !has_work && self.shutdown_reason.is_some() {
             self.tasks.assign(&Assignment::default(), &Default::default(), disk, out);
@@ -298,7 +300,7 @@ impl Machine for StreamThread {
         let (first, mut handled) = (out.history.len(), out.history.len());
         self.now = now;
         if matches!(input, Input::ShutdownRequested) {
-            self.shutdown_reason.get_or_insert("controlled shutdown".to_owned());
+            self.shutdown_reason.get_or_insert(ExitReason::ControlledShutdown);
         }
         self.tasks.restore(now, &input, disk, out);
         self.tasks.restore_declared_state(now, out);

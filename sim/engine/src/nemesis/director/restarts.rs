@@ -22,12 +22,8 @@ impl Director {
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
                 if kind.is_error_exit() =>
             {
-                // A client names its error first, and a node last, after the operation that failed.
-                let (error, detail) = match reason.rsplit_once(": ") {
-                    Some((operation, error)) if self.plan.node_id(host).is_some() => (error, Some(operation)),
-                    _ => StopKind::error_and_detail(reason),
-                };
-                self.exits.record(host, self.plan.host_name(host), error, detail, now);
+                let error = reason.error().unwrap_or_default();
+                self.exits.record(host, self.plan.host_name(host), error, reason.detail(), now);
                 self.on_failure(host, now);
             }
             EventData::World(WorldEvent::Stopped { .. }) => {

@@ -1,6 +1,7 @@
 //! Tests of the effects of faults on links, messages and machines.
 
 use super::*;
+use broker::io::ExitReason;
 
 #[test]
 fn inert_faults_are_reported_as_having_no_effect() {
@@ -146,7 +147,7 @@ fn a_machine_that_shuts_down_boots_again_when_its_time_is_over_and_it_is_down() 
     fixture.wait(5);
     assert_eq!(fixture.world.states[0], HostState::Up, "shutdown takes time");
     fixture.world.states[0] = HostState::Down;
-    let reason = "shut down".to_owned();
+    let reason = ExitReason::ControlledShutdown;
     fixture
         .observe(Some(HostId(0)), EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } }));
     assert_eq!(fixture.world.states[0], HostState::Up, "as soon as it is down");
