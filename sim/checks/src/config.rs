@@ -346,6 +346,10 @@ pub struct CheckerConfig {
     pub producer_id_expiration: Duration,
     /// `broker.session.timeout.ms`.
     pub broker_session_timeout: Duration,
+    /// The data that the scenario declares, and the rates at which brokers read it.
+    pub data: scenarios::model::Data,
+    /// The smallest number of log recovery threads of any broker, over all its log directories; at least 1.
+    pub recovery_threads: u64,
     /// `offsets.retention.minutes`.
     pub offsets_retention: Duration,
     /// `replica.lag.time.max.ms`.

@@ -139,6 +139,8 @@ pub fn config() -> CheckerConfig {
         has_tombstones: false,
         settings: PlannedSettings { nodes: vec![BrokerConfig::default()], ..PlannedSettings::default() },
         broker_session_timeout: Duration::from_secs(9),
+        data: Default::default(),
+        recovery_threads: 1,
         max_clock_skew: Duration::ZERO,
         max_clock_gain: Duration::ZERO,
         max_clock_loss: Duration::ZERO,

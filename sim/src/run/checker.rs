@@ -154,11 +154,22 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         has_lossy_network: network_limits::is_lossy(plan),
         producer_id_expiration: plan.first_broker_config().producer_id_expiration,
         broker_session_timeout: controller.session_timeout,
+        data: plan.data.clone(),
+        recovery_threads: recovery_threads(plan),
         offsets_retention: plan.first_broker_config().offsets_retention,
         time_limit: Duration::from_micros(plan.time_limit_us),
         recent_records: Some(RECENT_RECORDS),
         bounds: bounds(plan),
     }
+}
+
+/// Returns the smallest number of log recovery threads of any broker, over all its log directories.
+fn recovery_threads(plan: &Plan) -> u64 {
+    let threads = plan.brokers().into_iter().map(|host| {
+        let config = plan.hosts[host.0 as usize].config.typed();
+        config.effective_log_dirs().len() as u64 * u64::from(config.recovery_threads.unsigned_abs())
+    });
+    threads.min().unwrap_or(1).max(1)
 }
 
 /// Returns whether any topic is compacted, from the start or after a config change. The coordinators'

@@ -1,6 +1,6 @@
 //! The followers that a replication throttle delays, and the partitions that coordinators are loading.
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::VecMap;
 use broker::config::ThrottleSide;
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
@@ -13,6 +13,8 @@ use super::Model;
 const THROTTLE_GAP: Duration = Duration::from_secs(15);
 /// How long a follower must have been throttled before its lag shows a trend. It fetches in bursts.
 const TREND_TIME: Duration = Duration::from_secs(30);
+/// The time that a load may take beyond what its size requires. Source: ours.
+const LOAD_SLACK: Duration = Duration::from_secs(1);
 
 /// A follower of a log that one broker throttles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,8 +41,8 @@ struct Period {
 #[derive(Debug, Clone, Default)]
 pub(super) struct DataWork {
     throttled: VecMap<ThrottledFollower, Period>,
-    /// The loading coordinators, each with the index of its log.
-    loading: VecSet<(HostId, usize)>,
+    /// The loading coordinators, each with the index of its log, and the latest time at which it should finish.
+    loading: VecMap<(HostId, usize), Instant>,
     /// When the last load of each log ended.
     loaded_at: VecMap<usize, Instant>,
 }
@@ -106,7 +108,7 @@ impl Model {
 
     /// Returns whether a coordinator of one of these clients is loading its partition.
     pub fn awaits_coordinator_load(&self, clients: &[HostId]) -> bool {
-        let mut waiting = self.data_work.loading.iter().flat_map(|(_, log)| self.coordinated_by(*log));
+        let mut waiting = self.data_work.loading.keys().flat_map(|(_, log)| self.coordinated_by(*log));
         waiting.any(|client| clients.contains(&client))
     }
 
@@ -117,20 +119,56 @@ impl Model {
         ends.map(|(_, at)| *at).max().unwrap_or(Instant::ZERO)
     }
 
+    /// Returns the longest time in which a broker reads the `declared` bytes and everything that it has appended,
+    /// at `rate` bytes per second.
+    fn max_read_time(&self, host: HostId, declared: u64, rate: u64) -> Duration {
+        let bytes = declared.saturating_add(self.hosts[host.0 as usize].appended_bytes);
+        Duration::from_millis(bytes.saturating_mul(1_000) / rate.max(1)) + LOAD_SLACK
+    }
+
+    /// Returns the longest time that a broker's log recovery may take.
+    pub(super) fn max_recovery_time(&self, host: HostId) -> Duration {
+        let data = &self.config.data;
+        self.max_read_time(host, data.unflushed / self.config.recovery_threads, data.recovery_rate)
+    }
+
     pub(super) fn on_load_started(&mut self, host: HostId, partition: &TopicPartition) {
         let Some(log) = self.log_of(partition) else { return };
-        self.data_work.loading.insert((host, log));
+        let data = &self.config.data;
+        let declared = match &*partition.topic {
+            TRANSACTION_STATE_TOPIC => data.transactions_partition,
+            _ => data.offsets_partition,
+        };
+        // A coordinator loads one partition at a time.
+        let earlier = self.data_work.loading.iter().filter(|((other, log), _)| {
+            *other == host && self.log(*log).id.partition.topic == partition.topic
+        });
+        let start = earlier.fold(self.now, |start, (_, end)| start.max(*end));
+        let end = start + self.max_read_time(host, declared, data.load_rate);
+        self.data_work.loading.insert((host, log), end);
         self.disturbances.load_started(self.coordinated_by(log), host, log, self.now);
     }
 
     /// Ends a broker's load of one partition, or of all.
     pub(super) fn end_loads(&mut self, host: HostId, partition: Option<&TopicPartition>) {
-        for (other, log) in self.data_work.loading.clone() {
-            if other == host && partition.is_none_or(|partition| self.log(log).id.partition == *partition) {
-                self.data_work.loading.remove(&(host, log));
-                self.data_work.loaded_at.insert(log, self.now);
-                self.disturbances.load_ended(host, log, self.now);
-            }
+        self.end_loads_if(|model, other, log, _| {
+            other == host && partition.is_none_or(|partition| model.log(log).id.partition == *partition)
+        });
+    }
+
+    /// Ends the loads that take longer than their size requires, so that they explain no further delay.
+    pub(super) fn end_overdue_loads(&mut self) {
+        self.end_loads_if(|model, _, _, end| model.now > end + model.nodes_clock_loss());
+    }
+
+    fn end_loads_if(&mut self, is_over: impl Fn(&Model, HostId, usize, Instant) -> bool) {
+        loop {
+            let found =
+                self.data_work.loading.iter().find(|((host, log), end)| is_over(self, *host, *log, **end));
+            let Some((&(host, log), _)) = found else { return };
+            self.data_work.loading.remove(&(host, log));
+            self.data_work.loaded_at.insert(log, self.now);
+            self.disturbances.load_ended(host, log, self.now);
         }
     }
 }

@@ -414,6 +414,7 @@ impl Model {
     /// Processes one event and records its effect in `step`, which must be empty.
     pub fn observe(&mut self, event: &TraceEvent, step: &mut Step) {
         self.now = event.at;
+        self.end_overdue_loads();
         self.track_failures(event);
         step.is_new_metadata = self.cluster.observe(event.host, &event.data);
         step.topic_deletion = self.topics.observe(event, step.is_new_metadata, &self.config);
@@ -489,7 +490,7 @@ impl Model {
             Observation::Appended { log, role, batch } => {
                 let index = self.index(log);
                 step.log = Some(index);
-
+                self.hosts[host.0 as usize].appended_bytes += u64::from(batch.bytes);
                 self.on_append(event, index, host, *role, batch, step);
             }
             Observation::Truncated { log, from, to, reason } => {

@@ -39,8 +39,8 @@ impl Model {
         let Some(id) = event.host else { return };
         let index = id.0 as usize;
         let is_overdue = match &event.data {
-            EventData::Node(Observation::LoadStarted { load: Load::Logs, time, .. }) => {
-                self.hosts[index].recovered_at = Some(event.at + *time);
+            EventData::Node(Observation::LoadStarted { load: Load::Logs, .. }) => {
+                self.hosts[index].recovered_at = Some(event.at + self.max_recovery_time(id));
                 return;
             }
             EventData::World(WorldEvent::FaultFired { id: fault, .. }) if fault == ProcessExit::PROBE => {

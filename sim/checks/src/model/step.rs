@@ -20,8 +20,10 @@ pub struct Host {
     pub last_voters: Vec<NodeId>,
     /// Whether the host's last stop was a clean shutdown.
     pub(super) was_clean_shutdown: bool,
+    /// The bytes that the node has appended to all its logs during the run.
+    pub(super) appended_bytes: u64,
     /// The time at which the node's last log recovery was due to end.
-    pub(super) recovered_at: Option<broker::time::Instant>,
+    pub recovered_at: Option<Instant>,
     /// The number of consecutive exits and liveness probe kills that neither a fault nor the node's start-up
     /// explains.
     pub(super) unexplained_failures: u32,

@@ -80,7 +80,9 @@ fn a_topic_may_stay_unread_only_while_a_deployment_leaves_it_without_a_subscribe
 fn a_loading_coordinator_disturbs_only_its_own_clients_until_it_has_finished() {
     let load = || Load::Coordinator(TopicPartition::new(OFFSETS_TOPIC, 0));
     let members = group_config().groups[GROUP].members.clone();
-    let mut trace = TraceBuilder::started(group_config());
+    let mut config = group_config();
+    config.data.offsets_partition = 20 * config.data.load_rate;
+    let mut trace = TraceBuilder::started(config);
     trace
         .coordinate(0)
         .node(0, Observation::LoadStarted { load: load(), bytes: 1, time: Duration::from_secs(9) });
@@ -88,6 +90,32 @@ fn a_loading_coordinator_disturbs_only_its_own_clients_until_it_has_finished() {
     assert!(trace.model().fault_free_since(&[HostId(PRODUCER)]).is_some());
     trace.wait(9_000).node(0, Observation::LoadEnded { load: load(), is_finished: true });
     assert_eq!(trace.model().fault_free_since(&members), Some(trace.at()));
+}
+
+#[test]
+fn a_load_disturbs_clients_only_as_long_as_the_declared_size_requires() {
+    for (ms, is_disturbed) in [(9_000, true), (12_000, false)] {
+        let mut config = group_config();
+        config.data.offsets_partition = 10 * config.data.load_rate;
+        let members = config.groups[GROUP].members.clone();
+        let load = Load::Coordinator(TopicPartition::new(OFFSETS_TOPIC, 0));
+        let mut trace = TraceBuilder::started(config);
+        trace
+            .coordinate(0)
+            .node(0, Observation::LoadStarted { load, bytes: 1, time: Duration::from_secs(600) });
+        trace.wait(ms).send(values(0..1));
+        assert_eq!(trace.model().fault_free_since(&members).is_none(), is_disturbed, "after {ms} ms");
+    }
+}
+
+#[test]
+fn a_log_recovery_may_last_only_as_long_as_the_declared_size_requires() {
+    let mut config = config();
+    (config.data.unflushed, config.recovery_threads) = (80 * config.data.recovery_rate, 2);
+    let mut trace = TraceBuilder::started(config);
+    trace.node(0, Observation::LoadStarted { load: Load::Logs, bytes: 1, time: Duration::from_secs(600) });
+    let due = trace.model().host(HostId(0)).unwrap().recovered_at.unwrap();
+    assert_eq!((due - trace.at()).as_secs(), 41, "40 s for each thread, and the slack");
 }
 
 #[test]
