@@ -3,7 +3,7 @@
 use crate::summary::{assert_has, run};
 
 /// Returns a scenario with one broker, a producer `p` with these further keys, and these further tables.
-fn scenario(producer: &str, tables: &str) -> String {
+pub fn scenario(producer: &str, tables: &str) -> String {
     format!(
         "format = 1
          name = 'a'
@@ -27,13 +27,13 @@ fn with_broker(text: &str, configs: &str) -> String {
     text.replace("[broker.config]", &format!("[broker.config]\n{configs}"))
 }
 
-fn group(keys: &str) -> String {
+pub fn group(keys: &str) -> String {
     format!(
         "[[group]]\nid = 'g'\nmembers = 1\ntopics = ['t']\nconfig.auto.offset.reset = 'earliest'\n{keys}\n"
     )
 }
 
-fn fault(keys: &str) -> String {
+pub fn fault(keys: &str) -> String {
     format!("[[fault]]\nat = '12s'\n{keys}\n")
 }
 

@@ -4,6 +4,7 @@ mod advice;
 mod applications;
 mod certify;
 mod delays;
+mod exemptions;
 mod exits;
 mod explore;
 mod guides;

@@ -1,7 +1,7 @@
 use anomaly::Anomaly;
 use reports::model::CheckResult;
 
-use super::{CHECK, TRUNCATED, UNREAD, expected_checks, run};
+use super::{CHECK, TRUNCATED, UNREAD, disagreement, expected_checks, record, run};
 use crate::checks::{CHECKS, Level};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
@@ -163,4 +163,23 @@ fn a_transaction_that_is_unread_in_an_unavailable_partition_is_reported() {
     let (outcome, find) = run(&soak_plan(Kind::Deployments, 619));
     assert_eq!(find, None);
     assert!(outcome.losses().iter().any(|(_, loss)| loss.outage.is_some()));
+}
+
+#[test]
+fn an_unavailable_partition_does_not_explain_a_torn_transaction_in_another() {
+    const SCENARIO: &str = "format = 1
+        name = 'a'
+        cluster = { brokers = 2, controllers = 1, mode = 'isolated' }
+        topic = [{ name = 'down', assignment = [[0]] }, { name = 'up', assignment = [[1]] }]
+        producer = [{ topic = 'down', records = 2 }, { topic = 'up', records = 2 }]
+        fault = [{ at = '8s', crash = 'broker(0)', for = 'forever' }]";
+    const TORN: &str = r#"{"p":1,"ty":"ok","f":"txn","mops":[["send","down/0",0,1],["send","up/0",0,1]]}
+        {"p":2,"ty":"ok","f":"poll","mops":[["poll",{"READ":[[0,1]]}]]}
+        {"kind":"end","log_end":{"down/0":1,"up/0":1}}"#;
+    let (outcome, mut history) = record(&plan(SCENARIO));
+    history.lines = TORN.replace("READ", "up/0");
+    assert_eq!(disagreement(&history, &outcome.check_results), None);
+    history.lines = TORN.replace("READ", "down/0");
+    let find = disagreement(&history, &outcome.check_results).expect("a disagreement");
+    assert!(find.summary.contains("acked-writes-durable]"), "{}", find.summary);
 }

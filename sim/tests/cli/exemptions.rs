@@ -1,0 +1,67 @@
+//! Planted bugs next to tolerated anomalies. Each test first shows that the exemption applies without the bug.
+
+use crate::applications::{assert_caught, fault, group, scenario};
+use crate::summary::{assert_has, run};
+
+/// Returns the scenario with this many dedicated controllers.
+fn with_controllers(text: &str, count: u32) -> String {
+    let cluster = format!("cluster = {{ brokers = 1, controllers = {count}, mode = 'isolated' }}");
+    text.replace("cluster.brokers = 1", &cluster)
+}
+
+#[test]
+fn a_lost_quorum_does_not_explain_a_controller_that_stays_active() {
+    let crash = fault("crash = 'controllers - active_controller'\nfor = 'forever'");
+    let text = with_controllers(&scenario("", &crash), 3);
+    assert_has(&run(&text, 1), &["PERMITTED", "the metadata quorum stays unavailable"]);
+    assert_caught(&text, "K05", "quorum-progress");
+}
+
+#[test]
+fn a_member_with_a_refused_config_does_not_explain_a_stall_of_its_group() {
+    let tables = group("config.session.timeout.ms = 6000")
+        + &fault("crash = 'client(g-0)'\nfor = '2s'")
+        + &group("name = 'v2'\nconfig.session.timeout.ms = 4000");
+    let text = scenario("", &tables);
+    assert_has(&run(&text, 0), &["v2-0 exited with INVALID_SESSION_TIMEOUT"]);
+    assert_caught(&text, "C11", "groups-converge");
+}
+
+#[test]
+fn a_liveness_probe_does_not_explain_skipped_records() {
+    let tables = group("processing = '20s'\nconfig.max.poll.records = 5")
+        + "[[restart_policy]]\ntarget = 'members(g)'\nprobe = { period = '5s' }";
+    let text = scenario("", &tables);
+    assert_has(&run(&text, 1), &["PERMITTED", "never consumed in t/0: crash loop (liveness probe)"]);
+    assert_caught(&text, "C05", "group-reads-all");
+}
+
+/// The exemption of `regressions/270`. The bug needs the new leader epoch that the restart begins.
+#[test]
+fn a_transaction_without_a_coordinator_does_not_explain_a_rejected_batch() {
+    let faults = fault("shutdown = 'broker(0)'\nfor = '1s'")
+        + "[[fault]]\nat = '30s'\ncrash = 'broker(0)'\nfor = 'forever'";
+    let text = with_controllers(&scenario("config.transactional.id = 'x'", &faults), 1);
+    assert_has(&run(&text, 1), &["PERMITTED", "__transaction_state/0 stays unavailable"]);
+    assert_caught(&text, "C13", "writes-succeed");
+}
+
+/// The exemption of `regressions/273`.
+#[test]
+fn an_injected_sequence_error_does_not_explain_an_early_expiry() {
+    let faults = fault("error = { request = 'Produce', code = 'UNKNOWN_PRODUCER_ID', nth = 1 }")
+        + "[[fault]]\nat = '13s'\npause = 'broker(0)'\nfor = '6s'";
+    let text = scenario("config = { enable.idempotence = false, request.timeout.ms = 2000 }", &faults);
+    assert_has(&run(&text, 1), &["PERMITTED", "UNKNOWN_PRODUCER_ID (injected by a fault)"]);
+    assert_caught(&text, "C09", "writes-succeed");
+}
+
+#[test]
+fn a_long_backoff_does_not_explain_skipped_records() {
+    let keys = "config.retry.backoff.ms = 120000
+                config.retry.backoff.max.ms = 120000
+                config.max.poll.records = 5";
+    let text = scenario("", &group(keys));
+    assert_has(&run(&text, 0), &["PASS", "group g made no progress"]);
+    assert_caught(&text, "C05", "group-reads-all");
+}
