@@ -17,9 +17,9 @@ pub(super) enum Change {
     AcksAll,
     Idempotence,
     /// The name and the new value of the config for the replication factor.
-    Replicas(&'static str, usize),
+    Replicas(&'static str, u32),
     /// The name and the new value of the config for the minimum ISR size.
-    MinIsr(&'static str, usize),
+    MinIsr(&'static str, u32),
     /// Three replicas in three racks, two of which must be in sync.
     ThreeRacks(ReplicationKeys),
     /// The description of a change that cannot reveal another risk.

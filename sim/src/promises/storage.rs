@@ -7,7 +7,7 @@ use reports::model::CauseKind::{Retention, SendFailed, StateExpired};
 use reports::model::FailureMode::{self, ClockSkew, LimitedDiskSpace, LongOutage, ProducerRetry};
 use scenarios::model::FaultAction;
 
-use super::rules::{Rule, Setting, Settings};
+use super::rules::{Rule, Setting, Settings, with_remedy};
 use super::settings::Writer;
 use crate::plan::{Plan, PlannedTopic, clock_errors};
 
@@ -160,13 +160,16 @@ pub(super) const RULES: &[Rule<Storage>] = &[
 fn short_delete_retention(topic: &Storage) -> Option<Setting> {
     let (own, default) = (topic.config.delete_retention_ms, TopicConfig::default().delete_retention_ms);
     (own < topic.max_downtime)
-        .then(|| (format!("delete.retention.ms={own}"), format!("delete.retention.ms={default}")))
+        .then(|| with_remedy(format!("delete.retention.ms={own}"), format!("delete.retention.ms={default}")))
 }
 
 /// Returns the config `name` if a timestamp skew of `off` reaches its `limit`. A limit of -1 is unlimited.
 fn skew_exceeds(off: i64, name: &str, limit: i64) -> Option<Setting> {
     (off > 0 && (0..=off).contains(&limit)).then(|| {
-        (format!("timestamps that are off by {name}={limit} or more"), format!("{name} above {off}"))
+        with_remedy(
+            format!("timestamps that are off by {name}={limit} or more"),
+            format!("{name} above {off}"),
+        )
     })
 }
 
@@ -175,7 +178,7 @@ fn out_of_range(topic: &Storage) -> Option<Setting> {
         skew_exceeds(topic.behind, "message.timestamp.before.max.ms", topic.config.timestamp_before_max_ms);
     let late =
         skew_exceeds(topic.ahead, "message.timestamp.after.max.ms", topic.config.timestamp_after_max_ms);
-    let both = |one: Setting, other: Setting| (one.0, format!("{} and {}", one.1, other.1));
+    let both = |one: Setting, other: Setting| (one.0, [one.1, other.1].concat());
     early.into_iter().chain(late).reduce(both).filter(|_| !topic.config.log_append_time)
 }
 
@@ -187,5 +190,5 @@ fn exceeds_disk(topic: &Storage) -> Option<Setting> {
         None if all >= disk => format!("retention.bytes and segment.bytes totalling {all} bytes"),
         None => return None,
     };
-    Some((because, format!("retention.bytes and segment.bytes totalling well below {disk} bytes")))
+    Some(with_remedy(because, format!("retention.bytes and segment.bytes totalling well below {disk} bytes")))
 }
