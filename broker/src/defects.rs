@@ -212,6 +212,10 @@ defects! {
         "the coordinator of a consumer group keeps a member whose session has timed out, and so its group.instance.id (KIP-848)";
     Murmur2KeepsSignBit = "C18", "murmur2-keeps-sign-bit",
         "librdkafka's murmur2 partitioner does not clear the sign bit of the hash, and so disagrees with the Java client";
+    FlushMessagesIgnored = "C19", "flush-messages-ignored",
+        "a log is not synced when it reaches flush.messages unsynced records";
+    ReplicationThrottleIgnored = "C20", "replication-throttle-ignored",
+        "a broker does not delay an out-of-sync follower although its replication throttle is exceeded (KIP-73)";
 }
 
 impl Defect {

@@ -131,7 +131,7 @@ impl PartitionLog {
     /// Starts a flush if `flush.messages` requires one. The log then [awaits](Self::awaits_flush) its
     /// completion.
     pub fn maybe_flush(&mut self, disk: &mut dyn Disk) {
-        if self.needs_flush() {
+        if self.needs_flush() && !self.settings.defects.has(Defect::FlushMessagesIgnored) {
             self.sync.required = self.log_end_offset();
             self.flush(disk);
         }

@@ -96,6 +96,9 @@ impl Partitions {
         now: Instant,
         out: &mut Outbox,
     ) -> bool {
+        if self.rules().defects.has(Defect::ReplicationThrottleIgnored) {
+            return false;
+        }
         let Some(rate) = side.rate(self.config()) else { return false };
         let Throttles { rates, window, report_at, .. } = &mut self.throttles;
         let is_exceeded = !rates[side as usize].throttle_time(rate.max(1), *window, now).is_zero();
