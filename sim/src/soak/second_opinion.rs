@@ -28,7 +28,7 @@ use crate::plan::Plan;
 use crate::run::{FinalState, KafkaChecker, Outcome, RunChecker, RunOptions, RunSetup, simulate};
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
-use collector::Collector;
+use collector::{Collector, Send};
 use keys::Key;
 
 /// The value of [`Problem::check`] for a disagreement.
@@ -48,6 +48,7 @@ struct Recorded {
     /// The history as JSON lines.
     lines: String,
     keys: Vec<Key>,
+    sends: Vec<Send>,
 }
 
 /// Runs a plan under both checkers. Returns its outcome and their first disagreement, if there is one.
@@ -89,7 +90,7 @@ fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Prob
                 || key.is_some_and(|key| match anomaly {
                     Anomaly::Duplicate => is_copy_lost(found, key, check_results),
                     Anomaly::LostWrite | Anomaly::Unseen | Anomaly::TornTransaction
-                        if is_left_unread(key, check_results) =>
+                        if is_left_unread(missing_offset(found, history), key, check_results) =>
                     {
                         true
                     }
@@ -130,10 +131,20 @@ fn is_truncated_below_start(key: &Key, check_results: &CheckResults) -> bool {
     losses(TRUNCATED, key, check_results).iter().any(|(first, _)| *first < key.start)
 }
 
-/// Returns whether a consumer was reported not to have read a partition to its end, as behind an open
-/// transaction.
-fn is_left_unread(key: &Key, check_results: &CheckResults) -> bool {
-    !losses(UNREAD, key, check_results).is_empty()
+/// Returns the offset of the record that an anomaly reports as missing, if its producer was told one.
+fn missing_offset(found: &HistoryAnomaly, history: &Recorded) -> Option<Offset> {
+    let value = found.detail.get("missing").or(found.detail.get("value"))?.as_u64()?;
+    history.sends.iter().find(|send| send.value.0 == value)?.offset
+}
+
+/// Returns whether the record at an offset was reported as unread, as behind an open transaction. A record
+/// without a known offset can be any of the unread ones.
+fn is_left_unread(offset: Option<Offset>, key: &Key, check_results: &CheckResults) -> bool {
+    losses(UNREAD, key, check_results).into_iter().any(|(first, last)| {
+        // An unavailable partition is reported without offsets. It is unread from where its consumers stopped.
+        let unread = if first < 0 { key.end.unwrap_or(key.polled_to)..=Offset::MAX } else { first..=last };
+        offset.is_none_or(|offset| unread.contains(&offset))
+    })
 }
 
 fn describe(found: &HistoryAnomaly, checks: &[&str]) -> String {
@@ -211,7 +222,8 @@ impl RunChecker for Recording {
             None => lines::write(&self.collector, ending),
         };
         let keys = std::mem::take(&mut self.collector.keys.all);
-        self.history.send(Recorded { lines, keys }).expect("the receiver outlives the run");
+        let sends = std::mem::take(&mut self.collector.sends);
+        self.history.send(Recorded { lines, keys, sends }).expect("the receiver outlives the run");
         check_results
     }
 }

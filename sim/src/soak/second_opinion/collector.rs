@@ -198,6 +198,8 @@ impl Collector {
                 {
                     self.read(number, key, Read::Seek(*first));
                 }
+                let polled_to = &mut self.keys.all[key].polled_to;
+                *polled_to = records.last().map_or(0, |(offset, _)| offset + 1).max(*polled_to);
                 self.read(number, key, Read::Poll(records.clone()));
             }
             HistoryEvent::Positioned { partition, offset, .. } => {

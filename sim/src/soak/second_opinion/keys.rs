@@ -20,6 +20,8 @@ pub struct Key {
     pub is_recreated: bool,
     /// The offset at which a consumer that read the whole log last reached its end.
     pub end: Option<Offset>,
+    /// The offset after the highest one that any consumer received.
+    pub polled_to: Offset,
     /// The highest log start offset that any replica had.
     pub start: Offset,
 }
@@ -74,7 +76,15 @@ impl Keys {
             let is_recreated = earlier > 0;
             let name = if is_recreated { format!("{partition}#{earlier}") } else { partition.to_string() };
             let log = LogId { partition: partition.clone(), topic_id };
-            self.all.push(Key { log, name, is_compacted: false, is_recreated, end: None, start: 0 });
+            self.all.push(Key {
+                log,
+                name,
+                is_compacted: false,
+                is_recreated,
+                end: None,
+                polled_to: 0,
+                start: 0,
+            });
             self.all.len() - 1
         })
     }

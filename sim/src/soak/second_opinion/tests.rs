@@ -177,9 +177,34 @@ fn an_unavailable_partition_does_not_explain_a_torn_transaction_in_another() {
         {"p":2,"ty":"ok","f":"poll","mops":[["poll",{"READ":[[0,1]]}]]}
         {"kind":"end","log_end":{"down/0":1,"up/0":1}}"#;
     let (outcome, mut history) = record(&plan(SCENARIO));
+    history.sends.clear();
     history.lines = TORN.replace("READ", "up/0");
     assert_eq!(disagreement(&history, &outcome.check_results), None);
     history.lines = TORN.replace("READ", "down/0");
     let find = disagreement(&history, &outcome.check_results).expect("a disagreement");
     assert!(find.summary.contains("acked-writes-durable]"), "{}", find.summary);
+}
+
+#[test]
+fn a_partition_with_unread_records_does_not_explain_the_loss_of_others() {
+    const SCENARIO: &str = "format = 1
+        name = 'a'
+        cluster = { brokers = 1, controllers = 1, mode = 'isolated' }
+        topic = [{ name = 't' }]
+        producer = [{ topic = 't', records = 4 }]
+        fault = [{ at = '8s', crash = 'broker(0)', for = 'forever' }]";
+    const LOSS: &str = r#"{"p":1,"ty":"ok","f":"send","mops":[["send","t/0",2,VALUE]]}
+        {"kind":"end","log_end":{"t/0":2}}"#;
+    let (mut outcome, mut history) = record(&plan(SCENARIO));
+    let lost = history.sends.iter().find(|send| send.offset == Some(2)).unwrap();
+    history.lines = LOSS.replace("VALUE", &lost.value.0.to_string());
+    for (unread, polled_to, is_explained) in
+        [((2, 3), 0, true), ((3, 3), 0, false), ((0, 1), 0, false), ((-1, -1), 2, true), ((-1, -1), 3, false)]
+    {
+        let finding = outcome.check_results.findings.iter_mut().find(|one| one.check == UNREAD).unwrap();
+        finding.permitted.iter_mut().for_each(|loss| loss.offsets = unread);
+        history.keys.iter_mut().for_each(|key| (key.end, key.polled_to) = (None, polled_to));
+        let find = disagreement(&history, &outcome.check_results);
+        assert_eq!(find.is_none(), is_explained, "{unread:?} {polled_to}: {find:?}");
+    }
 }
