@@ -11,7 +11,7 @@ use broker::time::Duration;
 use engine::history::{Acks, Value};
 use engine::plan::{HostId, HostKind, KeyHash, PlannedTransactions};
 use engine::trace::{EventData, TraceEvent, WorldEvent};
-use scenarios::model::{AlterTarget, ConfigMap, Level};
+use scenarios::model::{AlterTarget, ConfigMap, Level, OnFailure};
 
 /// The settings of a topic that determine its guarantees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -183,6 +183,17 @@ impl ConsumerSpec {
     }
 }
 
+/// A record that a group member always fails to process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PoisonSpec {
+    /// The member's host.
+    pub host: HostId,
+    /// The id of the record; `None` if every record fails (`failures = 1`).
+    pub record: Option<Value>,
+    /// What the member does after the failure.
+    pub reaction: OnFailure,
+}
+
 /// The settings of a consumer group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupSpec {
@@ -212,8 +223,8 @@ pub struct GroupSpec {
     pub has_processing_time: bool,
     /// The members that take time to process records.
     pub processing_members: Vec<HostId>,
-    /// Whether the scenario has a record that the application cannot process.
-    pub has_poison: bool,
+    /// The records that its members cannot process.
+    pub poison: Vec<PoisonSpec>,
     /// Whether the application keeps polling while it processes records.
     pub processes_in_background: bool,
     /// `enable.auto.commit`.

@@ -113,7 +113,7 @@ pub use causes::{CAUSES, CauseRow};
 pub use checker::{Check, CheckResults, Checker};
 pub use config::{
     CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, FinalLogs, FinalRecord, GroupSpec, Impairment,
-    NotIdempotent, PlannedSettings, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
+    NotIdempotent, PlannedSettings, PoisonSpec, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
 };
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;

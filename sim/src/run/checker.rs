@@ -8,7 +8,10 @@ use broker::group::OFFSETS_TOPIC;
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use reports::model::WITHIN_LIMITS;
-use scenarios::model::{Bound, ConfigMap, FaultAction, Links, Operation, PartitionIndex, PartitionShape};
+use scenarios::model::{
+    Bound, ConfigMap, FaultAction, Links, OnFailure, Operation, PartitionIndex, PartitionShape, Ppm,
+    Processing,
+};
 
 use super::checking::{FinalState, RunChecker};
 use super::factory::transaction_version;
@@ -16,10 +19,11 @@ use super::network_limits;
 use super::producers::producers;
 use crate::checks::{
     CheckResults, Checker, CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, Impairment,
-    PlannedSettings, RecordsDeletion, StreamSpec, TopicSpec,
+    PlannedSettings, PoisonSpec, RecordsDeletion, StreamSpec, TopicSpec,
 };
 use crate::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
-use crate::plan::{Plan, PlannedTopic, clock_errors, clock_errors_of, deploy};
+use crate::history::Value;
+use crate::plan::{HostId, Plan, PlannedTopic, clock_errors, clock_errors_of, deploy};
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 use crate::workload::{
@@ -186,6 +190,15 @@ fn has_compaction(plan: &Plan) -> bool {
         || plan.faults.iter().any(|fault| is_altered(&fault.action))
 }
 
+/// Returns what the member on this host always fails to process.
+fn poison(host: HostId, processing: &Processing) -> Option<PoisonSpec> {
+    if processing.failures == Ppm::ONE {
+        return Some(PoisonSpec { host, record: None, reaction: OnFailure::Retry });
+    }
+    let (producer, n, reaction) = processing.poison?;
+    Some(PoisonSpec { host, record: Some(Value::new(producer * Value::INCARNATIONS, n)), reaction })
+}
+
 fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
     let broker = plan.first_broker_config();
     let mut groups: BTreeMap<String, GroupSpec> = BTreeMap::new();
@@ -196,7 +209,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.refusals.extend(possible_refusals(plan, member).into_iter().map(|error| (member.host, error)));
         // A transform has processed a record only once its transaction commits.
         group.has_processing_time = member.processing.is_some() && member.transform.is_none();
-        group.has_poison |= member.processing.as_ref().is_some_and(|work| work.poison.is_some());
+        group.poison.extend(member.processing.as_ref().and_then(|work| poison(member.host, work)));
         group.output_topic = member.transform.as_ref().map(|transform| transform.to.clone());
         group.exits_when_fenced = !member.client.is_java();
         group.processes_in_background |= member.works_in_background();

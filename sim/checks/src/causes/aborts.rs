@@ -150,12 +150,11 @@ impl Transaction {
 
     /// Returns whether a fault can have affected a request of the transaction, or its id can have expired.
     fn may_get_error(&self, producer: &ProducerSpec, model: &Model) -> bool {
-        let (config, clients) = (model.config(), [producer.host]);
+        let clients = [producer.host];
         let window = (model.now() - self.began).saturating_add(producer.limits.request_timeout);
-        let elapsed = (model.now() - Instant::ZERO).saturating_add(model.nodes_clock_gain());
         model.disturbed_for(window, &clients).is_some()
             || !model.is_fault_free_for(window, &clients)
-            || config.settings.nodes.iter().any(|node| node.transactional_id_expiration <= elapsed)
+            || model.transactional_id_expired(producer.host).is_some()
     }
 }
 

@@ -2,10 +2,12 @@
 
 use broker::collections::VecMap;
 use broker::io::ExitReason;
+use broker::metadata::STREAMS_VERSION;
 use broker::time::Instant;
-use engine::history::{FENCED_INSTANCE_ID, HistoryEvent};
+use engine::history::{FENCED_INSTANCE_ID, HistoryEvent, error_codes, error_name};
 use engine::plan::HostId;
 use engine::trace::{EventData, HostState, StopKind, WorldEvent};
+use streams::topology::Topology;
 
 use super::aborts::expired_id;
 use super::cause::{BlockReason, Cause, SendFailure, StaleRole};
@@ -16,6 +18,9 @@ use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
 use crate::model::{ContributingEvent, Model};
+
+/// The error for a producer id that the transaction coordinator does not know.
+const UNKNOWN_ID: &str = "INVALID_PRODUCER_ID_MAPPING";
 
 /// What happened to one client since it started.
 #[derive(Debug, Default)]
@@ -96,7 +101,7 @@ impl Exits {
             {
                 let own = self.0.entry(host).or_default();
                 own.fatal_response(host, reason, observed)
-                    .or_else(|| own.exit_taint(host, &reason.to_string(), observed, taints))
+                    .or_else(|| own.exit_taint(host, reason, observed, taints))
             }
             _ => return,
         };
@@ -155,10 +160,11 @@ impl Incarnation {
         Some(Taint::caused_by(cause, Subject::Client(host).whole(), exit))
     }
 
+    /// Returns the cause to record if an earlier event can make a client that produces exit with this error.
     fn exit_taint(
         &mut self,
         host: HostId,
-        error: &str,
+        reason: &ExitReason,
         observed: Observed<'_>,
         taints: &Taints,
     ) -> Option<Taint> {
@@ -166,46 +172,88 @@ impl Incarnation {
         self.end_transaction(host, model);
         let (config, scope) = (model.config(), Subject::Client(host).whole());
         let (name, producer) = (config.group_of(host), config.producers.iter().find(|one| one.host == host)?);
-        let exit = ContributingEvent::event(event, format!("{} exits: {error}", model.name(host)));
-        let cause = if let Some(failure) = self.failures.get(error) {
+        let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));
+        let error = reason.error()?;
+        let is_fenced = is_fencing_error(error, name.is_some());
+        // An application passes on the error of a send as it is.
+        let cause = if let Some(failure) = self.failures.get(error).filter(|_| reason.detail().is_none()) {
             failure.clone()?
         } else if error == RECORD_TOO_LARGE {
             Cause::SendFailed(SendFailure {
                 error: error.to_owned(),
                 limit: exceeded_size_limit(&producer.limits, producer.limits.max_record_bytes)?,
             })
-        } else if let Some(stream) = name.and_then(|name| config.streams.get(name)) {
-            // The assignor ends an application whose topics are missing or no longer co-partitioned.
-            stream
-                .topology
-                .topics
-                .iter()
-                .any(|topic| was_changed(&topic.name, model, taints))
-                .then_some(())?;
-            Cause::Blocked(BlockReason::Exited(error.to_owned()))
-        } else if name.is_none_or(|name| config.groups[name].exits_when_fenced) && self.has_timed_out {
-            Cause::Blocked(BlockReason::Exited(error.to_owned()))
-        } else if let Some(cause) = expired_id(host, model).filter(|_| error == "INVALID_PRODUCER_ID_MAPPING")
+        } else if let Some(name) = name.filter(|name| config.streams.contains_key(*name)) {
+            follows_topic_change(error, name, model, taints).then_some(())?;
+            Cause::Blocked(BlockReason::Exited(reason.to_string()))
+        } else if is_fenced
+            && self.has_timed_out
+            && name.is_none_or(|name| config.groups[name].exits_when_fenced)
         {
+            Cause::Blocked(BlockReason::Exited(reason.to_string()))
+        } else if let Some(cause) = expired_id(host, model).filter(|_| error == UNKNOWN_ID) {
             cause
-        } else {
-            // A coordinator that has lost the producer's epoch fences it.
+        } else if is_fenced || error == UNKNOWN_ID {
+            // A coordinator that has lost the producer's id or epoch fences it.
             let newest =
                 model.client(host).newest.map_or(records_of(producer).start, |newest| newest.0 as i64);
             let mut lost = taints.of(&Subject::Records(None)).filter(|taint| taint.consequence.is_some());
             let lost = lost.find(|taint| taint.scope.range.contains(&newest))?;
             return Some(lost.derive(scope).with_responsible([exit]));
+        } else {
+            return None;
         };
         Some(Taint::caused_by(cause, scope, exit))
     }
 }
 
-/// Returns whether an operator has deleted a topic or added partitions to it.
-fn was_changed(topic: &str, model: &Model, taints: &Taints) -> bool {
-    let planned = model.config().topics.get(topic).map(|spec| spec.partitions as usize);
-    let has_grown = planned.is_some_and(|planned| model.logs_of(topic).count() > planned);
-    let is_deleted = |taint: &Taint| matches!(taint.scope.subject, Subject::Log(log) if model.log(log).is_deleted && *model.log(log).id.partition.topic == *topic);
-    has_grown || taints.all().iter().any(is_deleted)
+/// Returns whether a producer can get this error once its coordinator no longer has its transaction open.
+fn is_fencing_error(error: &str, sends_offsets: bool) -> bool {
+    match error {
+        "PRODUCER_FENCED" | "INVALID_PRODUCER_EPOCH" | "INVALID_TXN_STATE" => true,
+        // `sendOffsetsToTransaction` gives up after `max.block.ms`.
+        "TimeoutException" => sends_offsets,
+        _ => false,
+    }
+}
+
+/// Returns whether deleted topics or added partitions can end a stream application with this error.
+fn follows_topic_change(error: &str, application: &str, model: &Model, taints: &Taints) -> bool {
+    let config = model.config();
+    let topology = &config.streams[application].topology;
+    let topics = || topology.topics.iter().map(|topic| &*topic.name);
+    let is_deleted = topics().any(|topic| was_deleted(topic, model, taints));
+    let mut grown = topics().filter(|topic| {
+        config.topics.get(*topic).is_some_and(|spec| model.logs_of(topic).count() > spec.partitions as usize)
+    });
+    match error {
+        // The member reports a task for which the coordinator's metadata has no partition (KIP-1071).
+        "INVALID_REQUEST" => {
+            config.groups[application].feature == Some(STREAMS_VERSION)
+                && (is_deleted || grown.next().is_some())
+        }
+        _ if error_codes().any(|code| error_name(code) == error) => false,
+        // The assignor has no error code for topics that are missing or have the wrong partition counts.
+        _ => is_deleted || grown.any(|topic| !tolerates_growth(topology, topic, model)),
+    }
+}
+
+/// Returns whether a topology can run if only this topic has grown. An assignor can see that state even if the
+/// other topics grow too.
+fn tolerates_growth(topology: &Topology, topic: &str, model: &Model) -> bool {
+    let count = |name: &str| {
+        let planned = model.config().topics.get(name)?.partitions;
+        Some(if name == topic { model.logs_of(name).count() as u32 } else { planned })
+    };
+    topology.partitions(count).is_ok()
+}
+
+/// Returns whether an operator has deleted a topic of this name.
+fn was_deleted(topic: &str, model: &Model, taints: &Taints) -> bool {
+    taints.all().iter().any(|taint| {
+        let Subject::Log(log) = taint.scope.subject else { return false };
+        model.log(log).is_deleted && *model.log(log).id.partition.topic == *topic
+    })
 }
 
 /// Returns the cause to record for a static member that was fenced although no other instance has its

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use broker::collections::VecMap;
-use broker::ids::Offset;
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicPartition};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{EventData, WorldEvent};
@@ -11,6 +11,7 @@ use scenarios::model::OnFailure;
 
 use super::cause::{BlockReason, Cause};
 use super::{Observed, Taint, Taints};
+use crate::PoisonSpec;
 use crate::anomaly::{Reader, Subject};
 use crate::model::ContributingEvent;
 
@@ -18,6 +19,8 @@ use crate::model::ContributingEvent;
 pub(super) struct PoisonRecords {
     /// By group and log, the offset that the group cannot get past and what that blocks.
     blocks: VecMap<(Arc<str>, usize), (Offset, Taint)>,
+    /// Where each member has received its poison record. A retry of the producer can write it more than once.
+    received: VecSet<(HostId, TopicPartition, Offset)>,
     /// The members that are about to exit, each with the cause.
     exits: VecMap<HostId, Taint>,
 }
@@ -26,10 +29,28 @@ impl PoisonRecords {
     /// Processes a client or world event.
     pub(super) fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let Some(host) = event.host else { return };
+        let Some(group) = model
+            .config()
+            .groups
+            .values()
+            .find(|group| !group.poison.is_empty() && group.members.contains(&host))
+        else {
+            return;
+        };
+        let planned = group.poison.iter().find(|poison| poison.host == host);
         let key =
             |partition| model.config().group_of(host).map(Arc::<str>::from).zip(model.log_of(partition));
         match &event.data {
-            EventData::Client(HistoryEvent::ProcessingFailed { partition, offset, reaction }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                let record = planned.and_then(|poison| poison.record);
+                let copies = records.iter().filter(|(_, value)| Some(*value) == record);
+                self.received.extend(copies.map(|(offset, _)| (host, partition.clone(), *offset)));
+            }
+            EventData::Client(HistoryEvent::ProcessingFailed { partition, offset, reaction })
+                if planned.is_some_and(|poison| {
+                    poison.reaction == *reaction && self.is_at(poison, partition, *offset)
+                }) =>
+            {
                 let Some((group, log)) = key(partition) else { return };
                 let reads = Subject::Reads(log, Reader::Group(group.clone()));
                 let what = format!("{} fails to process offset {offset} of {partition}", model.name(host));
@@ -70,6 +91,11 @@ impl PoisonRecords {
             }
             _ => {}
         }
+    }
+
+    /// Returns whether the plan makes the member fail at this offset.
+    fn is_at(&self, poison: &PoisonSpec, partition: &TopicPartition, offset: Offset) -> bool {
+        poison.record.is_none() || self.received.contains(&(poison.host, partition.clone(), offset))
     }
 
     /// Returns what is blocked now.

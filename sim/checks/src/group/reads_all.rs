@@ -262,7 +262,7 @@ impl Check for GroupReadsAll {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (group, spec) in &model.config().groups {
-            if spec.has_poison
+            if spec.poison.iter().any(|poison| poison.record.is_some())
                 && !self.read.iter().any(|((own, _), read)| **own == **group && read.poison.is_some())
             {
                 findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");

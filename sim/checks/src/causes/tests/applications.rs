@@ -2,19 +2,22 @@
 
 use std::sync::Arc;
 
+use broker::config::BrokerConfig;
 use broker::ids::TopicPartition;
 use broker::io::ExitReason;
+use broker::time::Duration;
 use broker::trace::Observation;
 use engine::history::{HistoryEvent, Value};
-use engine::plan::{KeyHash, PlannedTransactions};
+use engine::plan::{HostId, KeyHash, PlannedTransactions};
 use engine::trace::WorldEvent;
 use reports::model::CauseKind;
 use scenarios::model::OnFailure;
+use streams::topology::Topology;
 
 use super::{assert_explained, assert_violated};
 use crate::fixture::*;
 use crate::group::fixture::{GROUP, group_config};
-use crate::{EndOfRun, FinalRecord, ProducerSpec};
+use crate::{EndOfRun, FinalRecord, PoisonSpec, ProducerSpec, StreamSpec};
 
 #[test]
 fn only_different_hashes_explain_a_key_in_two_partitions() {
@@ -71,12 +74,36 @@ fn only_its_timeout_explains_the_abort_of_a_checkpointed_transaction() {
     assert_violated(&finding(60_000, "other"));
 }
 
+/// Starts a trace in which this host is planned to fail at the producer's record `n`.
+fn with_poison(host: u32, n: u64, reaction: OnFailure) -> TraceBuilder {
+    let mut config = group_config();
+    let group = config.groups.get_mut(GROUP).unwrap();
+    group.has_processing_time = true;
+    group.poison =
+        vec![PoisonSpec { host: HostId(host), record: Some(Value::new(PRODUCER_NUMBER, n)), reaction }];
+    TraceBuilder::started(config)
+}
+
+#[test]
+fn a_processing_failure_is_a_cause_only_with_the_planned_member_record_and_reaction() {
+    let finding = |mut trace: TraceBuilder| {
+        let failure =
+            HistoryEvent::ProcessingFailed { partition: partition(), offset: 3, reaction: OnFailure::Crash };
+        trace.write(0, &[1, 2], batch(0, 8, 0, 1)).commit(0, 0, 0, 8).positioned(0).poll(0, values(0..8));
+        trace.client(CONSUMER, failure).halt(CONSUMER, "an uncaught exception");
+        trace.verdict("no-fatal-errors")
+    };
+    assert_explained(&finding(with_poison(CONSUMER, 3, OnFailure::Crash)), CauseKind::Blocked);
+    assert_violated(&finding(with_poison(CONSUMER, 4, OnFailure::Crash)));
+    assert_violated(&finding(with_poison(CONSUMER, 3, OnFailure::Skip)));
+    assert_violated(&finding(with_poison(PRODUCER, 3, OnFailure::Crash)));
+    assert_violated(&finding(TraceBuilder::started(group_config())));
+}
+
 #[test]
 fn a_poison_record_explains_no_earlier_record_and_none_once_the_group_is_past_it() {
     let finding = |processed, reaction, next| {
-        let mut config = group_config();
-        config.groups.get_mut(GROUP).unwrap().has_processing_time = true;
-        let mut trace = TraceBuilder::started(config);
+        let mut trace = with_poison(CONSUMER, 3, reaction);
         trace.write(0, &[1, 2], batch(0, 8, 0, 1)).commit(0, 0, 0, 8).positioned(0).poll(0, values(0..8));
         trace.client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, processed) });
         trace
@@ -99,9 +126,7 @@ fn a_poison_record_explains_no_earlier_record_and_none_once_the_group_is_past_it
 
 #[test]
 fn a_member_that_skips_a_poison_record_will_finish_the_rest_of_its_poll() {
-    let mut config = group_config();
-    config.groups.get_mut(GROUP).unwrap().has_processing_time = true;
-    let mut trace = TraceBuilder::started(config);
+    let mut trace = with_poison(CONSUMER, 0, OnFailure::Skip);
     trace.write(0, &[1, 2], batch(0, 8, 0, 1)).commit(0, 0, 0, 8).positioned(0).poll(0, values(0..1));
     trace.client(
         CONSUMER,
@@ -156,4 +181,63 @@ fn an_exit_explains_the_abort_only_of_the_transaction_that_it_leaves_open() {
     assert_explained(&finding(PRODUCER, false), CauseKind::ClientSetting);
     assert_violated(&finding(CONSUMER, false));
     assert_violated(&finding(PRODUCER, true));
+}
+
+#[test]
+fn an_expired_transactional_id_explains_an_abort_only_after_an_idle_period() {
+    let finding = |idle_ms| {
+        let mut config = config();
+        let transactional_id_expiration = Duration::from_secs(10);
+        config.settings.nodes = vec![BrokerConfig { transactional_id_expiration, ..BrokerConfig::default() }];
+        config.has_steady_network = true;
+        config.producers[0].transactional_id = Some("job".to_owned());
+        config.producers[0].transactions =
+            Some(PlannedTransactions { version: 2, commit_interval_us: 1, commit_delay_us: None });
+        let mut trace = TraceBuilder::started(config);
+        trace.wait(600_000).client(PRODUCER, HistoryEvent::TransactionBegun);
+        trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(true) });
+        trace.wait(idle_ms).client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1));
+        trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(false) });
+        trace.verdict("transactions-commit")
+    };
+    assert_explained(&finding(10_000), CauseKind::ClientSetting);
+    assert_violated(&finding(9_000));
+}
+
+#[test]
+fn a_transaction_timeout_explains_only_the_exit_of_a_fenced_producer() {
+    let finding = |ms, error: &str| {
+        let mut trace = TraceBuilder::started(config());
+        trace.client(PRODUCER, HistoryEvent::TransactionBegun).wait(ms).halt(PRODUCER, error);
+        trace.verdict("no-fatal-errors")
+    };
+    assert_explained(&finding(60_000, "PRODUCER_FENCED"), CauseKind::Blocked);
+    assert_violated(&finding(59_000, "PRODUCER_FENCED"));
+    for error in ["INVALID_PRODUCER_ID_MAPPING", "UNKNOWN_SERVER_ERROR", "TimeoutException"] {
+        assert_violated(&finding(60_000, error));
+    }
+}
+
+#[test]
+fn an_added_partition_explains_only_that_the_assignor_refuses_a_topology_that_cannot_grow() {
+    const SOURCE: &str = "CREATE STREAM orders (id VARCHAR KEY, amount BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');";
+    const COUNT: &str = "CREATE TABLE counts AS SELECT id, COUNT(*) AS n FROM orders GROUP BY id;";
+    const COPY: &str = "CREATE STREAM copies AS SELECT id, amount FROM orders;";
+    const REFUSAL: &str = "the changelog has 1 partitions, expected 2";
+    let finding = |query: &str, error: &str| {
+        let topology =
+            Topology::new("copy", streams::sql::compile(&format!("{SOURCE} {query}"), &[]).unwrap());
+        let mut config = transform_config();
+        let spec = config.topics["orders"];
+        config.topics.extend(topology.topics.iter().map(|topic| (topic.name.to_string(), spec)));
+        let stream = StreamSpec { topology, is_exactly_once: true, probing_interval: Duration::ZERO };
+        config.streams.insert("copy".to_owned(), stream);
+        let mut trace = TraceBuilder::started(config);
+        trace.add_partition().halt(PRODUCER, error);
+        trace.verdict("no-fatal-errors")
+    };
+    assert_explained(&finding(COUNT, REFUSAL), CauseKind::Blocked);
+    assert_violated(&finding(COPY, REFUSAL));
+    assert_violated(&finding(COUNT, "UNKNOWN_SERVER_ERROR"));
+    assert_violated(&finding(COUNT, "INVALID_REQUEST"));
 }

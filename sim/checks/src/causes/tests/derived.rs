@@ -198,6 +198,20 @@ fn lost_transaction_state_explains_nothing_after_two_more_commits() {
     assert_violated(&duplicate_after_lost_state(3, 6));
 }
 
+#[test]
+fn lost_transaction_state_explains_only_the_exit_of_a_fenced_or_unknown_producer() {
+    let finding = |error: &str| {
+        let config = config().with_producer(|one| one.transactional_id = Some("copy".to_owned()));
+        let mut coordinator = Coordinator::new(config, TRANSACTION_STATE_TOPIC);
+        coordinator.transact(0, 0).isolate().transact(1, 1).fail_over();
+        coordinator.trace.halt(PRODUCER, error);
+        coordinator.trace.verdict("no-fatal-errors")
+    };
+    assert_explained(&finding("PRODUCER_FENCED"), CommittedSuffixLost);
+    assert_explained(&finding("INVALID_PRODUCER_ID_MAPPING"), CommittedSuffixLost);
+    assert_violated(&finding("UNKNOWN_SERVER_ERROR"));
+}
+
 /// Offset 0 is aborted, and the transaction at offset 2 is aborted after the batch at offset 3 was lost. A
 /// `read_committed` consumer receives one of them.
 fn aborted_read(is_marker_lost: bool, read: Offset) -> Finding {

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `scopes.rs` | three traces for each cause: inside its scope, just outside, and after its end |
 //! | `derived.rs` | the taints that are derived from a discarded branch |
-//! | `applications.rs` | the scopes of partitioners, aborted transactions and poison records |
+//! | `applications.rs` | the scopes of partitioners, aborted transactions, exits and poison records |
 //! | `operations.rs` | the scopes of permanent faults, deployments, coordinator loads and injected errors |
 //! | `rules.rs` | the rules that hold for every cause |
 
