@@ -2,7 +2,7 @@
 //! variables.
 
 use std::collections::BTreeMap;
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use broker::collections::VecSet;
@@ -17,6 +17,20 @@ use crate::remote::BrokerConnection;
 
 /// A broker that does not respond within this time is considered down.
 const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The reason why the `--on-fault` command did not perform an action.
+#[derive(Debug, thiserror::Error)]
+pub enum HookError {
+    /// The shell could not be started.
+    #[error("--on-fault failed to {action}: {source}")]
+    Start { action: String, source: std::io::Error },
+    /// The command did not exit with status 0.
+    #[error("--on-fault failed to {action}: {status}")]
+    Exit { action: String, status: ExitStatus },
+    /// A broker that the fault should have stopped still responds.
+    #[error("fault {fault} had no effect: {}:{} still responds after --on-fault", .broker.host, .broker.port)]
+    NoEffect { fault: String, broker: Address },
+}
 
 /// Returns the variables that describe a fault action to the command and in the history.
 pub fn variables(action: &FaultStep, cluster: &TargetCluster) -> BTreeMap<&'static str, String> {
@@ -51,20 +65,19 @@ pub fn variables(action: &FaultStep, cluster: &TargetCluster) -> BTreeMap<&'stat
 ///
 /// # Errors
 ///
-/// Returns a message for the report if the command fails.
-pub fn call(command: &str, variables: &BTreeMap<&str, String>) -> Result<(), String> {
+/// Fails if the command cannot be started or does not succeed.
+pub fn call(command: &str, variables: &BTreeMap<&str, String>) -> Result<(), HookError> {
     let mut shell = Command::new("sh");
     shell.args(["-c", command]).stdin(Stdio::null()).stdout(std::io::stderr());
     shell.envs(variables.iter().map(|(name, value)| (format!("KAFKASIM_{}", name.to_uppercase()), value)));
     // Ctrl-C must reach only this process, not a broker that the command has started.
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut shell, 0);
-    let why = match shell.status() {
-        Ok(status) if status.success() => return Ok(()),
-        Ok(status) => status.to_string(),
-        Err(error) => error.to_string(),
-    };
-    Err(format!("--on-fault failed to {}: {why}", describe(variables)))
+    match shell.status() {
+        Ok(status) if status.success() => Ok(()),
+        Ok(status) => Err(HookError::Exit { action: describe(variables), status }),
+        Err(source) => Err(HookError::Start { action: describe(variables), source }),
+    }
 }
 
 /// Returns what a call with these variables does, for example `inject fault stop`.
@@ -92,13 +105,10 @@ pub fn expected_down(action: &FaultStep, cluster: &TargetCluster) -> Vec<Address
 ///
 /// # Errors
 ///
-/// Returns a message for the report if one of them responds.
-pub fn verify(fault: &str, expected_down: &[Address]) -> Result<(), String> {
+/// Fails if one of them responds.
+pub fn verify(fault: &str, expected_down: &[Address]) -> Result<(), HookError> {
     match expected_down.iter().find(|address| BrokerConnection::open(address, TIMEOUT).is_ok()) {
-        Some(at) => Err(format!(
-            "fault {fault} had no effect: {}:{} still responds after --on-fault",
-            at.host, at.port
-        )),
+        Some(broker) => Err(HookError::NoEffect { fault: fault.to_owned(), broker: broker.clone() }),
         None => Ok(()),
     }
 }

@@ -56,7 +56,7 @@ pub enum LoopMessage {
     },
     ClusterSnapshot(ClusterSnapshot),
     /// The user's `--on-fault` command has exited.
-    HookExited(FaultStep, Result<(), String>),
+    HookExited(FaultStep, Result<(), hook::HookError>),
     /// A fatal error that ends the run, with its message.
     Fatal(String),
 }
@@ -308,7 +308,7 @@ impl<'a> Run<'a> {
             }
             LoopMessage::HookExited(action, result) => {
                 self.faults.done(action, self.now_us());
-                result.unwrap_or_else(|why| self.mark_inconclusive(why));
+                result.unwrap_or_else(|error| self.mark_inconclusive(error.to_string()));
             }
             LoopMessage::Fatal(why) => {
                 self.has_fatal_error = true;
