@@ -43,6 +43,56 @@ impl Part {
     }
 }
 
+/// A scalar, list or table to put into a [`Draft`].
+#[derive(Debug, Clone)]
+pub struct DraftValue(Node);
+
+impl DraftValue {
+    fn new(value: Val) -> Self {
+        DraftValue(Node { span: Span::default(), value })
+    }
+
+    /// Creates a table with these keys and values.
+    pub fn table<'a>(entries: impl IntoIterator<Item = (&'a str, DraftValue)>) -> Self {
+        let entries = entries.into_iter().map(|(key, value)| Entry {
+            key: key.to_owned(),
+            key_span: Span::default(),
+            node: value.0,
+        });
+        Self::new(Val::Table(Table { entries: entries.collect() }))
+    }
+}
+
+impl From<&str> for DraftValue {
+    fn from(text: &str) -> Self {
+        Self::new(Val::Str(text.to_owned()))
+    }
+}
+
+impl From<bool> for DraftValue {
+    fn from(value: bool) -> Self {
+        Self::new(Val::Bool(value))
+    }
+}
+
+impl<T: Into<DraftValue>> From<Vec<T>> for DraftValue {
+    fn from(items: Vec<T>) -> Self {
+        Self::new(Val::Array(items.into_iter().map(|item| item.into().0).collect()))
+    }
+}
+
+macro_rules! from_integers {
+    ($($integer:ty),+) => {$(
+        impl From<$integer> for DraftValue {
+            fn from(value: $integer) -> Self {
+                Self::new(Val::Int(value as i128))
+            }
+        }
+    )+};
+}
+
+from_integers!(i16, i32, i64, u32, u64, usize);
+
 impl Draft {
     /// Creates an editable copy of a scenario file, with its variant, overrides and parameters applied.
     pub fn of(parsed: &Parsed) -> Draft {
@@ -82,13 +132,21 @@ impl Draft {
         }
     }
 
-    /// Replaces or adds a value.
+    /// Replaces or adds a value that is given as TOML text.
     ///
     /// # Panics
     ///
     /// Panics if `value` is not TOML, or the language has no such path.
     pub fn set(&mut self, path: &str, value: &str) {
-        let mut value = toml::parse_value(value).expect("the value is valid TOML");
+        self.set_value(path, DraftValue(toml::parse_value(value).expect("the value is valid TOML")));
+    }
+
+    /// Replaces or adds a value.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the language has no such path.
+    pub fn set_value(&mut self, path: &str, DraftValue(mut value): DraftValue) {
         flatten_configs(&mut value);
         match index_path(&self.root, path) {
             Some(index_path) => {
@@ -101,9 +159,16 @@ impl Draft {
 
     /// Appends an inline table to a top-level list, such as `fault`.
     pub fn push(&mut self, list: &str, table: &str) {
-        let before = self.get(list).map(|list| list.value).filter(|list| list != "[]");
-        let before = before.map_or("[".to_owned(), |list| format!("{}, ", &list[..list.len() - 1]));
-        self.set(list, &format!("{before}{table}]"));
+        self.push_value(list, DraftValue(toml::parse_value(table).expect("the table is valid TOML")));
+    }
+
+    /// Appends a value to a top-level list, which is created if necessary.
+    pub fn push_value(&mut self, list: &str, value: DraftValue) {
+        let entry = self.root.as_table().and_then(|root| root.get(list));
+        let before = entry.into_iter().flat_map(|entry| children(&entry.node));
+        let items: Vec<DraftValue> =
+            before.map(|(_, item)| DraftValue(item.clone())).chain([value]).collect();
+        self.set_value(list, items.into());
     }
 }
 

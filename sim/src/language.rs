@@ -21,6 +21,17 @@ use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
 use crate::history::{error_codes, error_name};
 use crate::nemesis::{POINTS, TRANSITION_POINTS};
 
+/// The reason why a generated or edited scenario does not yield a valid plan.
+#[derive(Debug, thiserror::Error)]
+pub enum ScenarioError {
+    /// The file is not a valid scenario.
+    #[error("{0}")]
+    File(scenarios::diagnostic::Report),
+    /// The scenario's values are inconsistent.
+    #[error("{0}")]
+    Plan(#[from] crate::plan::PlanError),
+}
+
 /// The language of every scenario file. `LANGUAGE.load(path)` and `LANGUAGE.parse(name, text)` read one.
 pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
     checks: CHECKS.iter().map(|row| CheckName { id: row.name, bounds: row.bounds }).collect(),

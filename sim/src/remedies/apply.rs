@@ -3,10 +3,10 @@
 use broker::group::OFFSETS_TOPIC;
 use scenarios::Parsed;
 use scenarios::catalogue::librdkafka::JAVA_NAMES;
-use scenarios::draft::Draft;
+use scenarios::draft::{Draft, DraftValue};
 
 use crate::checks::Change;
-use crate::language::LANGUAGE;
+use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::{Plan, PlannedTopic, ReplicationKeys};
 
 /// The tables of a scenario that describe clients.
@@ -27,27 +27,27 @@ const BROKER_DEFAULTS: [(&str, &str); 9] = [
 
 /// Returns the plan of a scenario after these changes, or the reason why the result is invalid. `plan` is the
 /// plan before them.
-pub(super) fn changed_plan(parsed: &Parsed, plan: &Plan, changes: &[Change]) -> Result<Plan, String> {
+pub(super) fn changed_plan(parsed: &Parsed, plan: &Plan, changes: &[Change]) -> Result<Plan, ScenarioError> {
     let mut editor = Editor { draft: Draft::of(parsed), plan };
     editor.draft.remove("sweep");
     let is_undeclared = |name: &String| !name.starts_with("__") && editor.topic(name).is_none();
     if changes.iter().any(|change| matches!(change, Change::Replicas { topic, .. } if is_undeclared(topic))) {
-        editor.declare_topics()?;
+        editor.declare_topics();
     }
     // A change may be valid only after the ones that follow it, as idempotence needs acks=all.
     changes.iter().rev().for_each(|change| editor.apply(change));
-    build(&editor.draft, plan)
+    // A remedy must be valid as an edit of the user's file, so the result is validated as a file.
+    let changed = LANGUAGE.parse("remedy.toml", &editor.draft.to_string()).map_err(ScenarioError::File)?;
+    Ok(Plan::build(&changed, plan.seed)?)
 }
 
-fn build(draft: &Draft, plan: &Plan) -> Result<Plan, String> {
-    let parsed = LANGUAGE.parse("remedy.toml", &draft.to_string()).map_err(|error| error.to_string())?;
-    Plan::build(&parsed, plan.seed).map_err(|error| error.to_string())
-}
-
-/// Formats the value of a config as TOML.
-fn toml(value: &str) -> String {
-    let is_bare = value.parse::<i64>().is_ok() || value.parse::<bool>().is_ok();
-    if is_bare { value.to_owned() } else { format!("{value:?}") }
+/// Converts the value of a Kafka config, which is always a string, to the type that a scenario uses.
+fn typed(value: &str) -> DraftValue {
+    match (value.parse::<i64>(), value.parse::<bool>()) {
+        (Ok(number), _) => number.into(),
+        (_, Ok(flag)) => flag.into(),
+        _ => value.into(),
+    }
 }
 
 struct Editor<'a> {
@@ -58,29 +58,27 @@ struct Editor<'a> {
 impl<'a> Editor<'a> {
     fn apply(&mut self, change: &Change) {
         match change {
-            Change::Clients(name, value) => self.set_in_all(&CLIENT_TABLES, name, &toml(value)),
+            Change::Clients(name, value) => self.set_in_all(&CLIENT_TABLES, name, &typed(value)),
             Change::Topics(name, value) => {
-                self.set_in_all(&["topic"], name, &toml(value));
-                self.overwrite(&format!(".config.{name}"), &toml(value));
+                self.set_in_all(&["topic"], name, &typed(value));
+                self.overwrite(&format!(".config.{name}"), &typed(value));
                 if let Some((_, default)) = BROKER_DEFAULTS.iter().find(|(known, _)| known == name) {
                     self.apply(&Change::Brokers(default, value.clone()));
                 }
             }
             Change::Brokers(name, value) => {
-                self.set_on_nodes(name, &toml(value));
-                self.overwrite(&format!(".config.{name}"), &toml(value));
+                self.set_on_nodes(name, &typed(value));
+                self.overwrite(&format!(".config.{name}"), &typed(value));
             }
             Change::SizeLimit { topic, bytes } => {
                 let Some((table, _)) = self.topic(topic) else { return };
-                self.set(&format!("{table}.config.retention.bytes"), bytes);
-                self.set(&format!("{table}.config.segment.bytes"), bytes);
+                self.set(&format!("{table}.config.retention.bytes"), *bytes);
+                self.set(&format!("{table}.config.segment.bytes"), *bytes);
             }
             Change::MinIsr { topic, count } => match self.topic(topic) {
-                Some((table, _)) => self.set(&format!("{table}.config.min.insync.replicas"), count),
-                None if topic == OFFSETS_TOPIC => {
-                    self.set_on_nodes("min.insync.replicas", &count.to_string())
-                }
-                None => self.set_on_nodes(ReplicationKeys::of(topic).min_isr, &count.to_string()),
+                Some((table, _)) => self.set(&format!("{table}.config.min.insync.replicas"), *count),
+                None if topic == OFFSETS_TOPIC => self.set_on_nodes("min.insync.replicas", &(*count).into()),
+                None => self.set_on_nodes(ReplicationKeys::of(topic).min_isr, &(*count).into()),
             },
             Change::Replicas { topic, count, .. } => self.set_replicas(topic, *count),
             Change::Reassign(removed) => self.reassign(removed),
@@ -88,27 +86,27 @@ impl<'a> Editor<'a> {
                 if self.plan.voters().iter().any(|voter| self.plan.brokers().contains(voter)) {
                     self.grow_to(*count);
                 }
-                self.set("cluster.controllers", count);
+                self.set("cluster.controllers", *count);
             }
             Change::Feature(name) => self.enable_feature(name),
-            Change::NoQuota(name) => self.overwrite(&format!(".quota.{name}"), "0"),
+            Change::NoQuota(name) => self.overwrite(&format!(".quota.{name}"), &0.into()),
             Change::NoThrottle => {
-                self.overwrite(".throttled.rate", &i64::MAX.to_string());
+                self.overwrite(".throttled.rate", &i64::MAX.into());
                 self.remove_all(".reassign.throttle");
             }
             Change::DynamicMembers => {
-                self.overwrite(".static", "false");
+                self.overwrite(".static", &false.into());
                 self.remove_all(".instances_of");
             }
         }
     }
 
-    fn set(&mut self, path: &str, value: impl ToString) {
-        self.draft.set(path, &value.to_string());
+    fn set(&mut self, path: &str, value: impl Into<DraftValue>) {
+        self.draft.set_value(path, value.into());
     }
 
     /// Sets a config in these tables, unless the result is invalid. Returns whether it was set.
-    fn set_if_valid(&mut self, tables: &[&str], name: &str, value: &str) -> bool {
+    fn set_if_valid(&mut self, tables: &[&str], name: &str, value: &DraftValue) -> bool {
         let mut changed = self.draft.clone();
         for table in tables {
             let path = format!("{table}.config.{name}");
@@ -116,7 +114,7 @@ impl<'a> Editor<'a> {
             aliases.for_each(|(alias, _)| changed.remove(&format!("{table}.config.{alias}")));
             // Adding a config, unlike replacing it, also removes the configs that it excludes.
             changed.remove(&path);
-            changed.set(&path, value);
+            changed.set_value(&path, value.clone());
         }
         let is_valid = LANGUAGE.parse("remedy.toml", &changed.to_string()).is_ok();
         if is_valid {
@@ -126,7 +124,7 @@ impl<'a> Editor<'a> {
     }
 
     /// Sets a config in every element of these top-level lists that accepts it.
-    fn set_in_all(&mut self, lists: &[&str], name: &str, value: &str) {
+    fn set_in_all(&mut self, lists: &[&str], name: &str, value: &DraftValue) {
         let parts = self.draft.parts().into_iter().filter(|part| part.depth() == 2);
         let paths: Vec<String> = parts.map(|part| part.path).collect();
         for list in lists {
@@ -141,15 +139,15 @@ impl<'a> Editor<'a> {
         }
     }
 
-    fn set_on_nodes(&mut self, name: &str, value: &str) {
-        self.set(&format!("broker.config.{name}"), value);
+    fn set_on_nodes(&mut self, name: &str, value: &DraftValue) {
+        self.set(&format!("broker.config.{name}"), value.clone());
         self.set_if_valid(&["controller"], name, value);
     }
 
     /// Replaces every value whose path has this ending, so that no override or operator undoes a change.
-    fn overwrite(&mut self, ending: &str, value: &str) {
+    fn overwrite(&mut self, ending: &str, value: &DraftValue) {
         for part in self.draft.parts().into_iter().filter(|part| part.path.ends_with(ending)) {
-            self.set(&part.path, value);
+            self.set(&part.path, value.clone());
         }
     }
 
@@ -167,16 +165,19 @@ impl<'a> Editor<'a> {
     }
 
     /// Adds a table for each topic that an application would create, so that its replicas can be changed.
-    fn declare_topics(&mut self) -> Result<(), String> {
-        let mut text = self.draft.to_string();
-        for topic in self.plan.topics.iter().filter(|topic| self.topic(&topic.name).is_none()) {
-            let PlannedTopic { name, partitions, replication_factor, config, .. } = topic;
-            text += &format!("\n[[topic]]\nname = {name:?}\npartitions = {partitions}\n");
-            text += &format!("replication_factor = {replication_factor}\n");
-            text.extend(config.iter().map(|(name, value)| format!("config.{name} = {}\n", toml(value))));
+    fn declare_topics(&mut self) {
+        let undeclared =
+            Vec::from_iter(self.plan.topics.iter().filter(|topic| self.topic(&topic.name).is_none()));
+        for topic in undeclared {
+            let config = topic.config.iter().map(|(name, value)| (name.as_str(), typed(value)));
+            let table = DraftValue::table([
+                ("name", topic.name.as_str().into()),
+                ("partitions", topic.partitions.into()),
+                ("replication_factor", topic.replication_factor.into()),
+                ("config", DraftValue::table(config)),
+            ]);
+            self.draft.push_value("topic", table);
         }
-        self.draft = Draft::of(&LANGUAGE.parse("remedy.toml", &text).map_err(|error| error.to_string())?);
-        Ok(())
     }
 
     fn grow_to(&mut self, brokers: usize) {
@@ -189,7 +190,7 @@ impl<'a> Editor<'a> {
     fn set_replicas(&mut self, name: &str, count: usize) {
         self.grow_to(count);
         let Some((table, topic)) = self.topic(name) else {
-            return self.set_on_nodes(ReplicationKeys::of(name).factor, &count.to_string());
+            return self.set_on_nodes(ReplicationKeys::of(name).factor, &count.into());
         };
         let Some(mut assignment) = topic.assignment.clone() else {
             return self.set(&format!("{table}.replication_factor"), count);
@@ -199,7 +200,7 @@ impl<'a> Editor<'a> {
             replicas.extend(others);
             replicas.truncate(count);
         }
-        self.set(&format!("{table}.assignment"), format!("{assignment:?}"));
+        self.set(&format!("{table}.assignment"), assignment);
     }
 
     /// Places the replicas of all declared topics on the remaining brokers.
@@ -212,16 +213,16 @@ impl<'a> Editor<'a> {
             let assignment: Vec<Vec<u32>> = (0..topic.partitions as usize).map(replicas).collect();
             self.draft.remove(&format!("{table}.replication_factor"));
             self.draft.remove(&format!("{table}.partitions"));
-            self.set(&format!("{table}.assignment"), format!("{assignment:?}"));
+            self.set(&format!("{table}.assignment"), assignment);
         }
     }
 
     fn enable_feature(&mut self, name: &str) {
         let mut features = self.plan.features.clone();
         features.insert(name.to_owned(), 1);
-        let levels: Vec<String> = features.iter().map(|(name, level)| format!("{name} = {level}")).collect();
-        self.set("cluster.features", format!("{{ {} }}", levels.join(", ")));
-        for part in self.draft.parts().into_iter().filter(|part| part.value == toml(name)) {
+        let levels = features.iter().map(|(name, level)| (name.as_str(), DraftValue::from(*level)));
+        self.set("cluster.features", DraftValue::table(levels));
+        for part in self.draft.parts().into_iter().filter(|part| part.value == format!("{name:?}")) {
             if let Some(fault) = part.path.strip_suffix(".update_feature.name") {
                 self.set(&format!("{fault}.update_feature.level"), 1);
             }

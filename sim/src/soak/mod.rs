@@ -40,7 +40,7 @@ use crate::seed::Seed;
 pub(crate) use actions::messages;
 use base::BaseScenario;
 pub(crate) use rng::SimRng;
-pub use trial::{Problem, Trial, TrialError, permitted};
+pub use trial::{Problem, Trial, permitted};
 
 /// The class of random plans to generate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

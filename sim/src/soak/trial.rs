@@ -5,8 +5,8 @@ use reports::model::{CauseKind, Verdict};
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, RandomScenario, file, generate, second_opinion};
-use crate::language::LANGUAGE;
-use crate::plan::{Plan, PlanError};
+use crate::language::{LANGUAGE, ScenarioError};
+use crate::plan::Plan;
 use crate::remedies;
 use crate::run::Outcome;
 use crate::seed::Seed;
@@ -72,22 +72,12 @@ impl Problem {
     }
 }
 
-/// A bug in the generator: its file does not yield a valid plan.
-#[derive(Debug, thiserror::Error)]
-pub enum TrialError {
-    /// The file is not a valid scenario.
-    #[error("{0}")]
-    File(scenarios::diagnostic::Report),
-    /// The scenario's values are inconsistent.
-    #[error("{0}")]
-    Plan(#[from] PlanError),
-}
-
-/// Generates the plan for a kind and a seed.
-pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, TrialError> {
+/// Generates the plan for a kind and a seed. It parses the text that a finding is saved as, so that the saved
+/// file reproduces the run. An error is a bug in the generator.
+pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, ScenarioError> {
     let RandomScenario { header, faults, footer } = generate(kind, seed);
     let text = header + &footer;
-    let mut parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &text).map_err(TrialError::File)?;
+    let mut parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &text).map_err(ScenarioError::File)?;
     parsed.scenario.faults = faults;
     Ok(Plan::build(&parsed, Seed(seed))?)
 }
@@ -95,7 +85,7 @@ pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, TrialError> {
 impl Trial {
     /// Generates the plan for this kind and seed, and runs it. If it passes, runs it again with each
     /// remedy that it prints.
-    pub fn run(kind: Kind, seed: u64) -> Result<Trial, TrialError> {
+    pub fn run(kind: Kind, seed: u64) -> Result<Trial, ScenarioError> {
         let (outcome, disagreement) = second_opinion::run(&plan(kind, seed)?);
         let (exit_code, problem) = (outcome.conclusion.exit_code, Problem::of(&outcome));
         let problem = problem.clone().filter(Problem::is_violation).or(disagreement).or(problem);
@@ -106,12 +96,12 @@ impl Trial {
 }
 
 /// Returns the first remedy of a run that does not prevent what it is printed for.
-fn failed_remedy(kind: Kind, seed: u64, outcome: &Outcome) -> Result<Option<Problem>, TrialError> {
+fn failed_remedy(kind: Kind, seed: u64, outcome: &Outcome) -> Result<Option<Problem>, ScenarioError> {
     if remedies::claimed(outcome).is_empty() {
         return Ok(None);
     }
     let parsed =
-        LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &file(kind, seed)).map_err(TrialError::File)?;
+        LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &file(kind, seed)).map_err(ScenarioError::File)?;
     Ok(remedies::test_all(&parsed, outcome).into_iter().find_map(|test| {
         Some(Problem { check: "remedy".into(), summary: format!("with {}, {}", test.remedy, test.failure?) })
     }))
