@@ -1,6 +1,9 @@
-//! Upgrades documents of schema version 1 to version 2, which renamed keys and enum values.
+//! Upgrades documents of schema version 1 to version 2, which renamed keys and enum values, and reconstructs
+//! the fields that older reports have only as text.
 
 use serde_json::Value;
+
+use crate::model::{Guarantee, GuaranteeDetails, GuaranteeSubject, ResponsibleEvent};
 
 /// The renames, as document, path, name in version 1 and name in version 2.
 ///
@@ -152,6 +155,37 @@ fn rename(value: &mut Value, path: &str, old: &str, new: &str) {
         }
         _ => {}
     }
+}
+
+/// Reconstructs [`Guarantee::details`] from the wording of the reports that lack it.
+pub(crate) fn guarantee_details(guarantee: &Guarantee) -> GuaranteeDetails {
+    let text = guarantee.subject.as_str();
+    let subject = match (text.split_once(" <- "), text.strip_prefix("group ")) {
+        (Some((name, producers)), _) => {
+            GuaranteeSubject::Topic { name: name.into(), producers: Some(producers.into()) }
+        }
+        (_, Some(id)) => GuaranteeSubject::Group { id: id.into() },
+        _ if text == "cluster" => GuaranteeSubject::Cluster,
+        _ => GuaranteeSubject::Topic { name: text.into(), producers: None },
+    };
+    let is_at_risk = |topic: &&str| guarantee.risk.iter().any(|risk| risk.contains(*topic));
+    let topics = ["__consumer_offsets", "__transaction_state"].into_iter().filter(is_at_risk);
+    let mut settings = guarantee.reason.iter().flat_map(|reason| reason.split(" and "));
+    GuaranteeDetails {
+        subject,
+        internal_topics: topics.map(str::to_owned).collect(),
+        initially_unsynced: settings.any(|setting| setting == "flush.messages above 1"),
+    }
+}
+
+/// Reconstructs [`ResponsibleEvent::subject`] and [`ResponsibleEvent::action`] from the wording of the reports
+/// that lack them.
+pub(crate) fn subject_and_action(event: &ResponsibleEvent) -> (Option<&str>, &str) {
+    let parts = event
+        .description
+        .split_once(": ")
+        .filter(|(subject, _)| event.fault.is_none() && !subject.contains(' '));
+    parts.map_or((None, &event.description), |(subject, action)| (Some(subject), action))
 }
 
 #[cfg(test)]

@@ -255,14 +255,28 @@ pub struct ResponsibleEvent {
     pub t_us: u64,
     /// A description of the event.
     pub description: String,
+    /// The node or partition with which `description` begins, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
+    /// The description without `subject`; absent in older reports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub action: Option<String>,
 }
 
 impl ResponsibleEvent {
-    /// Splits the description into the node, if it starts with a node name and a colon, and the rest.
-    pub(crate) fn node_and_description(&self) -> (Option<&str>, &str) {
-        let parts =
-            self.description.split_once(": ").filter(|(node, _)| self.fault.is_none() && !node.contains(' '));
-        parts.map_or((None, &self.description), |(node, rest)| (Some(node), rest))
+    /// Creates an event whose description is `subject: action`, or only the action.
+    pub fn new(fault: Option<String>, event: u64, t_us: u64, subject: Option<String>, action: &str) -> Self {
+        let description =
+            subject.as_ref().map_or_else(|| action.to_owned(), |subject| format!("{subject}: {action}"));
+        ResponsibleEvent { fault, event, t_us, description, subject, action: Some(action.to_owned()) }
+    }
+
+    /// Returns the subject and the action, which are reconstructed for an older report.
+    pub(crate) fn subject_and_action(&self) -> (Option<&str>, &str) {
+        match &self.action {
+            Some(action) => (self.subject.as_deref(), action),
+            None => crate::upgrade::subject_and_action(self),
+        }
     }
 }
 

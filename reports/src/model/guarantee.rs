@@ -31,11 +31,66 @@ pub struct Guarantee {
     /// The source for this behaviour, e.g. `KIP-966`; null if the guarantee holds.
     #[serde(default)]
     pub source: Option<String>,
+    /// The facts in `subject`, `risk` and `reason`, as separate fields; absent in older reports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub details: Option<GuaranteeDetails>,
 }
 
 impl Guarantee {
     /// The value of `reason` for Kafka's default of not syncing each write to disk.
     pub const UNSYNCED: &str = "flush.messages above 1";
+
+    /// Returns the details, which are reconstructed for an older report.
+    pub(crate) fn details(&self) -> GuaranteeDetails {
+        self.details.clone().unwrap_or_else(|| crate::upgrade::guarantee_details(self))
+    }
+}
+
+/// The machine-readable facts about a guarantee.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct GuaranteeDetails {
+    /// What the guarantee is about.
+    pub subject: GuaranteeSubject,
+    /// The internal topics that are at risk, sorted, e.g. `__consumer_offsets`.
+    pub internal_topics: Vec<String>,
+    /// Whether one reason for the risk is that the initial configuration does not sync each write to disk,
+    /// which is Kafka's default.
+    pub initially_unsynced: bool,
+}
+
+/// The topic, group or cluster that a guarantee is about.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+pub enum GuaranteeSubject {
+    /// A topic of the scenario.
+    Topic {
+        /// The name of the topic.
+        name: String,
+        /// A label for the producers concerned, e.g. `p-0 and 2 more`; null if all are concerned.
+        producers: Option<String>,
+    },
+    /// A consumer group.
+    Group {
+        /// The group's `group.id`.
+        id: String,
+    },
+    /// The controller quorum.
+    Cluster,
+}
+
+impl fmt::Display for GuaranteeSubject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            GuaranteeSubject::Topic { name, producers: Some(producers) } => {
+                write!(f, "{name} <- {producers}")
+            }
+            GuaranteeSubject::Topic { name, producers: None } => f.write_str(name),
+            GuaranteeSubject::Group { id } => write!(f, "group {id}"),
+            GuaranteeSubject::Cluster => f.write_str("cluster"),
+        }
+    }
 }
 
 /// A kind of failure that a guarantee is about.

@@ -78,7 +78,7 @@ pub use diff::{Difference, RunDiff};
 pub use explanation::{CriticalEvent, CurvePoint, Effect, Experiment, Explanation};
 pub use failover_summary::{FailoverSummary, RunFailovers, SeedFailovers};
 pub use fault::{Fault, Goal, UnfiredFault, UnfiredReason};
-pub use guarantee::{FailureMode, Guarantee};
+pub use guarantee::{FailureMode, Guarantee, GuaranteeDetails, GuaranteeSubject};
 pub use history::{AnomalyCount, HistoryAnomaly, HistoryReport, HistoryStep, Severity};
 pub use identity::{Checkpoint, Expected, Fingerprint, Phase, Reproduce, Scenario, TimeSpan, Tool};
 pub use museum::{DefectResult, ExploreResult, MuseumReport};

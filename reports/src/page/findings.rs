@@ -131,7 +131,7 @@ fn permitted(report: &Report) -> impl Iterator<Item = Finding> {
 }
 
 fn of_cause(cause: &ResponsibleEvent) -> FindingEvent {
-    let (node, description) = cause.node_and_description();
+    let (node, description) = cause.subject_and_action();
     FindingEvent {
         event: cause.event,
         t_us: cause.t_us,

@@ -1,11 +1,7 @@
 //! Renders the guarantees of a configuration: in full for `kafkasim promises`, and summarised for a run.
 
 use super::style::{Style, Tone, counted, printable};
-use super::verdict::is_internal;
-use crate::model::{FailureMode, Guarantee};
-
-/// The subject of the guarantees that depend on the controller quorum.
-const CLUSTER: &str = "cluster";
+use crate::model::{FailureMode, Guarantee, GuaranteeSubject};
 
 /// The maximum number of `survives` lines in the summary of a run without `-v`.
 const MAX_SURVIVES: usize = 2;
@@ -57,8 +53,11 @@ pub(super) fn summary(guarantees: &[Guarantee], has_details: bool) -> Vec<String
 
 fn survives(guarantees: &[Guarantee], has_details: bool) -> Vec<String> {
     // Topics and groups do not survive a failure that the controller quorum does not survive.
-    let breaks_cluster =
-        |mode| guarantees.iter().any(|one| one.subject == CLUSTER && one.failure_mode == mode && !one.holds);
+    let breaks_cluster = |mode| {
+        guarantees.iter().any(|one| {
+            one.failure_mode == mode && !one.holds && one.details().subject == GuaranteeSubject::Cluster
+        })
+    };
     let rows =
         by_subject(guarantees).filter(|own| has_details || is_about_topic(&own[0])).filter_map(|own| {
             let kept = own.iter().filter(|one| one.holds && !breaks_cluster(one.failure_mode));
@@ -86,31 +85,29 @@ fn at_risk(guarantees: &[Guarantee], has_details: bool) -> Vec<String> {
 
 /// Returns whether this is the risk that every cluster has because Kafka does not sync each write by default.
 fn is_default_flush_risk(guarantee: &Guarantee) -> bool {
-    guarantee.failure_mode == FailureMode::ClusterPowerLoss
-        && setting(guarantee).split(" and ").any(|setting| setting == Guarantee::UNSYNCED)
+    guarantee.failure_mode == FailureMode::ClusterPowerLoss && guarantee.details().initially_unsynced
 }
 
 /// Returns whether the subject is a topic of the scenario, and not a group or the cluster.
 pub(super) fn is_about_topic(guarantee: &Guarantee) -> bool {
-    !guarantee.subject.starts_with("group ") && guarantee.subject != CLUSTER
+    matches!(guarantee.details().subject, GuaranteeSubject::Topic { .. })
 }
 
 /// Returns the subject with its kind: `topic orders`, `topic orders (producer p-0)`, `group billing` or
 /// `cluster`.
 pub(super) fn subject(guarantee: &Guarantee) -> String {
-    match guarantee.subject.split_once(" <- ") {
-        Some((topic, producer)) => format!("topic {topic} (producer {producer})"),
-        None if is_about_topic(guarantee) => format!("topic {}", guarantee.subject),
-        None => guarantee.subject.clone(),
+    match guarantee.details().subject {
+        GuaranteeSubject::Topic { name, producers: Some(producers) } => {
+            format!("topic {name} (producer {producers})")
+        }
+        GuaranteeSubject::Topic { name, producers: None } => format!("topic {name}"),
+        other => other.to_string(),
     }
 }
 
 /// Returns the subject and the internal topics that are at risk: `group billing (__consumer_offsets)`.
 fn subject_at_risk(guarantee: &Guarantee) -> String {
-    let mut topics: Vec<&str> =
-        guarantee.risk.iter().flat_map(|text| text.split(' ')).filter(|word| is_internal(word)).collect();
-    topics.sort_unstable();
-    topics.dedup();
+    let topics = guarantee.details().internal_topics;
     if topics.is_empty() {
         subject(guarantee)
     } else {
@@ -123,7 +120,7 @@ fn setting(guarantee: &Guarantee) -> &str {
 }
 
 fn by_subject(guarantees: &[Guarantee]) -> impl Iterator<Item = &[Guarantee]> {
-    guarantees.chunk_by(|a, b| a.subject == b.subject)
+    guarantees.chunk_by(|a, b| a.details().subject == b.details().subject)
 }
 
 /// Groups values by key, in the order in which the keys first appear.

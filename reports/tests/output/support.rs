@@ -154,6 +154,7 @@ pub fn guarantees() -> Vec<Guarantee> {
                 .into_iter()
                 .collect(),
             source: otherwise.map(|_| "KIP-966".into()),
+            details: None,
         };
     let lost = Some("records may be lost");
     vec![
@@ -304,6 +305,7 @@ pub fn permitted_loss() -> Report {
         event,
         t_us,
         description: description.into(),
+        ..Default::default()
     };
     report.permitted_anomalies = vec![PermittedAnomaly {
         anomaly: Anomaly::Lost,

@@ -335,6 +335,7 @@ fn disk_loss(subject: &str, risk: Option<(&str, &str)>) -> Guarantee {
         remedy: None,
         causes: Vec::new(),
         source: None,
+        details: None,
     }
 }
 

@@ -260,6 +260,10 @@ pub struct Anomaly {
     pub reported_partition: Option<TopicPartition>,
     /// The offsets concerned.
     pub offsets: Option<Range<Offset>>,
+    /// The consumer group concerned.
+    pub group: Option<String>,
+    /// Whether the anomaly is about the offset that is stored for `group` and the partition of `log`.
+    pub is_about_stored_offset: bool,
     /// The number of records concerned.
     pub record_count: RecordCount,
     /// The event at which the anomaly happened, if that is before it was detected. Only a cause that had
@@ -286,6 +290,8 @@ impl Anomaly {
             log: None,
             reported_partition: None,
             offsets: None,
+            group: None,
+            is_about_stored_offset: false,
             record_count: RecordCount::Fixed(1),
             occurred_at: None,
             since: None,
@@ -298,6 +304,16 @@ impl Anomaly {
     /// Sets the log and the offsets concerned.
     pub fn at(self, log: impl Into<Option<usize>>, offsets: Range<Offset>) -> Anomaly {
         Anomaly { log: log.into(), offsets: Some(offsets), ..self }
+    }
+
+    /// Sets the consumer group concerned.
+    pub fn in_group(self, group: &str) -> Anomaly {
+        Anomaly { group: Some(group.to_owned()), ..self }
+    }
+
+    /// Sets the consumer group whose stored offset is wrong.
+    pub fn in_offsets_of(self, group: &str) -> Anomaly {
+        Anomaly { is_about_stored_offset: true, ..self.in_group(group) }
     }
 
     /// Sets the log concerned.

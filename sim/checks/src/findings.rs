@@ -27,6 +27,10 @@ pub struct Violation {
     pub partition: Option<TopicPartition>,
     /// First and last offset concerned.
     pub offsets: Option<(Offset, Offset)>,
+    /// The consumer group concerned.
+    pub group: Option<String>,
+    /// Whether the violation is about the offset that is stored for `group` and `partition`.
+    pub is_about_stored_offset: bool,
     /// A one-sentence description of the violation.
     pub summary: String,
     /// The evidence, oldest first.
@@ -50,6 +54,8 @@ impl Violation {
             host: event.host,
             partition: log.map(|log| model.log(log).id.partition.clone()),
             offsets: None,
+            group: None,
+            is_about_stored_offset: false,
             summary,
             steps,
         }
@@ -63,9 +69,16 @@ impl Violation {
             host: None,
             partition: log.map(|log| model.log(log).id.partition.clone()),
             offsets: None,
+            group: None,
+            is_about_stored_offset: false,
             summary,
             steps: model.evidence(log, Self::MAX_EVIDENCE_STEPS),
         }
+    }
+
+    /// Sets the consumer group concerned.
+    pub fn in_group(self, group: &str) -> Violation {
+        Violation { group: Some(group.to_owned()), ..self }
     }
 
     /// Sets the offsets concerned to `from..end`.
@@ -100,6 +113,10 @@ pub struct PermittedLoss {
     pub reason: String,
     /// For failed sends and unavailable partitions, the root cause of the outage.
     pub outage: Option<OutageCause>,
+    /// For failed sends, the name of the producer config whose limit was reached.
+    pub exceeded_config: Option<&'static str>,
+    /// The consumer group that caused the anomaly, or whose committed offsets are affected.
+    pub group: Option<String>,
     /// What can be done about the anomaly.
     pub remedy: Remedy,
     /// The faults and events that led to the anomaly, oldest first.

@@ -5,8 +5,8 @@ use reports::time::seconds;
 
 use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Measurements, Model, Violation};
 
-/// A measured value with its description.
-type Measured = (u64, String);
+/// A measured value with its description and the consumer group concerned.
+type Measured = (u64, String, Option<String>);
 
 /// Checks `max_unavailable`, `max_lag` and `max_dropped` against the measurements of the report. Source: ours.
 #[derive(Debug, Default)]
@@ -43,12 +43,13 @@ impl Check for WithinLimits {
                 continue;
             }
             findings.count_comparison(values.len() as u64);
-            if let Some((_, seen)) = values.into_iter().max().filter(|(value, _)| *value > limit) {
+            if let Some((_, seen, group)) = values.into_iter().max().filter(|(value, ..)| *value > limit) {
                 let limit = if *is_duration { seconds(limit) } else { limit.to_string() };
                 let summary = format!("{seen}, expected at most {limit} ({name})");
                 // The timeline is the evidence, not the last events of the run.
                 findings.violation(Violation {
                     steps: Vec::new(),
+                    group,
                     ..Violation::detected_at_end(end, model, None, summary)
                 });
             }
@@ -63,19 +64,19 @@ fn outages(measured: &Measurements) -> Vec<Measured> {
         for (us, what) in
             [writes.max().unwrap_or_default(), (availability.unreadable_us, "reads of".to_owned())]
         {
-            all.push((us, format!("{what} {partition} were unavailable for {}", seconds(us))));
+            all.push((us, format!("{what} {partition} were unavailable for {}", seconds(us)), None));
         }
     }
     for (id, group) in &measured.groups {
         let stalls = group.stalls.iter().filter(|stall| stall.kind == StallKind::Processing);
-        all.extend(stalls.map(|stall| (stall.duration_us(), stall.describe(id))));
+        all.extend(stalls.map(|stall| (stall.duration_us(), stall.describe(id), Some(id.clone()))));
     }
     all
 }
 
 fn lags(measured: &Measurements) -> Vec<Measured> {
     let lags = measured.groups.iter().map(|(id, group)| (id, group.max_lag.records));
-    lags.map(|(id, lag)| (lag, format!("the lag of group {id} reached {lag}"))).collect()
+    lags.map(|(id, lag)| (lag, format!("the lag of group {id} reached {lag}"), Some(id.clone()))).collect()
 }
 
 fn dropped(measured: &Measurements) -> Vec<Measured> {
@@ -83,5 +84,6 @@ fn dropped(measured: &Measurements) -> Vec<Measured> {
     vec![(
         count,
         format!("the number of records lost in a producer's buffer or deleted early by retention is {count}"),
+        None,
     )]
 }

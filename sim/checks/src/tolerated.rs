@@ -92,6 +92,7 @@ impl ExplainedAnomalies {
         }
         sort_by_key(&mut responsible, |one| one.event);
         let of_log = || anomaly.log.map(|log| model.log(log).id.partition.clone());
+        let owner_of_offsets = anomaly.group.as_deref().filter(|_| anomaly.is_about_stored_offset);
         self.merge_loss(PermittedLoss {
             anomaly: harm,
             cause,
@@ -106,6 +107,8 @@ impl ExplainedAnomalies {
             at: event.at,
             reason: text.reason + &anomaly.detail,
             outage: part.taint.cause.outage(),
+            exceeded_config: part.taint.cause.exceeded_config(),
+            group: part.taint.cause.group().or(owner_of_offsets).map(str::to_owned),
             remedy: Remedy::Unknown,
             responsible,
         });
@@ -158,6 +161,8 @@ fn violation(
     };
     let mut violation = Violation::detected_at(event, model, anomaly.log, summary);
     violation.offsets = offsets.map(inclusive);
+    violation.group.clone_from(&anomaly.group);
+    violation.is_about_stored_offset = anomaly.is_about_stored_offset;
     let evidence = anomaly
         .evidence
         .iter()

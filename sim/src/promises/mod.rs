@@ -25,7 +25,7 @@ mod settings;
 mod storage;
 
 use broker::collections::VecSet;
-use reports::model::{FailureMode, Guarantee};
+use reports::model::{FailureMode, Guarantee, GuaranteeDetails, GuaranteeSubject};
 use scenarios::model::FaultAction;
 
 use crate::plan::{Plan, PlannedTopic};
@@ -48,7 +48,9 @@ pub fn promises(plan: &Plan) -> Vec<Guarantee> {
             };
             if let Some(kept) = all.iter_mut().find(same).filter(|known| known.holds) {
                 let because = later.reason.map(|because| format!("{because} after fault {}", fault.id));
-                *kept = Guarantee { reason: because, ..later };
+                let details =
+                    later.details.map(|details| GuaranteeDetails { initially_unsynced: false, ..details });
+                *kept = Guarantee { reason: because, details, ..later };
             }
         }
     }
@@ -67,7 +69,7 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
         let settings: Vec<Group> = kinds.into_iter().map(|one| Group::of(plan, one)).collect();
         let transactions = member.transactional_id().is_some().then(|| Log::of_transactions(plan));
         let logs: Vec<Log> = std::iter::once(Log::of_offsets(plan)).chain(transactions).collect();
-        let subject = format!("group {}", member.group);
+        let subject = GuaranteeSubject::Group { id: member.group.to_string() };
         let modes = FailureMode::ALL.into_iter().filter(|failure_mode| {
             *failure_mode != FailureMode::ProducerRetry && !storage::FAILURE_MODES.contains(failure_mode)
         });
@@ -81,7 +83,7 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
     let of_quorum = |failure_mode| {
         let broken =
             [rules::QUORUM, racks::QUORUM].map(|all| rules::broken(all, &Quorum::of(plan), failure_mode));
-        promise("cluster", failure_mode, broken.concat())
+        promise(&GuaranteeSubject::Cluster, failure_mode, broken.concat())
     };
     all.extend([FailureMode::DiskLoss, FailureMode::NodeOutage].map(of_quorum));
     all.extend(racks::FAILURE_MODES.map(of_quorum));
@@ -108,11 +110,13 @@ fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Guarantee> {
     let is_same_for_all = kinds.len() == 1;
     let named = |(names, promises): (Vec<String>, Vec<Guarantee>)| {
         let others = if names.len() > 1 { format!(" and {} more", names.len() - 1) } else { String::new() };
-        let subject = match is_same_for_all {
-            true => topic.name.clone(),
-            false => format!("{} <- {}{others}", topic.name, names[0]),
-        };
-        promises.into_iter().map(move |promise| Guarantee { subject: subject.clone(), ..promise })
+        let producers = (!is_same_for_all).then(|| format!("{}{others}", names[0]));
+        let subject = GuaranteeSubject::Topic { name: topic.name.clone(), producers };
+        promises.into_iter().map(move |promise| Guarantee {
+            subject: subject.to_string(),
+            details: promise.details.map(|details| GuaranteeDetails { subject: subject.clone(), ..details }),
+            ..promise
+        })
     };
     kinds.into_iter().flat_map(named).collect()
 }
@@ -133,14 +137,22 @@ fn of_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee
         ]
         .concat()
     };
-    modes.map(|failure_mode| promise(&topic.name, failure_mode, broken(failure_mode))).collect()
+    let subject = GuaranteeSubject::Topic { name: topic.name.clone(), producers: None };
+    modes.map(|failure_mode| promise(&subject, failure_mode, broken(failure_mode))).collect()
 }
 
 /// Builds a guarantee from the rules that it breaks. All of them are named, because all their remedies are
 /// needed.
-fn promise(subject: &str, failure_mode: FailureMode, broken: Vec<BrokenRule>) -> Guarantee {
+fn promise(subject: &GuaranteeSubject, failure_mode: FailureMode, broken: Vec<BrokenRule>) -> Guarantee {
+    let internal_topics: VecSet<&str> = broken.iter().filter_map(|rule| rule.internal_topic).collect();
+    let details = GuaranteeDetails {
+        subject: subject.clone(),
+        internal_topics: internal_topics.into_iter().map(str::to_owned).collect(),
+        initially_unsynced: broken.iter().any(|rule| rule.because == Guarantee::UNSYNCED),
+    };
     Guarantee {
-        subject: subject.to_owned(),
+        subject: subject.to_string(),
+        details: Some(details),
         failure_mode,
         holds: broken.is_empty(),
         risk: join_distinct(broken.iter().map(|rule| &rule.effect), "; "),

@@ -39,6 +39,8 @@ pub(super) struct Rule<F> {
 #[derive(Debug, Clone)]
 pub(super) struct BrokenRule {
     pub effect: String,
+    /// The internal topic that is at risk, if any.
+    pub internal_topic: Option<&'static str>,
     pub because: String,
     pub remedy: Vec<Change>,
     /// The causes with which the checker explains the resulting anomalies.
@@ -50,11 +52,20 @@ pub(super) struct BrokenRule {
 pub(super) trait Settings {
     /// Returns the noun for the data at risk, for messages.
     fn records(&self) -> &'static str;
+
+    /// Returns the internal topic that stores the data, if any.
+    fn internal_topic(&self) -> Option<&'static str> {
+        None
+    }
 }
 
 impl Settings for Log {
     fn records(&self) -> &'static str {
         self.records
+    }
+
+    fn internal_topic(&self) -> Option<&'static str> {
+        self.internal_topic
     }
 }
 
@@ -81,7 +92,14 @@ pub(super) fn broken<F: Settings>(
     let broken = applicable.filter_map(|rule| {
         let (because, remedy) = (rule.setting)(settings)?;
         let effect = format!("{} {}", settings.records(), rule.effect);
-        Some(BrokenRule { effect, because, remedy, causes: rule.causes, source: rule.source })
+        Some(BrokenRule {
+            effect,
+            internal_topic: settings.internal_topic(),
+            because,
+            remedy,
+            causes: rule.causes,
+            source: rule.source,
+        })
     });
     broken.collect()
 }

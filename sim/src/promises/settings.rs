@@ -66,6 +66,8 @@ pub(super) struct Log {
     /// The noun for the topic's contents in messages. For an internal topic it includes the topic name, which
     /// the summary of a run shows as the subject.
     pub records: &'static str,
+    /// The name of the topic, if it belongs to a coordinator.
+    pub internal_topic: Option<&'static str>,
     /// The replication factor.
     pub replicas: u32,
     /// `min.insync.replicas`, capped at the replication factor.
@@ -105,6 +107,7 @@ impl Log {
         let configured_min_isr = u32::try_from(settings.min_isr).unwrap_or(1);
         Log {
             records: "records",
+            internal_topic: None,
             replicas: topic.replication_factor,
             min_isr: configured_min_isr.clamp(1, topic.replication_factor.max(1)),
             configured_min_isr,
@@ -154,7 +157,13 @@ impl Log {
         )
     }
 
-    fn internal(plan: &Plan, name: &str, replicas: i32, config: ConfigMap, records: &'static str) -> Log {
+    fn internal(
+        plan: &Plan,
+        name: &'static str,
+        replicas: i32,
+        config: ConfigMap,
+        records: &'static str,
+    ) -> Log {
         let topic = PlannedTopic {
             name: name.to_owned(),
             partitions: 1,
@@ -163,7 +172,7 @@ impl Log {
             config,
         };
         let coordinator = Writer::default();
-        Log { records, ..Log::of_topic(plan, &topic, coordinator) }
+        Log { records, internal_topic: Some(name), ..Log::of_topic(plan, &topic, coordinator) }
     }
 }
 

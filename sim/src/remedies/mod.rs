@@ -80,7 +80,7 @@ fn has_same_cause(old: &PermittedLoss, new: &PermittedLoss) -> bool {
     let is_covered = match old.remedy.changes().first() {
         // More copies must prevent every loss, and a timeout every expiry, whatever the reason.
         Some(Change::MinIsr { .. } | Change::Replicas { .. }) => old.cause == CauseKind::CommittedSuffixLost,
-        Some(Change::Clients(name, _)) => old.cause == CauseKind::SendFailed && new.reason.contains(name),
+        Some(Change::Clients(name, _)) => new.exceeded_config == Some(*name),
         _ => false,
     };
     (old.anomaly, old.cause, &old.partition.topic) == (new.anomaly, new.cause, &new.partition.topic)

@@ -69,7 +69,10 @@ pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
         event: step.event,
         t_us: step.at.0,
         node: node(plan, step.host),
-        description: step.description.clone(),
+        description: match &step.label {
+            Some(label) => format!("{} ({label})", step.description),
+            None => step.description.clone(),
+        },
         offset: step.state.offset.map(Offset),
         leader_epoch: step.state.leader_epoch,
         partition_epoch: step.state.partition_epoch,
@@ -106,11 +109,9 @@ fn permitted_loss(
     check: Option<&str>,
     loss: &checks::PermittedLoss,
 ) -> m::PermittedAnomaly {
-    let known = loss.responsible.iter().map(|cause| m::ResponsibleEvent {
-        fault: cause.fault.clone(),
-        event: cause.event,
-        t_us: cause.at.0,
-        description: cause.description.clone(),
+    let known = loss.responsible.iter().map(|cause| {
+        let partition = cause.partition.as_ref().map(ToString::to_string);
+        m::ResponsibleEvent::new(cause.fault.clone(), cause.event, cause.at.0, partition, &cause.description)
     });
     let explained = check
         .filter(|_| loss.has_explanation())
@@ -145,12 +146,8 @@ fn permitted_loss(
 /// Converts a step to a responsible event. The node is prepended, except for a fault, which names its own
 /// targets.
 fn cause(plan: &Plan, step: &EvidenceStep) -> m::ResponsibleEvent {
-    let what = match &step.fault {
-        // Strip the fault id, which has its own field.
-        Some(_) => step.description.rsplit_once(" (").map_or(&*step.description, |(what, _)| what).to_owned(),
-        None => format!("{}: {}", node(plan, step.host), step.description),
-    };
-    m::ResponsibleEvent { fault: step.fault.clone(), event: step.event, t_us: step.at.0, description: what }
+    let node = step.fault.is_none().then(|| node(plan, step.host));
+    m::ResponsibleEvent::new(step.fault.clone(), step.event, step.at.0, node, &step.description)
 }
 
 /// Returns the coverage of a run. The probes are the counters that `[expect] reach` can name.

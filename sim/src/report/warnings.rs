@@ -1,9 +1,10 @@
 //! Collects the warnings of a run, one sentence each.
 
-use reports::model::OutageCause;
-use scenarios::model::{DiskMode, FaultAction};
+use reports::model::{OutageCause, UnfiredReason};
+use scenarios::model::{DiskMode, FaultAction, Measure, Target};
 
 use super::ScenarioSource;
+use crate::plan::PlannedTrigger;
 use crate::run::Outcome;
 
 pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
@@ -47,10 +48,27 @@ fn stall_hint(outcome: &Outcome) -> Option<String> {
     (has_stall && !has_outage).then(|| hint.to_owned())
 }
 
+/// Returns whether the condition of a trigger has `state(broker(N))` or `state(brokers)`.
+fn reads_broker_state(trigger: &PlannedTrigger) -> bool {
+    let mut is_read = false;
+    if let PlannedTrigger::When { condition, .. } | PlannedTrigger::After { condition: Some(condition), .. } =
+        trigger
+    {
+        condition.visit_measures(&mut |measure| {
+            is_read |= matches!(measure, Measure::State(Target::Broker(_) | Target::Brokers));
+        });
+    }
+    is_read
+}
+
 /// Points to `[data] unflushed` if a trigger or a probe depends on how long a crashed broker takes to return.
 fn recovery_hint(outcome: &Outcome) -> Option<String> {
-    let is_awaited = outcome.unfired.iter().any(|fault| fault.detail.contains("state(broker"))
-        || outcome.plan.restart_policies.iter().any(|policy| policy.probe.is_some());
+    let is_unmet = |id: &str| {
+        outcome.unfired.iter().any(|fault| fault.id == id && fault.reason == UnfiredReason::ConditionUnmet)
+    };
+    let is_awaited =
+        outcome.plan.faults.iter().any(|fault| reads_broker_state(&fault.trigger) && is_unmet(&fault.id))
+            || outcome.plan.restart_policies.iter().any(|policy| policy.probe.is_some());
     let has_crash =
         outcome.stats.faults.iter().any(|fault| {
             fault.kind == "crash" && fault.targets.iter().any(|host| host.starts_with("broker-"))

@@ -37,6 +37,8 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         at,
         reason,
         outage: None,
+        exceeded_config: None,
+        group: None,
         remedy: checks::Remedy::Unknown,
         responsible,
     };
@@ -46,6 +48,8 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         host: None,
         partition: Some(partition),
         offsets: None,
+        group: None,
+        is_about_stored_offset: false,
         summary: "it is gone".to_owned(),
         steps: Vec::new(),
     };

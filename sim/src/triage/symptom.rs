@@ -114,6 +114,20 @@ impl Symptom {
         }
     }
 
+    /// Returns whether the symptom concerns the consumer group with this id.
+    pub(super) fn is_about_group(&self, id: &str) -> bool {
+        let group = match &self.seen {
+            SymptomKind::Violated(violation) => &violation.group,
+            SymptomKind::Permitted(loss) => &loss.group,
+        };
+        group.as_deref() == Some(id)
+    }
+
+    /// Returns whether the symptom is a violation about an offset that a group coordinator stores.
+    pub(super) fn is_about_stored_offset(&self) -> bool {
+        matches!(&self.seen, SymptomKind::Violated(violation) if violation.is_about_stored_offset)
+    }
+
     pub(super) fn explain_query(&self) -> ExplainQuery<'_> {
         match &self.seen {
             SymptomKind::Violated(violation) => ExplainQuery::of_violation(self.check, violation),

@@ -99,12 +99,16 @@ impl Crashes {
             {
                 let medium = if has_new_disk(log, host, model) { "disk" } else { "power" };
                 let description = format!("{} lost offsets {from}..{to} in a {medium} loss", name());
-                crashes.lossy.push((host, ContributingEvent { fault: None, event, at, description }));
+                crashes
+                    .lossy
+                    .push((host, ContributingEvent { fault: None, event, at, partition: None, description }));
             } else if let Some(UncleanShutdown { event, at, is_unregistered }) = replica.unclean_shutdown {
                 crashes.has_unregistered |= is_unregistered;
                 let reason = if is_unregistered { "its unregistration" } else { "an unclean shutdown" };
                 let description = format!("{} is not eligible for leadership after {reason}", name());
-                crashes.unclean.push((host, ContributingEvent { fault: None, event, at, description }));
+                crashes
+                    .unclean
+                    .push((host, ContributingEvent { fault: None, event, at, partition: None, description }));
             }
         }
         crashes

@@ -241,6 +241,23 @@ pub enum Limit {
 }
 
 impl Limit {
+    /// Returns the name and the value of the producer config that sets this limit, if there is one.
+    pub fn producer_config(&self) -> Option<(&'static str, u128)> {
+        Some(match *self {
+            Limit::DeliveryTimeout { ms, .. } => ("delivery.timeout.ms", ms),
+            Limit::MaxBlock { ms, .. } => ("max.block.ms", ms),
+            Limit::Retries { retries, .. } => ("retries", retries.into()),
+            Limit::Queue { name, value, .. } => (name, value.into()),
+            Limit::RequestSize(bytes) => ("max.request.size", bytes.into()),
+            Limit::BufferMemory(bytes) => ("buffer.memory", bytes.into()),
+            Limit::MessageSize
+            | Limit::SegmentSize
+            | Limit::Timestamp
+            | Limit::MissingKey
+            | Limit::Injected => return None,
+        })
+    }
+
     /// Returns what kept brokers from accepting records until this limit was reached, if that is known.
     pub fn delay(&self) -> Option<Delay> {
         match self {
@@ -279,8 +296,10 @@ pub enum Expiry {
 /// What follows when hosts stay out of service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HostLoss {
-    /// The host itself does nothing, for this reason.
-    Host(String),
+    /// The host itself stays down after this failure.
+    Failed(engine::trace::HostFailure),
+    /// The scenario removed the host with this name.
+    Removed(String),
     /// A partition or the metadata quorum cannot recover.
     Outage(crate::model::PermanentOutage),
     /// The topic of a coordinator cannot be created.
@@ -315,6 +334,21 @@ pub enum BlockReason {
 }
 
 impl Cause {
+    /// Returns the name of the producer config whose limit made a send fail, if this is such a failure.
+    pub fn exceeded_config(&self) -> Option<&'static str> {
+        let Cause::SendFailed(failure) = self else { return None };
+        failure.limit.producer_config().map(|(name, _)| name)
+    }
+
+    /// Returns the group whose subscription or processing is the cause, if any.
+    pub fn group(&self) -> Option<&str> {
+        match self {
+            Cause::Blocked(BlockReason::PoisonRecord { group, .. }) => Some(group),
+            Cause::Blocked(BlockReason::NoSubscriber { group, .. }) => Some(group),
+            _ => None,
+        }
+    }
+
     /// Returns the root cause, if this is a permanent outage or a send that failed in an outage.
     pub fn outage(&self) -> Option<OutageCause> {
         use crate::model::PermanentOutage::{BelowMinIsr, NoQuorum, Offline};

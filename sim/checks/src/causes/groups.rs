@@ -421,9 +421,9 @@ impl Groups {
             _ => None,
         };
         let description = match reason {
-            PositionReason::Reset => format!(
-                "{partition}: offset {from} of group {group} is out of range, so it resets to offset {offset}"
-            ),
+            PositionReason::Reset => {
+                format!("offset {from} of group {group} is out of range, so it resets to offset {offset}")
+            }
             _ => format!(
                 "group {group} has no committed offset for {partition}, so it starts at offset {offset}"
             ),
@@ -434,7 +434,10 @@ impl Groups {
         taints.add(Taint::caused_by(
             cause,
             reads(group, log).over(from..furthest),
-            ContributingEvent::event(event, description),
+            ContributingEvent {
+                partition: matches!(reason, PositionReason::Reset).then(|| partition.clone()),
+                ..ContributingEvent::event(event, description)
+            },
         ));
     }
 

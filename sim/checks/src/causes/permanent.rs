@@ -81,8 +81,11 @@ pub(super) fn host_blocks(model: &Model) -> Vec<Blocking> {
     let of_host = |host: HostId| {
         let (_, state) =
             model.out_of_service().find(|(other, _)| *other == host && !model.fails_without_reason(host))?;
-        let reason = state.failure.clone().unwrap_or_else(|| format!("{} never returns", model.name(host)));
-        taint(HostLoss::Host(reason), Subject::Client(host).whole(), |other| other == host, model)
+        let loss = state
+            .failure
+            .clone()
+            .map_or_else(|| HostLoss::Removed(model.name(host).to_string()), HostLoss::Failed);
+        taint(loss, Subject::Client(host).whole(), |other| other == host, model)
     };
     all.extend(model.out_of_service().filter_map(|(host, _)| of_host(host)).map(Blocking::permanent));
     if let Some(quorum) = quorum(model) {

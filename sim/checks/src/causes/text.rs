@@ -291,12 +291,6 @@ fn not_idempotent(reason: NotIdempotent) -> CauseDescription {
 
 fn failed(SendFailure { error, limit }: &SendFailure) -> CauseDescription {
     let setting = match limit {
-        Limit::DeliveryTimeout { ms, .. } => format!("delivery.timeout.ms={ms}"),
-        Limit::MaxBlock { ms, .. } => format!("max.block.ms={ms}"),
-        Limit::Retries { retries, .. } => format!("retries={retries}"),
-        Limit::Queue { name, value, .. } => format!("{name}={value}"),
-        Limit::RequestSize(bytes) => format!("max.request.size={bytes}"),
-        Limit::BufferMemory(bytes) => format!("buffer.memory={bytes}"),
         Limit::MessageSize => "max.message.bytes".to_owned(),
         Limit::SegmentSize => "segment.bytes".to_owned(),
         Limit::Timestamp => "message.timestamp.after.max.ms or .before.max.ms".to_owned(),
@@ -304,6 +298,7 @@ fn failed(SendFailure { error, limit }: &SendFailure) -> CauseDescription {
             return text(format!("{error} (cleanup.policy=compact, no key)"), "a key in every record");
         }
         Limit::Injected => "injected by a fault".to_owned(),
+        _ => limit.producer_config().map(|(name, value)| format!("{name}={value}")).unwrap_or_default(),
     };
     match limit.delay() {
         Some(Delay::TopicDeleted) => plain(format!("the partition was deleted, then {error} ({setting})")),
@@ -364,10 +359,11 @@ fn host_loss(loss: &HostLoss) -> CauseDescription {
     use crate::model::PermanentOutage::{BelowMinIsr, NoQuorum, Offline};
     const REASSIGN: &str = "reassigning the replicas before the brokers stop";
     match loss {
-        HostLoss::Host(reason) if reason.contains(reports::model::ProcessExit::PROBE) => {
-            text(reason, "a probe that waits longer")
+        HostLoss::Failed(failure) if failure.is_probe_kill() => {
+            text(failure.to_string(), "a probe that waits longer")
         }
-        HostLoss::Host(reason) => plain(reason),
+        HostLoss::Failed(failure) => plain(failure.to_string()),
+        HostLoss::Removed(name) => plain(format!("{name} never returns")),
         HostLoss::Outage(Offline) => {
             text("offline, because every replica that may become leader stays down", REASSIGN)
         }

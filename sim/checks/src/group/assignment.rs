@@ -206,7 +206,7 @@ impl Check for GroupOwners {
             find_double_assignment(assignment).or_else(|| duplicate_static_member(group, assignment, model))
         {
             let summary = format!("group {group}, generation {generation}: {problem}");
-            findings.violation(Violation::detected_at(event, model, None, summary));
+            findings.violation(Violation::detected_at(event, model, None, summary).in_group(group));
         }
     }
 }
@@ -215,6 +215,7 @@ impl Check for GroupOwners {
 /// earlier event.
 pub(super) fn membership_rewind(group: &Arc<str>, reported: u64, summary: String) -> Anomaly {
     Anomaly::new(AnomalyKind::Rewind, [Subject::Membership(group.clone()).at(reported as i64)], summary)
+        .in_group(group)
 }
 
 /// Checks that the group epoch of a consumer group never decreases, nor the epoch of a member while it stays
@@ -353,12 +354,10 @@ impl Check for GroupSingleHolder {
                 if let Some(other) = owners.claim(&member.member, key(log)) {
                     let summary =
                         format!("group {group}: {log} is owned by both {other} and {}", member.member);
-                    findings.violation(Violation::detected_at(
-                        event,
-                        model,
-                        model.log_of(&log.partition),
-                        summary,
-                    ));
+                    findings.violation(
+                        Violation::detected_at(event, model, model.log_of(&log.partition), summary)
+                            .in_group(group),
+                    );
                 }
             }
         }
@@ -391,7 +390,9 @@ impl Check for GroupSubscribed {
                 let summary = format!(
                     "group {group}, generation {generation}: {member} is assigned {other}, but no member subscribes to that topic"
                 );
-                findings.violation(Violation::detected_at(event, model, model.log_of(other), summary));
+                findings.violation(
+                    Violation::detected_at(event, model, model.log_of(other), summary).in_group(group),
+                );
             }
         }
     }

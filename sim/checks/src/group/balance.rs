@@ -52,7 +52,7 @@ impl Check for GroupBalanced {
         findings.count_comparison(assignment.len() as u64);
         if let Some(problem) = imbalance(assignment, spec) {
             let summary = format!("group {group}, epoch {group_epoch}: {problem}");
-            findings.violation(Violation::detected_at(event, model, None, summary));
+            findings.violation(Violation::detected_at(event, model, None, summary).in_group(group));
         }
     }
 }

@@ -69,7 +69,11 @@ fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, findings: &m
             "group {}, {}: OffsetCommit for offset {offset} succeeded, but no group coordinator stored it",
             key.0, key.1
         );
-        findings.anomaly(Anomaly::new(AnomalyKind::OffsetMissing, [], summary).in_log(model.log_of(&key.1)));
+        findings.anomaly(
+            Anomaly::new(AnomalyKind::OffsetMissing, [], summary)
+                .in_offsets_of(&key.0)
+                .in_log(model.log_of(&key.1)),
+        );
     }
 }
 
@@ -84,6 +88,7 @@ fn check_fetched(
     let ((group, partition), commits) = (key, model.commits(key));
     let report = |kind, scopes: Vec<Scope>, description: String| {
         Anomaly::new(kind, scopes, format!("group {group}, {partition}: OffsetFetch returned {description}"))
+            .in_offsets_of(group)
             .in_log(model.log_of(partition))
     };
     let later =
@@ -143,12 +148,12 @@ impl Check for CommittedOffsetsDurable {
                         let summary = format!(
                             "group {group}, {partition}: OffsetFetch returned {offset}, which was committed for a deleted topic; expected no offset"
                         );
-                        findings.violation(Violation::detected_at(
-                            event,
-                            model,
-                            model.log_of(partition),
-                            summary,
-                        ));
+                        let violation =
+                            Violation::detected_at(event, model, model.log_of(partition), summary);
+                        findings.violation(Violation {
+                            is_about_stored_offset: true,
+                            ..violation.in_group(group)
+                        });
                     }
                 }
             }
@@ -225,7 +230,8 @@ impl Check for CommitsBehindReads {
             let scopes = scopes
                 .filter(|_| log.is_some_and(|log| *offset <= model.log(log).max_high_watermark))
                 .map(|subject| subject.at(first));
-            findings.anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, summary).in_log(log));
+            findings
+                .anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, summary).in_group(group).in_log(log));
         }
     }
 

@@ -75,7 +75,9 @@ impl Check for HeartbeatFencing {
                 let summary = format!(
                     "group {group}: a heartbeat of {member} in epoch {epoch} is accepted, {expected}"
                 );
-                findings.violation(Violation::detected_at(event, model, model.offsets_log(group), summary));
+                findings.violation(
+                    Violation::detected_at(event, model, model.offsets_log(group), summary).in_group(group),
+                );
             }
             _ => {}
         }
@@ -171,7 +173,9 @@ impl Check for RevocationsBounded {
                             (event.at - revocation.since).as_millis(),
                             config.groups[&**group].rebalance_timeout.as_millis()
                         );
-                        findings.violation(Violation::detected_at(event, model, step.log, summary));
+                        findings.violation(
+                            Violation::detected_at(event, model, step.log, summary).in_group(group),
+                        );
                     }
                 }
             }

@@ -168,7 +168,8 @@ impl GroupReadsAll {
                 ),
             };
             let scopes = Scope::of_unread_by(group, log, first..gap.end, is_read_committed);
-            let anomaly = Anomaly::new(AnomalyKind::Unread, scopes, summary).at(log, first..gap.end);
+            let anomaly =
+                Anomaly::new(AnomalyKind::Unread, scopes, summary).in_group(group).at(log, first..gap.end);
             findings.anomaly(with_skip_event(anomaly.counting_readable(is_read_committed), jump, state));
         }
     }

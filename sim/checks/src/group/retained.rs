@@ -102,7 +102,9 @@ impl Check for GroupKeepsPartitions {
                         "group {group}: {} lost {revoked}, which is still in its target assignment",
                         member.member
                     );
-                    findings.violation(Violation::detected_at(event, model, model.log_of(&revoked), summary));
+                    findings.violation(
+                        Violation::detected_at(event, model, model.log_of(&revoked), summary).in_group(group),
+                    );
                 }
             }
             _ => {}

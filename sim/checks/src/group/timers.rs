@@ -74,12 +74,9 @@ impl Check for SessionsLegal {
                         elapsed.as_millis(),
                         session.as_millis()
                     );
-                    findings.violation(Violation::detected_at(
-                        event,
-                        model,
-                        model.offsets_log(name),
-                        summary,
-                    ));
+                    findings.violation(
+                        Violation::detected_at(event, model, model.offsets_log(name), summary).in_group(name),
+                    );
                 }
             }
             _ => {}

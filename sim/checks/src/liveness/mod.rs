@@ -144,7 +144,12 @@ fn stalled(
         fault: None,
         event: end.event,
         at: started,
+        partition: None,
         description: "the settle phase begins".to_owned(),
     };
-    Anomaly::new(AnomalyKind::Stalled, scopes, summary).with_evidence([begins])
+    let group = scopes.first().and_then(|scope| match &scope.subject {
+        Subject::Group(group) => Some(group.to_string()),
+        _ => None,
+    });
+    Anomaly { group, ..Anomaly::new(AnomalyKind::Stalled, scopes, summary).with_evidence([begins]) }
 }

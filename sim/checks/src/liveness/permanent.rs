@@ -62,7 +62,8 @@ mod tests {
                 trace.world(2, WorldEvent::Started { incarnation: n }).wait(ms);
                 trace.world(2, WorldEvent::FaultFired { id, n, kind, what, targets: vec![host] });
             }
-            trace.world(2, WorldEvent::OutOfService { host, failure: Some("crash loop".to_owned()) });
+            let failure = engine::trace::HostFailure::CrashLoop { error: ProcessExit::PROBE.to_owned() };
+            trace.world(2, WorldEvent::OutOfService { host, failure: Some(failure) });
             let end = crate::EndOfRun { settle_started: None, ..trace.end() };
             assert_eq!(trace.verdict_at(&end, "liveness").result, expected, "{ms} ms");
         }

@@ -171,6 +171,7 @@ fn report_missing(
                 fault: None,
                 event: acked,
                 at,
+                partition: None,
                 description: format!("offsets {base}..{end} of {partition} are acknowledged"),
             },
             false => ContributingEvent::event(event, format!("{name} leads epoch {epoch}")),

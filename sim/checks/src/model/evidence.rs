@@ -20,12 +20,14 @@ pub struct EvidenceStep {
     pub state: StepState,
     /// The fault firing, as `id#n`, if a fault caused the event.
     pub fault: Option<String>,
+    /// The name of the fault that this step injects, which a witness shows after the description.
+    pub label: Option<String>,
 }
 
 impl EvidenceStep {
     /// Returns a step that has only a description, without epochs, offsets or a fault.
     pub fn new(event: u64, at: Instant, host: Option<HostId>, description: String) -> EvidenceStep {
-        EvidenceStep { event, at, host, description, state: StepState::default(), fault: None }
+        EvidenceStep { event, at, host, description, state: StepState::default(), fault: None, label: None }
     }
 }
 
@@ -53,6 +55,8 @@ pub struct ContributingEvent {
     pub event: u64,
     /// The simulated time of the event.
     pub at: Instant,
+    /// The partition that the event is about, if the description does not name it.
+    pub partition: Option<broker::ids::TopicPartition>,
     /// A description of the event.
     pub description: String,
 }
@@ -60,7 +64,7 @@ pub struct ContributingEvent {
 impl ContributingEvent {
     /// Refers to an event that is not a fault.
     pub fn event(event: &TraceEvent, description: String) -> ContributingEvent {
-        ContributingEvent { fault: None, event: event.event, at: event.at, description }
+        ContributingEvent { fault: None, event: event.event, at: event.at, partition: None, description }
     }
 
     /// Refers to the `n`-th firing of the fault `id`.

@@ -4,7 +4,7 @@ use broker::ids::NodeId;
 use broker::time::Duration;
 use broker::trace::{Load, Observation};
 use engine::plan::HostId;
-use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use engine::trace::{EventData, HostFailure, StopKind, TraceEvent, WorldEvent};
 use reports::model::ProcessExit;
 
 use super::{ContributingEvent, LogModel, Model};
@@ -18,7 +18,7 @@ pub struct OutOfService {
     /// The fault or event that took the host out of service.
     pub since: ContributingEvent,
     /// The failure that keeps the host down, unless the scenario removed it.
-    pub failure: Option<String>,
+    pub failure: Option<HostFailure>,
 }
 
 /// The reason why a partition never accepts writes again.

@@ -16,11 +16,6 @@ impl StepFormatter<'_> {
         record_name(self.plan, value)
     }
 
-    /// Describes a fault firing, followed by the fault's name.
-    pub fn fault(&self, description: &str, id: &str, n: u32) -> String {
-        format!("{description} ({})", firing(id, n))
-    }
-
     /// Describes the end of a fault.
     pub fn healed(&self, id: &str, n: u32) -> String {
         format!("{} is over", firing(id, n))
@@ -153,7 +148,8 @@ pub fn record_name(plan: &Plan, value: Value) -> String {
     }
 }
 
-fn firing(id: &str, n: u32) -> String {
+/// Returns the name of one injection of a fault. The first one has no number.
+pub(super) fn firing(id: &str, n: u32) -> String {
     if n > 1 { format!("{id}#{n}") } else { id.to_owned() }
 }
 

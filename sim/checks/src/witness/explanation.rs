@@ -179,8 +179,15 @@ impl<'a> Selector<'a> {
         fault: Option<String>,
     ) {
         let TraceEvent { event, at, host, .. } = &self.trace[at];
-        let step =
-            EvidenceStep { event: *event, at: *at, host: *host, description, state: step_state, fault };
+        let step = EvidenceStep {
+            event: *event,
+            at: *at,
+            host: *host,
+            description,
+            state: step_state,
+            fault,
+            label: None,
+        };
         self.picked.push((kind, step));
     }
 
@@ -275,9 +282,14 @@ impl<'a> Selector<'a> {
         if !is_in_window || is_irrelevant || !firing.targets_any(&self.hosts) {
             return;
         }
-        let (text, fault) = (self.describe.fault(description, id, n), format!("{id}#{n}"));
         self.included_firings.insert(at);
-        self.pick(EvidenceKind::Fault, at, text, StepState::default(), Some(fault));
+        let event = &self.trace[at];
+        let step = EvidenceStep {
+            fault: Some(format!("{id}#{n}")),
+            label: Some(super::describe::firing(id, n)),
+            ..EvidenceStep::new(event.event, event.at, event.host, description.to_owned())
+        };
+        self.picked.push((EvidenceKind::Fault, step));
     }
 
     fn healed(&mut self, at: usize, id: &str, n: u32) {
@@ -487,6 +499,7 @@ impl<'a> Selector<'a> {
             description: (*summary).to_owned(),
             state: step_state,
             fault: None,
+            label: None,
         };
         self.picked.push((EvidenceKind::Finding, step));
     }

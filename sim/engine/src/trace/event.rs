@@ -1,14 +1,53 @@
 //! The types of event in a run.
 
+use std::fmt;
+use std::hash::{Hash, Hasher};
+
 use broker::ids::LogId;
 use broker::io::ExitReason;
 use broker::time::Instant;
 use broker::trace::{BatchSummary, Observation};
 use broker::wire::ApiKey;
+use reports::model::ProcessExit;
 use scenarios::model::CrashMode;
 
 use crate::history::{HistoryEvent, Value};
 use crate::plan::HostId;
+
+/// The failure that keeps a host out of service. Each `error` is a [`ProcessExit::error`].
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum HostFailure {
+    /// The process fails again after each restart.
+    CrashLoop { error: String },
+    /// The process exited and is not restarted.
+    Exit { error: String },
+    /// A fault crashed the process, and it is not restarted.
+    Crash,
+}
+
+impl HostFailure {
+    /// Returns whether the liveness probe caused the last exit.
+    pub fn is_probe_kill(&self) -> bool {
+        matches!(self, Self::CrashLoop { error } | Self::Exit { error } if error == ProcessExit::PROBE)
+    }
+}
+
+impl fmt::Display for HostFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::CrashLoop { error } => write!(f, "crash loop ({error})"),
+            Self::Exit { error } => write!(f, "no restart after its exit ({error})"),
+            Self::Crash => f.write_str("no restart after its crash"),
+        }
+    }
+}
+
+/// Hashes the message, which is what the fingerprints of saved runs include.
+impl Hash for HostFailure {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.to_string().hash(state);
+    }
+}
 
 /// The reason why a machine stopped.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -75,7 +114,7 @@ pub enum WorldEvent {
     BufferLost { values: Vec<Value> },
     /// The settle phase does not bring this host back: a permanent fault keeps it down, paused or isolated, or
     /// it is not restarted after the `failure`.
-    OutOfService { host: HostId, failure: Option<String> },
+    OutOfService { host: HostId, failure: Option<HostFailure> },
 }
 
 /// One event of a run.

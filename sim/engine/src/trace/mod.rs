@@ -16,6 +16,6 @@ mod hashing;
 
 pub use blocked::Blocked;
 pub use cluster::{Broker, Cluster, CommittedMetadata, HostState};
-pub use event::{EventData, StopKind, TraceEvent, WorldEvent};
+pub use event::{EventData, HostFailure, StopKind, TraceEvent, WorldEvent};
 pub use fingerprint::{Checkpoint, Fingerprint};
 pub use scenarios::model::CrashMode;

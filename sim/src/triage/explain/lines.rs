@@ -118,17 +118,15 @@ fn evidence_steps(
 /// symptom concerns a group; position resets if records are unread; failed sends if records are failed or
 /// duplicated.
 fn client_steps(context: &ExplainContext<'_>) -> Vec<Step> {
-    let sentence = context.symptom.summary();
-    let (anomaly, place) = (context.symptom.anomaly(), context.symptom.explain_query().partition);
+    let symptom = context.symptom;
+    let (anomaly, place) = (symptom.anomaly(), symptom.explain_query().partition);
     let is_about = |event: &&TraceEvent| match &event.data {
         EventData::Client(
             HistoryEvent::GroupAssigned { group, .. } | HistoryEvent::GroupRevoked { group, .. },
         )
-        | EventData::Node(Observation::GroupTarget { group, .. }) => {
-            sentence.contains(&format!("group {group}"))
-        }
+        | EventData::Node(Observation::GroupTarget { group, .. }) => symptom.is_about_group(group),
         EventData::Node(Observation::OffsetCommitAccepted { group, partition, .. }) => {
-            sentence.contains(&format!("group {group}, {partition}"))
+            symptom.is_about_stored_offset() && symptom.is_about_group(group) && place == Some(partition)
         }
         EventData::Client(HistoryEvent::Positioned { partition, .. }) => {
             anomaly == Some(Anomaly::Unread) && place == Some(partition)

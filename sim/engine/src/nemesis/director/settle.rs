@@ -8,7 +8,7 @@ use scenarios::model::{FaultAction, Heal, PhaseKind};
 use super::Director;
 use crate::nemesis::{ClusterView, heal};
 use crate::plan::HostId;
-use crate::trace::WorldEvent;
+use crate::trace::{HostFailure, WorldEvent};
 use crate::world::Control;
 
 /// How long after the last progress a client or replica still counts as making progress. Source: ours.
@@ -90,11 +90,11 @@ impl Director {
         hosts.dedup();
         for host in hosts.into_iter().filter(|host| !view.is_out_of_service(*host)) {
             let failure = self.exits.last_of(host).map(|exit| match exit.crash_loop {
-                true => format!("crash loop ({})", exit.error),
-                false => format!("no restart after its exit ({})", exit.error),
+                true => HostFailure::CrashLoop { error: exit.error.clone() },
+                false => HostFailure::Exit { error: exit.error.clone() },
             });
             let is_given_up = self.supervisors.get(&host).is_some_and(|one| one.has_given_up());
-            let failure = failure.or(is_given_up.then(|| "no restart after its crash".to_owned()));
+            let failure = failure.or(is_given_up.then_some(HostFailure::Crash));
             self.pending_events.push(WorldEvent::OutOfService { host, failure });
         }
     }
