@@ -173,6 +173,16 @@ pub struct Scope {
 }
 
 impl Subject {
+    /// Returns whether this is a client or a group that must make progress even without a metadata quorum.
+    pub(crate) fn works_without_controller(&self, model: &crate::Model) -> bool {
+        let host = match self {
+            Subject::Client(host) => Some(host),
+            Subject::Group(name) => model.config().groups[&**name].members.first(),
+            _ => None,
+        };
+        host.is_some_and(|host| !model.needs_controller(*host))
+    }
+
     /// Returns the scope of this range of the subject.
     pub fn over(self, range: Range<i64>) -> Scope {
         Scope { subject: self, range, epoch: None }

@@ -371,6 +371,8 @@ pub struct CheckerConfig {
     pub has_lossy_network: bool,
     /// The longest usual round-trip time of the network, without faults.
     pub round_trip: Duration,
+    /// For each consumer, how long its own settings can delay its first records.
+    pub first_fetch_delays: BTreeMap<HostId, Duration>,
     /// The longest that the run can take, in simulated time.
     pub time_limit: Duration,
     /// How many of the newest records of each partition are always tracked individually. Older ones may be

@@ -146,6 +146,7 @@ pub fn config() -> CheckerConfig {
         max_clock_loss: Duration::ZERO,
         permanent_faults: BTreeMap::new(),
         clock_faults: Default::default(),
+        first_fetch_delays: Default::default(),
         unclean_by_default: false,
         unclean_requests: BTreeMap::new(),
         quorum_fetch_timeout: Duration::from_secs(2),

@@ -144,6 +144,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         max_clock_loss: clocks.loss,
         permanent_faults: permanent_faults(plan),
         clock_faults: clock_faults(plan),
+        first_fetch_delays: btree_map(plan.first_fetch_delays()),
         has_compaction: has_compaction(plan),
         has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
             || plan.members.iter().any(|member| member.stream.is_some()),

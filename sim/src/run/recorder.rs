@@ -269,6 +269,10 @@ impl Observer for Recorder {
         self.record(at, host, data);
     }
 
+    fn backoff(&mut self, host: HostId, end: Instant) {
+        self.nemesis.on_backoff(host, end);
+    }
+
     fn after_step(&mut self, control: &mut dyn Control) {
         self.update_blocked(control.now());
         let change = self.view.take_change();

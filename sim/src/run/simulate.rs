@@ -203,7 +203,7 @@ pub(super) fn build_outcome(
         is_drained: end_reason == EndReason::Settled
             && (is_settled || recorder.nemesis.is_unsettled_by_cause())
             && recorder.view.drained_except_blocked(),
-        settle_started: settle.filter(|_| !is_cut_short && !is_quorum_lost).map(|phase| phase.start),
+        settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
         at: end.at,
         reason: unsettled.first().cloned().unwrap_or_else(|| end_reason.to_string()),
         logs: Arc::new(logs),
@@ -260,7 +260,7 @@ pub(super) fn build_outcome(
 fn liveness_warning(unsettled: Option<&String>) -> String {
     let state = unsettled.map(|state| format!(" (at the end, {state})")).unwrap_or_default();
     format!(
-        "the liveness checks for a healed cluster were not applied, because the metadata quorum is lost{state}"
+        "the liveness checks for a healed cluster were applied only to clients that do not need the lost metadata quorum{state}"
     )
 }
 

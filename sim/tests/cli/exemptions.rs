@@ -17,6 +17,58 @@ fn a_lost_quorum_does_not_explain_a_controller_that_stays_active() {
     assert_caught(&text, "K05", "quorum-progress");
 }
 
+const LONG_BACKOFF: &str = "config.retry.backoff.ms = 120000\nconfig.retry.backoff.max.ms = 120000\n";
+
+/// Returns a group whose only member crashes, and reads again once its old session has expired.
+fn restarted_member(keys: &str) -> String {
+    group(&format!("config.session.timeout.ms = 6000\n{keys}")) + &fault("crash = 'client(g-0)'\nfor = '2s'")
+}
+
+#[test]
+fn a_lost_quorum_explains_a_stalled_group_only_if_it_needs_a_controller() {
+    let tables = restarted_member("") + &fault("crash = 'controllers'\nfor = 'forever'");
+    let text = with_controllers(&scenario("", &tables), 1);
+    assert_has(&run(&text, 1), &["PERMITTED", "the metadata quorum stays unavailable"]);
+    assert_caught(&text, "C11", "groups-converge");
+    assert_caught(&text, "C11", "liveness");
+    assert_has(&run(&(text + &fault("crash = 'broker(0)'\nfor = '1s'")), 1), &["PERMITTED"]);
+}
+
+#[test]
+fn a_liveness_probe_explains_a_crash_loop_only_if_the_member_had_no_time_to_join() {
+    let policy = "[[restart_policy]]\ntarget = 'members(g)'\nprobe = { period = '5s' }";
+    let text = scenario("", &(restarted_member("") + policy));
+    assert_has(&run(&text, 0), &["PASS"]);
+    assert_caught(&text, "C11", "liveness");
+    assert_has(&run(&text.replace("'5s'", "'1s'"), 1), &["PERMITTED", "crash loop (liveness probe)"]);
+}
+
+#[test]
+fn a_long_backoff_that_is_over_does_not_explain_a_stall() {
+    let text = scenario("", &restarted_member(LONG_BACKOFF).replace("'12s'", "'130s'"));
+    assert_has(&run(&text, 0), &["PASS", "group g made no progress"]);
+    assert_caught(&text, "C11", "groups-converge");
+}
+
+#[test]
+fn a_long_backoff_does_not_explain_a_stall_of_another_group() {
+    let other = group(&LONG_BACKOFF.replace("120000", "400000")).replace("'g'", "'other'");
+    let text = scenario("", &(restarted_member("") + &other + "config.session.timeout.ms = 6000"));
+    assert_has(&run(&text, 0), &["PASS", "group other made no progress"]);
+    assert_caught(&text, "C11", "groups-converge");
+}
+
+#[test]
+fn a_long_backoff_of_a_consumer_does_not_explain_a_member_that_stays_fenced() {
+    let museum = include_str!("../../../scenarios/museum/G12-reject-epoch-zero.toml");
+    let lines = museum.lines().take_while(|line| !line.starts_with("[checks"));
+    let text = lines.filter(|line| !line.starts_with("defects")).collect::<Vec<_>>().join("\n")
+        + "\n[[consumer]]\ntopic = 'orders'\nconfig.auto.offset.reset = 'earliest'\n"
+        + LONG_BACKOFF;
+    assert_has(&run(&text, 0), &["PASS"]);
+    assert_caught(&text, "G12", "groups-converge");
+}
+
 #[test]
 fn a_member_with_a_refused_config_does_not_explain_a_stall_of_its_group() {
     let tables = group("config.session.timeout.ms = 6000")

@@ -91,13 +91,13 @@ impl Causes {
             all.extend(self.group_blocks(&name.as_str().into(), spec, &all, model));
         }
         all.extend(self.poison.blocks().chain(self.deployments.blocks(model)).map(Blocking::permanent));
-        // After the groups, because the other members must take over from one that stays down.
-        all.extend(permanent::host_blocks(model));
         for (key, taint) in &self.groups.stuck {
             let is_over = matches!(taint.cause, Cause::TopicReplaced(_, Carryover::LeaderEpoch))
                 && !model.is_below_deleted_topic_epoch(&key.1);
             all.extend((!is_over).then(|| Blocking::permanent(taint.clone())));
         }
+        // After the groups, because the other members must take over from one that stays down.
+        all.extend(permanent::host_blocks(&all, model));
         all
     }
 

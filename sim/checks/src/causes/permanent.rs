@@ -8,7 +8,7 @@ use engine::plan::HostId;
 use super::Taint;
 use super::blocked::Blocking;
 use super::cause::{BlockReason, Cause, HostLoss};
-use crate::anomaly::{Scope, Subject};
+use crate::anomaly::{Reader, Scope, Subject};
 use crate::model::{LogModel, Model, PermanentOutage};
 
 /// The longest `delivery.timeout.ms` that the settle phase waits out for a partition that cannot recover.
@@ -71,16 +71,29 @@ pub(super) fn partition_blocks(model: &Model) -> Vec<Blocking> {
     all
 }
 
+/// Returns whether a block keeps this client from reading.
+fn stops_reader(block: &Blocking, host: HostId, model: &Model) -> bool {
+    match &block.taint.scope.subject {
+        Subject::Client(client) => *client == host,
+        Subject::Group(name) | Subject::Reads(_, Reader::Group(name)) => {
+            model.config().group_of(host) == Some(&**name)
+        }
+        Subject::Reads(log, _) => model.topics_read_by(host).contains(&&*model.log(*log).id.partition.topic),
+        _ => false,
+    }
+}
+
 /// Returns the hosts that are out of service, the groups that have no member or coordinator left, and a lost
-/// quorum, without which any client may be blocked.
-pub(super) fn host_blocks(model: &Model) -> Vec<Blocking> {
+/// quorum with the clients that need it. One of the `known` blocks can be why a probe keeps killing a client.
+pub(super) fn host_blocks(known: &[Blocking], model: &Model) -> Vec<Blocking> {
     let (config, mut all) = (model.config(), Vec::new());
     if model.out_of_service().next().is_none() {
         return all;
     }
     let of_host = |host: HostId| {
-        let (_, state) =
-            model.out_of_service().find(|(other, _)| *other == host && !model.fails_without_reason(host))?;
+        let has_reason =
+            !model.fails_without_reason(host) || known.iter().any(|block| stops_reader(block, host, model));
+        let (_, state) = model.out_of_service().find(|(other, _)| *other == host && has_reason)?;
         let loss = state
             .failure
             .clone()
@@ -92,7 +105,8 @@ pub(super) fn host_blocks(model: &Model) -> Vec<Blocking> {
         let hosts =
             config.producers.iter().map(|one| one.host).chain(config.consumers.iter().map(|one| one.host));
         let groups = config.groups.keys().map(|name| Subject::Group(name.as_str().into()));
-        let clients = hosts.map(Subject::Client).chain(groups);
+        let clients =
+            hosts.map(Subject::Client).chain(groups).filter(|client| !client.works_without_controller(model));
         all.extend(clients.map(|client| Blocking::temporary(quorum.derive(client.whole()))));
         all.push(Blocking::permanent(quorum));
     }

@@ -120,6 +120,11 @@ fn report_if_unmet(
     findings: &mut Findings,
 ) {
     let Some(started) = end.settle_started else { return };
+    if model.is_quorum_lost_permanently()
+        && !scopes.iter().any(|scope| scope.subject.works_without_controller(model))
+    {
+        return;
+    }
     findings.examined += 1;
     let Some((since, description)) = problem else { return findings.evaluations += 1 };
     let waited = end.at - since.max(started);

@@ -23,7 +23,9 @@ pub struct Liveness {
 impl Liveness {
     /// Reports the records that running consumers have not read.
     fn check_consumers(&self, end: &EndOfRun, started: Instant, model: &Model, findings: &mut Findings) {
-        for consumer in model.config().consumers.iter().filter(|consumer| model.is_running(consumer.host)) {
+        let is_quorum_lost = model.is_quorum_lost_permanently();
+        let must_read = |host| model.is_running(host) && !(is_quorum_lost && model.needs_controller(host));
+        for consumer in model.config().consumers.iter().filter(|consumer| must_read(consumer.host)) {
             for (index, log) in model.logs().filter(|(_, log)| consumer.reads(&log.id.partition)) {
                 let next = self.read.get(&(consumer.host, log.id.partition.clone())).copied().unwrap_or(0);
                 let (offsets, is_read_committed) =
@@ -69,6 +71,19 @@ impl Liveness {
     }
 }
 
+/// Returns whether a run that has lost its quorum must still settle: some client can work, and no transaction
+/// or re-created topic may be waiting for a controller.
+fn must_settle_without_quorum(model: &Model) -> bool {
+    let config = model.config();
+    let members = config.groups.values().flat_map(|group| group.members.iter().copied());
+    let mut readers = config.consumers.iter().map(|one| one.host).chain(members);
+    let mut writers = config.producers.iter().filter(|one| one.transactional_id.is_some());
+    readers.any(|host| !model.needs_controller(host))
+        && !writers.any(|one| model.needs_controller(one.host))
+        && config.topic_deletions.is_empty()
+        && !config.has_streams()
+}
+
 impl Check for Liveness {
     fn interest(&self) -> Interest {
         Interest::POLLED.and(Interest::OTHER_CLIENT).and(Interest::STOPPED)
@@ -99,6 +114,9 @@ impl Check for Liveness {
         if model.has_impairment() {
             // The other checks report the conditions that do not depend on an impaired host.
             findings.skip(1, IMPAIRED);
+            return self.check_consumers(end, started, model, findings);
+        }
+        if model.is_quorum_lost_permanently() && !must_settle_without_quorum(model) {
             return self.check_consumers(end, started, model, findings);
         }
         let mut report = |description: String| {

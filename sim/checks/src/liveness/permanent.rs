@@ -11,7 +11,9 @@ use crate::{Findings, Model, WHOLE_TOPIC};
 /// unwritable.
 pub(super) fn report_unavailable(model: &Model, findings: &mut Findings) {
     let clients = model.out_of_service().filter(|(host, _)| model.node_of(*host).is_none());
-    let killed = clients.filter(|(host, _)| model.was_killed_by_probe(*host)).count();
+    let killed = clients
+        .filter(|(host, _)| model.was_killed_by_probe(*host) && !model.fails_without_reason(*host))
+        .count();
     findings.skip(
         killed as u64,
         "a liveness probe killed a client, so it is unknown whether the client would have recovered",

@@ -39,7 +39,11 @@ pub struct Client {
     /// The event and time at which this incarnation last received each error from a fault.
     pub injected: VecMap<String, (u64, Instant)>,
     /// The time of the last poll that returned records.
-    polled_at: Instant,
+    pub(super) polled_at: Instant,
+    /// The time at which the client last started.
+    pub(super) started_at: Instant,
+    /// The time at which the client last stopped.
+    pub(super) stopped_at: Option<Instant>,
     /// The time that the client took to process the records of its last processed poll.
     processing_time: Duration,
     transaction_began: Instant,
@@ -158,6 +162,7 @@ impl Clients {
             WorldEvent::Started { .. } => {
                 (client.started, client.active_at, client.last_partition) = (event.event, event.at, None);
                 (client.last_sent_at, client.transactional_id_used) = (event.at, event.at);
+                client.started_at = event.at;
                 client.acked.clear();
                 client.injected.clear();
             }
@@ -167,6 +172,7 @@ impl Clients {
             WorldEvent::Stopped { kind } if *kind != StopKind::End => {
                 (client.in_flight, client.pending, client.processing_time) =
                     (0, VecMap::new(), Duration::ZERO);
+                client.stopped_at = Some(event.at);
                 client.unassign(|_| false);
             }
             _ => {}

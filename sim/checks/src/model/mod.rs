@@ -26,6 +26,7 @@ mod cluster;
 mod commits;
 mod compacted;
 mod data_work;
+mod dependencies;
 mod disturbances;
 mod evidence;
 mod faults;

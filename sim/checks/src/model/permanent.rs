@@ -33,7 +33,7 @@ pub enum PermanentOutage {
 }
 
 impl Model {
-    /// Notes whether a node that exits or is killed by its probe should have been serving. Call it before the
+    /// Notes whether a process that exits or is killed by its probe should have been working. Call it before the
     /// event changes the model.
     pub(super) fn track_failures(&mut self, event: &TraceEvent) {
         let Some(id) = event.host else { return };
@@ -47,10 +47,14 @@ impl Model {
                 self.hosts[index].was_killed_by_probe = true;
                 let ready = self.undisturbed_since().max(self.hosts[index].recovered_at);
                 let allowed = self.config.broker_session_timeout + STARTUP_TIME;
-                self.is_running(id) && ready.is_some_and(|ready| event.at > ready + allowed)
+                self.is_running(id)
+                    && match self.node_of(id) {
+                        Some(_) => ready.is_some_and(|ready| event.at > ready + allowed),
+                        None => self.is_poll_overdue(id),
+                    }
             }
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { .. } }) => {
-                !kind.is_controlled_shutdown()
+                self.node_of(id).is_some() && !kind.is_controlled_shutdown()
             }
             EventData::World(WorldEvent::Started { .. }) => {
                 if let Some(host) = self.hosts.get_mut(index) {
@@ -60,14 +64,12 @@ impl Model {
             }
             _ => return,
         };
-        if self.node_of(id).is_some() {
-            let is_healthy = self.undisturbed_since().is_some() && self.cluster.controller().is_some();
-            let failures = &mut self.hosts[index].unexplained_failures;
-            *failures = if is_overdue && is_healthy { *failures + 1 } else { 0 };
-        }
+        let is_healthy = self.undisturbed_since().is_some() && self.cluster.controller().is_some();
+        let failures = &mut self.hosts[index].unexplained_failures;
+        *failures = if is_overdue && is_healthy { *failures + 1 } else { 0 };
     }
 
-    /// Returns whether a node is in a crash loop that neither a fault nor its start-up explains.
+    /// Returns whether a process is in a crash loop that neither a fault nor its start-up explains.
     pub fn fails_without_reason(&self, host: HostId) -> bool {
         self.hosts.get(host.0 as usize).is_some_and(|host| host.unexplained_failures >= 2)
     }

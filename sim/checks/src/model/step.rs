@@ -24,7 +24,7 @@ pub struct Host {
     pub(super) appended_bytes: u64,
     /// The time at which the node's last log recovery was due to end.
     pub recovered_at: Option<Instant>,
-    /// The number of consecutive exits and liveness probe kills that neither a fault nor the node's start-up
+    /// The number of consecutive exits and liveness probe kills that neither a fault nor the host's start-up
     /// explains.
     pub(super) unexplained_failures: u32,
     /// Whether its liveness probe has killed it since its last start.

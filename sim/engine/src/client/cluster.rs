@@ -288,6 +288,7 @@ impl<T> Cluster<T> {
     /// Sends a Metadata request if a refresh is due.
     pub fn refresh(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
+        out.report_backoff(self.network.backoff_end().max(self.metadata.backoff_end()), now);
         if self.next_refresh().is_none_or(|at| at > now) {
             return;
         }

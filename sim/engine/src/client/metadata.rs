@@ -229,6 +229,11 @@ impl Metadata {
         Some(if self.needs_update { self.not_before } else { aged.max(self.not_before) })
     }
 
+    /// Returns the time until which the backoff delays a refresh that was requested or is due by age.
+    pub fn backoff_end(&self) -> Instant {
+        self.due_at().filter(|due| *due == self.not_before).unwrap_or(Instant::ZERO)
+    }
+
     /// Builds the next Metadata request and marks it as in flight.
     pub fn build_request(&mut self, now: Instant) -> MetadataRequest {
         self.is_in_flight = true;

@@ -157,6 +157,7 @@ pub struct Network<T> {
     peers: VecMap<NodeId, Peer<T>>,
     by_connection: VecMap<ConnectionId, NodeId>,
     next_connection: u64,
+    backoff_end: Instant,
     next_correlation: i32,
     transaction_version: i16,
     rng: ChaCha8Rng,
@@ -172,6 +173,7 @@ impl<T> Network<T> {
             peers: VecMap::new(),
             by_connection: VecMap::new(),
             next_connection: 0,
+            backoff_end: Instant::ZERO,
             next_correlation: 0,
             transaction_version: 0,
             rng,
@@ -230,6 +232,11 @@ impl<T> Network<T> {
     pub fn is_unavailable(&self, node: NodeId, now: Instant) -> bool {
         let state = self.peers.get(&node).map(|peer| &peer.state);
         matches!(state, Some(State::Down { retry_at }) if *retry_at > now)
+    }
+
+    /// Returns the latest end of any reconnect backoff so far.
+    pub fn backoff_end(&self) -> Instant {
+        self.backoff_end
     }
 
     /// Returns whether there is an open connection to this node.
@@ -389,8 +396,9 @@ impl<T> Network<T> {
         let (State::Up { connection } | State::Connecting { connection, .. }) = peer.state else { return };
         self.by_connection.remove(&connection);
         peer.failures = peer.failures.saturating_add(1);
-        peer.state =
-            State::Down { retry_at: now + self.settings.reconnect.after(peer.failures, &mut self.rng) };
+        let retry_at = now + self.settings.reconnect.after(peer.failures, &mut self.rng);
+        peer.state = State::Down { retry_at };
+        self.backoff_end = self.backoff_end.max(retry_at);
         for request in peer.in_flight.drain(..) {
             events.push(NetworkEvent::Finished { node, tag: request.tag, result: Err(reason) });
         }

@@ -110,6 +110,12 @@ fn apply_outputs(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind
             Effect::Halt { reason } => stop = Some(StopKind::Halt { reason }),
         }
     }
+    if let Some(end) = out.backoff_end.take()
+        && let Some(observer) = &mut sim.observer
+    {
+        let end = sim.core.hosts[host as usize].clock.to_world_time(end).map_or(at, Instant);
+        observer.backoff(HostId(host), end);
+    }
     for mut event in out.history.drain(..) {
         // Convert times from the client's clock to world time.
         if let HistoryEvent::Throttled { until: time } | HistoryEvent::OffsetsFetched { sent_at: time, .. } =

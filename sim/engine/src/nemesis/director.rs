@@ -1,5 +1,6 @@
 //! Advances a run through its phases and injects faults when they are due.
 
+mod backoffs;
 mod restarts;
 mod results;
 mod settle;
@@ -40,6 +41,7 @@ pub struct Director {
     rolling: Vec<RollingRestart>,
     /// The hosts that have a restart policy.
     supervisors: VecMap<HostId, Supervisor>,
+    backoffs: backoffs::LongBackoffs,
     probe_kills: u32,
     exits: ExitLog,
     /// The faults that the settle phase kept, undid or cut short.
@@ -101,6 +103,7 @@ impl Director {
             expiries: Vec::new(),
             rolling: Vec::new(),
             supervisors: Supervisor::all(plan),
+            backoffs: backoffs::LongBackoffs::new(plan),
             probe_kills: 0,
             exits: ExitLog::default(),
             operations: Operations::default(),
@@ -212,7 +215,8 @@ impl Director {
                 settle.is_some_and(|settle| now < self.settle_deadline(settle.start));
             self.ended_while_progressing = settle.is_some_and(|settle| {
                 now < self.progress_deadline()
-                    || now.0 < settle.start.0.saturating_add(self.plan.long_waits_us())
+                    || now.0 < settle.start.0.saturating_add(self.plan.long_session_us())
+                    || !self.awaited_backoffs(settle.start, now).is_empty()
             });
             self.end_run(control);
         }
@@ -318,6 +322,7 @@ impl Director {
         };
         if phase.kind == PhaseKind::Settle {
             self.is_delivering = self.plan.producers.iter().any(|one| view.is_delivering(one.host));
+            self.wait_for_backoffs(view, record.start, now);
         }
         let passed = now.saturating_since(record.start);
         let is_past = |micros: u64| passed >= Duration::from_micros(micros);

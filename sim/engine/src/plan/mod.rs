@@ -33,6 +33,7 @@ mod replication_keys;
 mod sample;
 mod stream;
 mod transform;
+mod waits;
 
 pub use crate::config::KeyHash;
 pub use application::{PlannedTransactions, ProducerExit};

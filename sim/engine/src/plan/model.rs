@@ -6,7 +6,6 @@ use broker::collections::sort;
 use broker::config::BrokerConfig;
 use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;
-use broker::time::Duration;
 use scenarios::model::{
     Bound, ClientLibrary, ConfigMap, Data, Distribution, Expect, Field, Heal, Keys, Level, MachineProfile,
     PhaseEnd, PhaseKind, Ppm, Processing, SizeRange, Target, Timestamps,
@@ -378,25 +377,10 @@ impl Plan {
         self.config_of_first(|kind| matches!(kind, HostKind::Node { is_controller: true, .. }))
     }
 
-    /// Returns how long unusually high timeouts can delay the recovery, in microseconds. A restarted broker cannot
-    /// register until its session expires, and a consumer backs off before each retry. Values of up to 30 s give 0.
-    pub fn long_waits_us(&self) -> u64 {
-        /// A consumer may retry each of: metadata, finding its coordinator, joining, offsets and the fetch.
-        const RETRIES: u64 = 5;
-        let if_long = |time: Duration| {
-            if time > Duration::from_secs(30) {
-                u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
-            } else {
-                0
-            }
-        };
-        let members = self.members.iter().map(|one| &one.config.typed().consumer);
-        let consumers = self.consumers.iter().map(|one| one.config.typed()).chain(members);
-        let backoffs =
-            consumers.map(|one| one.retry_backoff.min(one.retry_backoff_max).max(one.reconnect_backoff));
-        let session = if_long(self.first_controller_config().session_timeout);
-        // The controller looks for expired sessions eight times in each session.
-        backoffs.max().map_or(0, if_long).saturating_mul(RETRIES).saturating_add(session + session / 8)
+    /// Returns the host and the consumer settings of every standalone consumer and group member.
+    pub fn consumer_configs(&self) -> impl Iterator<Item = (HostId, &ConsumerConfig)> {
+        let members = self.members.iter().map(|one| (one.host, &one.config.typed().consumer));
+        self.consumers.iter().map(|one| (one.host, one.config.typed())).chain(members)
     }
 
     fn config_of_first(&self, has_role: fn(&HostKind) -> bool) -> &BrokerConfig {

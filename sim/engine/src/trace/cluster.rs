@@ -79,6 +79,8 @@ impl Host {
 /// The state of machines, brokers, features and the active controller.
 #[derive(Debug, Clone)]
 pub struct Cluster {
+    /// The offset of the last committed record that changed the metadata.
+    pub last_change: Offset,
     nodes: Vec<Option<NodeId>>,
     host_of: VecMap<NodeId, HostId>,
     hosts: Vec<Host>,
@@ -103,6 +105,7 @@ impl Cluster {
             features: VecMap::new(),
             controller: None,
             forgotten_vote: None,
+            last_change: 0,
         }
     }
 
@@ -125,6 +128,7 @@ impl Cluster {
             (EventData::Node(Observation::MetadataCommitted { offset, record: data }), _) => {
                 let is_first_report = self.committed.is_first_report(*offset);
                 if is_first_report {
+                    self.last_change = self.last_change.max(*offset);
                     self.metadata(data);
                 }
                 return is_first_report;

@@ -12,6 +12,17 @@ pub struct Outputs {
     pub effects: Effects,
     /// The history events of the client on this machine, in order. Empty for nodes.
     pub history: Vec<HistoryEvent>,
+    /// The end of the longest backoff that the client is in, by its own clock.
+    pub backoff_end: Option<Instant>,
+}
+
+impl Outputs {
+    /// Reports that a backoff delays a request until `end`, unless that time has passed.
+    pub fn report_backoff(&mut self, end: Instant, now: Instant) {
+        if end > now {
+            self.backoff_end = self.backoff_end.max(Some(end));
+        }
+    }
 }
 
 /// A running state machine: a Kafka node or a client.

@@ -193,6 +193,9 @@ impl Consumer {
             self.retries.pop_first();
             self.changed.insert(number);
         }
+        if let Some(&(at, _)) = self.retries.first() {
+            out.report_backoff(at, now);
+        }
         let mut by_leader: VecMap<NodeId, Vec<i32>> = VecMap::new();
         for number in std::mem::take(&mut self.changed) {
             let Some(position) = self.positions.get(&number) else { continue };

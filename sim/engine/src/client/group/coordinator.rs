@@ -143,6 +143,7 @@ impl Coordinator {
         if self.node.is_none() && !self.is_finding && self.retry_at <= now {
             self.find(now, out);
         }
+        out.report_backoff(self.retry_at, now);
         self.cluster.refresh(now, out);
     }
 

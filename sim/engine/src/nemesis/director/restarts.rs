@@ -41,7 +41,7 @@ impl Director {
     /// A real supervisor never gives up. The run must end, so a crash loop counts as permanent once a process
     /// fails that was started after the settle timeout had passed without progress.
     pub(super) fn on_failure(&mut self, host: HostId, now: Instant) {
-        let timeout = Duration::from_micros(self.plan.settle_within_us);
+        let timeout = Duration::from_micros(self.plan.max_settle_us());
         let last_chance = self.settle_start().map(|start| start.max(self.last_progress.1) + timeout);
         let is_removed =
             self.active_faults.is_standby(host) || self.active_faults.is_stopped_permanently(host);

@@ -117,10 +117,15 @@ impl Director {
         self.last_load.1.map_or(end, |loaded| end.max(loaded + TIME_AFTER_LOAD))
     }
 
-    /// Returns the deadline of the settle phase that began at `start`. It is extended while clients and
+    /// Returns the deadline of the settle phase that began at `start`.
+    pub(super) fn settle_deadline(&self, start: Instant) -> Instant {
+        self.ordinary_deadline(start).max(self.backoffs.deadline)
+    }
+
+    /// Returns the settle deadline without the wait for long backoffs. It is extended while clients and
     /// replicas make progress, until producers' delivery timeouts expire, and until a broker whose controlled
     /// shutdown is not approved exits on its own. It counts from the last restart by a restart policy.
-    pub(super) fn settle_deadline(&self, start: Instant) -> Instant {
+    pub(super) fn ordinary_deadline(&self, start: Instant) -> Instant {
         let start = start.max(self.last_shutdown_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT));
         let probed =
             self.supervisors.values().map(|one| one.restart_time().unwrap_or(start) + one.startup_limit());
@@ -129,7 +134,7 @@ impl Director {
     }
 
     /// Returns how long the cluster may take to recover at the end of a run while nothing makes progress.
-    fn settle_timeout(&self) -> Duration {
+    pub(super) fn settle_timeout(&self) -> Duration {
         let delivery = if self.is_delivering { self.max_delivery_timeout } else { Duration::ZERO };
         self.max_processing_time + delivery + Duration::from_micros(self.plan.settle_within_us)
     }

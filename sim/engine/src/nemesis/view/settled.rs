@@ -73,6 +73,18 @@ impl ClusterView {
         self.is_drained(&self.blocked[1])
     }
 
+    /// Like [`ClusterView::drained_except_blocked`], but also ignores these consumers and their groups.
+    pub fn drained_except(&self, consumers: &[HostId]) -> bool {
+        let mut blocked = self.blocked[1].clone();
+        blocked.clients.extend(consumers.iter().copied());
+        for group in self.groups.iter().filter(|one| consumers.iter().any(|host| one.members.contains(host)))
+        {
+            blocked.groups.insert(group.name.clone());
+            blocked.clients.extend(group.members.iter().copied());
+        }
+        self.is_drained(&blocked)
+    }
+
     /// Sets the clients, groups and partitions that the end of the run does not wait for: those blocked
     /// permanently (index 0), and those blocked at present (index 1).
     pub fn set_blocked(&mut self, blocked: [Blocked; 2]) {

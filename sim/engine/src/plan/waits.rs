@@ -1,0 +1,54 @@
+//! How long the configured timeouts and backoffs can delay a recovery.
+
+use broker::time::Duration;
+
+use super::{HostId, Plan};
+use crate::config::ConsumerConfig;
+
+/// The longest session timeout or backoff that the ordinary settle timeout covers. Source: ours.
+const ORDINARY_WAIT: Duration = Duration::from_secs(30);
+/// A consumer may retry each of: metadata, finding its coordinator, joining, offsets and the fetch.
+const RETRIES: u32 = 5;
+
+fn first_backoff(config: &ConsumerConfig) -> Duration {
+    config.retry_backoff.min(config.retry_backoff_max).max(config.reconnect_backoff)
+}
+
+fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+impl Plan {
+    /// Returns how long a restarted broker may wait for its old session to expire, in microseconds. A session
+    /// timeout of up to 30 s gives 0.
+    pub fn long_session_us(&self) -> u64 {
+        let session = self.first_controller_config().session_timeout;
+        // The controller looks for expired sessions eight times in each session.
+        if session > ORDINARY_WAIT { micros(session + session / 8) } else { 0 }
+    }
+
+    /// Returns the consumers with a backoff above 30 s, each with the most that its backoffs may delay its
+    /// recovery, in microseconds.
+    pub fn long_backoffs_us(&self) -> impl Iterator<Item = (HostId, u64)> {
+        self.consumer_configs()
+            .filter(|(_, config)| first_backoff(config) > ORDINARY_WAIT)
+            .map(|(host, config)| (host, micros(first_backoff(config).saturating_mul(RETRIES))))
+    }
+
+    /// Returns the largest of [`Plan::long_backoffs_us`], or 0.
+    pub fn longest_backoffs_us(&self) -> u64 {
+        self.long_backoffs_us().map(|(_, time)| time).max().unwrap_or(0)
+    }
+
+    /// Returns the settle timeout if every long backoff is taken, in microseconds.
+    pub fn max_settle_us(&self) -> u64 {
+        self.settle_within_us.saturating_add(self.longest_backoffs_us())
+    }
+
+    /// Returns for each consumer how long its backoffs and `fetch.max.wait.ms` can delay its first records.
+    pub fn first_fetch_delays(&self) -> impl Iterator<Item = (HostId, Duration)> {
+        self.consumer_configs().map(|(host, config)| {
+            (host, first_backoff(config).saturating_mul(RETRIES).saturating_add(config.fetch_max_wait))
+        })
+    }
+}
