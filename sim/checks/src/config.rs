@@ -35,6 +35,16 @@ pub struct PlannedSettings {
     pub topics: BTreeMap<String, ConfigMap>,
     /// The faults that change a configuration, by fault id.
     pub changes: BTreeMap<String, (AlterTarget, ConfigMap)>,
+    /// The reassignments with a throttle, by fault id: the topic, and the rate in bytes per second.
+    pub throttled_reassignments: BTreeMap<String, (String, u64)>,
+}
+
+impl PlannedSettings {
+    /// Returns whether a topic or an operator sets a config whose name ends with this suffix.
+    fn overrides(&self, suffix: &str) -> bool {
+        let configs = self.topics.values().chain(self.changes.values().map(|(_, change)| change));
+        configs.flat_map(ConfigMap::keys).any(|name| name.ends_with(suffix))
+    }
 }
 
 /// Upper bounds on how far one clock fault, over all its injections, shifts the clock of a host.
@@ -524,10 +534,30 @@ impl CheckerConfig {
 
     /// Returns whether the plan or an operator sets `min.compaction.lag.ms`.
     pub fn has_compaction_lag(&self) -> bool {
-        let PlannedSettings { nodes, topics, changes } = &self.settings;
-        let configs = topics.values().chain(changes.values().map(|(_, change)| change));
-        nodes.iter().any(|node| node.min_compaction_lag_ms > 0)
-            || configs.flat_map(ConfigMap::keys).any(|name| name.ends_with("min.compaction.lag.ms"))
+        self.settings.nodes.iter().any(|node| node.min_compaction_lag_ms > 0)
+            || self.settings.overrides("min.compaction.lag.ms")
+    }
+
+    /// Returns whether the plan or an operator sets `flush.messages`, and no external client can change it.
+    pub fn has_flush_messages(&self) -> bool {
+        let is_set = self.settings.nodes.iter().any(|node| node.flush_interval_messages < i64::MAX)
+            || self.settings.overrides("flush.messages")
+            || self.settings.overrides("log.flush.interval.messages");
+        is_set && !self.has_external_clients
+    }
+
+    /// Returns whether the plan or an operator lists throttled replicas (KIP-73).
+    pub fn has_replication_throttles(&self) -> bool {
+        !self.settings.throttled_reassignments.is_empty() || self.settings.overrides("throttled.replicas")
+    }
+
+    /// Returns the shortest and the longest replication quota window of any node, with this many extra samples.
+    pub(crate) fn replication_quota_windows(&self, extra: i32) -> (Duration, Duration) {
+        let windows = self.settings.nodes.iter().map(|node| {
+            let samples = node.replication_quota_window_num.saturating_add(extra) as u64;
+            Duration::from_secs(samples * node.replication_quota_window_size_seconds as u64)
+        });
+        (windows.clone().min().unwrap_or_default(), windows.max().unwrap_or_default())
     }
 
     /// Returns whether some producer has a `transactional.id`.

@@ -387,7 +387,16 @@ fn settings(plan: &Plan) -> PlannedSettings {
         Operation::Alter { whose, config } => Some((whose.clone(), config.clone())),
         _ => None,
     });
-    PlannedSettings { nodes, topics: btree_map(internal.into_iter().chain(planned)), changes }
+    let throttled_reassignments = operations(plan, |operation| match operation {
+        Operation::Reassign { partition, throttle, .. } => Some((partition.topic.clone(), (*throttle)?)),
+        _ => None,
+    });
+    PlannedSettings {
+        nodes,
+        topics: btree_map(internal.into_iter().chain(planned)),
+        changes,
+        throttled_reassignments,
+    }
 }
 
 #[cfg(test)]

@@ -426,6 +426,22 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal],
         CheckerConfig::has_quotas,
     ),
+    row::<log::ReplicationThrottled>(
+        "replication-throttled",
+        CheckKind::State,
+        "a throttled follower that is out of sync gets no records while the configured replication rate is exceeded",
+        "KIP-73",
+        &[Fault, Heal, Restart, Change],
+        CheckerConfig::has_replication_throttles,
+    ),
+    row::<log::FlushedBeforeAck>(
+        "flushed-before-ack",
+        CheckKind::State,
+        "a replica completes the syncs that flush.messages requires before it acknowledges records",
+        "D-2",
+        &[Fault, Heal, Restart, Append],
+        CheckerConfig::has_flush_messages,
+    ),
     row::<group::SessionsLegal>(
         "sessions-legal",
         CheckKind::State,

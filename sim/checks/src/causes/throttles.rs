@@ -3,12 +3,11 @@
 use std::collections::VecDeque;
 
 use broker::collections::{VecMap, VecSet};
-use broker::config::{ThrottleSide, TopicConfig};
+use broker::config::ThrottleSide;
 use broker::time::{Duration, Instant};
-use broker::trace::{AppendRole, MetadataEvent, Observation};
+use broker::trace::{AppendRole, Observation};
 use engine::plan::HostId;
 use engine::trace::EventData;
-use scenarios::model::ConfigMap;
 
 use super::cause::{BlockReason, Cause};
 use super::{Observed, Taint, Taints};
@@ -20,9 +19,6 @@ const EFFECT_TIME: Duration = Duration::from_secs(30);
 /// The minimum time between two measurements of an exceeded rate.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The values of one config, each with the time at which it was replaced or deleted.
-type Values = Vec<(String, Option<Instant>)>;
-
 /// A batch that a follower appended.
 #[derive(Debug)]
 struct Transfer {
@@ -33,11 +29,9 @@ struct Transfer {
     bytes: u32,
 }
 
-/// The throttle configs, and the replication traffic as the checker measures it.
+/// The replication traffic as the checker measures it.
 #[derive(Debug, Default)]
 pub(super) struct Throttles {
-    /// The configs in the committed metadata, by resource and name.
-    configs: VecMap<(String, String), Values>,
     /// The transfers of the last quota window, oldest first.
     transfers: VecDeque<Transfer>,
     /// When each broker last throttled a follower with enough traffic to exceed its rate.
@@ -46,18 +40,29 @@ pub(super) struct Throttles {
 
 /// Returns the shortest and the longest period over which a broker computes its rate.
 fn quota_window(model: &Model) -> (Duration, Duration) {
-    model.config().settings.nodes.iter().fold((Duration::MAX, Duration::ZERO), |(shortest, longest), node| {
-        let sample = Duration::from_secs(node.replication_quota_window_size_seconds.unsigned_abs().into());
-        let samples = node.replication_quota_window_num.unsigned_abs();
-        (shortest.min(sample * samples.saturating_sub(1)), longest.max(sample * (samples + 2)))
-    })
+    (model.config().replication_quota_windows(-1).0, model.config().replication_quota_windows(2).1)
+}
+
+/// Returns the time after which a replaced config can still be in effect. After a fault, any old one can.
+fn effective_since(model: &Model) -> Instant {
+    if model.is_fault_free_for(EFFECT_TIME * 2, &[]) {
+        Instant::ZERO + (model.now() - Instant::ZERO).saturating_sub(EFFECT_TIME)
+    } else {
+        Instant::ZERO
+    }
+}
+
+/// Returns whether the broker that throttles a follower was given the rate that it reports.
+fn has_rate(one: &ThrottledFollower, model: &Model) -> bool {
+    model.config().settings.nodes.iter().any(|node| one.side.rate(node) == Some(one.rate))
+        || model.dynamic_throttle_rates(one.by, one.side, effective_since(model)).contains(&one.rate)
 }
 
 impl Throttles {
     /// Records a follower's append, once a throttle has been configured.
     #[inline]
     pub(super) fn count_transfer(&mut self, Observed { event, step, model }: Observed<'_>) {
-        if !self.configs.is_empty()
+        if model.has_throttle_configs()
             && let EventData::Node(Observation::Appended { role: AppendRole::Follower, batch, .. }) =
                 &event.data
             && let Some((log, follower)) = step.log.zip(event.host)
@@ -71,22 +76,8 @@ impl Throttles {
     }
 
     pub(super) fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) {
-        let Observed { event, step, model } = observed;
+        let Observed { event, model, .. } = observed;
         match &event.data {
-            EventData::Node(Observation::MetadataCommitted {
-                record: MetadataEvent::ConfigChanged { resource, name, value },
-                ..
-            }) if step.is_new_metadata
-                && ThrottleSide::ALL
-                    .iter()
-                    .any(|side| name == side.rate_config() || name == side.replicas_config()) =>
-            {
-                let values = self.configs.entry((resource.clone(), name.clone())).or_default();
-                if let Some((_, replaced_at)) = values.last_mut() {
-                    replaced_at.get_or_insert(event.at);
-                }
-                values.extend(value.clone().map(|value| (value, None)));
-            }
             EventData::Node(Observation::ReplicaThrottled { side, rate, .. }) => {
                 let Some(by) = event.host else { return };
                 if !self.was_exceeded(by, *side, MEASURE_INTERVAL, model)
@@ -111,7 +102,7 @@ impl Throttles {
         let logs: VecSet<usize> = model
             .logs()
             .map(|(log, _)| log)
-            .filter(|log| self.lists_replica(*log, by, side, model))
+            .filter(|log| model.is_throttled_replica(*log, by, side, effective_since(model)))
             .collect();
         let own = self.transfers.iter().filter(|one| match side {
             ThrottleSide::Leader => one.leader == Some(by),
@@ -124,8 +115,8 @@ impl Throttles {
 
     fn record_lagging(&self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let is_legitimate = |one: &&ThrottledFollower| {
-            self.has_rate(one, model)
-                && self.lists_replica(one.log, one.by, one.side, model)
+            has_rate(one, model)
+                && model.is_throttled_replica(one.log, one.by, one.side, effective_since(model))
                 && self.was_exceeded(one.by, one.side, EFFECT_TIME, model)
         };
         for one in model.followers_not_catching_up().iter().filter(is_legitimate) {
@@ -138,59 +129,43 @@ impl Throttles {
             taints.add_for_current_event(Taint::new(Cause::Blocked(reason), scope, event.event));
         }
     }
-
-    /// Returns the values of a config that can be in effect. After a fault, a broker may apply any old one.
-    fn values(&self, resource: String, name: &str, model: &Model) -> Vec<String> {
-        let is_over =
-            |at: Instant| model.now() - at > EFFECT_TIME && model.is_fault_free_for(EFFECT_TIME * 2, &[]);
-        let all = self.configs.get(&(resource, name.to_owned())).into_iter().flatten();
-        all.filter(|(_, replaced_at)| !replaced_at.is_some_and(is_over))
-            .map(|(value, _)| value.clone())
-            .collect()
-    }
-
-    /// Returns whether the broker that throttles a follower was given the rate that it reports.
-    fn has_rate(&self, one: &ThrottledFollower, model: &Model) -> bool {
-        let is_set_for = |resource: String| {
-            self.values(resource, one.side.rate_config(), model).contains(&one.rate.to_string())
-        };
-        model.config().settings.nodes.iter().any(|node| one.side.rate(node) == Some(one.rate))
-            || is_set_for("broker".to_owned())
-            || model.node_of(one.by).is_some_and(|broker| is_set_for(format!("broker {broker}")))
-    }
-
-    /// Returns whether the topic of a log lists this broker's replica as throttled.
-    fn lists_replica(&self, log: usize, host: HostId, side: ThrottleSide, model: &Model) -> bool {
-        let Some(broker) = model.node_of(host) else { return false };
-        let (name, partition) = (side.replicas_config(), &model.log(log).id.partition);
-        self.values(format!("topic {}", partition.topic), name, model).into_iter().any(|list| {
-            let config = TopicConfig::from_map(&ConfigMap::from([(name.to_owned(), list)]));
-            config.is_ok_and(|config| side.applies_to(&config, partition.partition, broker))
-        })
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use broker::ids::NodeId;
+    use broker::trace::MetadataEvent;
+    use engine::history::HistoryEvent;
     use engine::trace::WorldEvent;
+    use scenarios::model::{AlterTarget, ConfigMap};
 
     use super::*;
     use crate::CheckResult;
     use crate::fixture::{TraceBuilder, batch, config, log, partition};
 
-    /// Returns the result of `isr-full` if leader 0 throttles broker 2 at 100 bytes per second under these
-    /// configs, writes this many records every 10 s, and the settle phase ends with this ISR.
+    /// Returns the result of `isr-full` if leader 0 throttles broker 2 at 100 bytes per second, the rate in the
+    /// metadata, after the operator has set these configs. The leader writes this many records every 10 s,
+    /// and the settle phase ends with this ISR.
     fn result(rates: &[&str], replicas: &str, records: i64, final_isr: &[i32]) -> CheckResult {
-        let (mut trace, side) = (TraceBuilder::started(config()), ThrottleSide::Leader);
-        let topic = format!("topic {}", partition().topic);
-        let rates = rates.iter().map(|rate| ("broker".to_owned(), side.rate_config(), *rate));
-        for (resource, name, value) in rates.chain([(topic, side.replicas_config(), replicas)]) {
-            trace.commit_metadata(MetadataEvent::ConfigChanged {
-                resource,
-                name: name.to_owned(),
-                value: Some(value.to_owned()),
-            });
+        let (mut config, side) = (config(), ThrottleSide::Leader);
+        let one = |name: &str, value: &str| ConfigMap::from([(name.to_owned(), value.to_owned())]);
+        config.settings.topics.insert(partition().topic.to_string(), one(side.replicas_config(), replicas));
+        for rate in rates {
+            config
+                .settings
+                .changes
+                .insert((*rate).to_owned(), (AlterTarget::Brokers, one(side.rate_config(), rate)));
+        }
+        let mut trace = TraceBuilder::started(config);
+        trace.commit_metadata(MetadataEvent::ConfigChanged {
+            resource: "broker".to_owned(),
+            name: side.rate_config().to_owned(),
+            value: Some("100".to_owned()),
+        });
+        for rate in rates {
+            let done =
+                HistoryEvent::Operated { fault: (*rate).to_owned(), n: 1, refused: None, message: None };
+            trace.event(None, EventData::Client(done));
         }
         trace.elect(Some(0), 0, &[0, 1]);
         for offset in (0..4).map(|n| n * records) {
@@ -213,6 +188,11 @@ mod tests {
     fn a_throttle_with_another_rate_or_replica_explains_nothing() {
         assert_eq!(result(&["200"], "0:0", 20, &[0, 1, 2]), CheckResult::Violated);
         assert_eq!(result(&["100"], "0:1", 20, &[0, 1, 2]), CheckResult::Violated);
+    }
+
+    #[test]
+    fn a_rate_that_only_the_controller_reports_explains_nothing() {
+        assert_eq!(result(&[], "0:0", 20, &[0, 1, 2]), CheckResult::Violated);
     }
 
     #[test]

@@ -39,6 +39,7 @@ mod replica;
 mod settings;
 mod step;
 mod summary;
+mod throttles;
 mod topics;
 mod unclean;
 
@@ -66,6 +67,7 @@ pub use replica::{
 };
 pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, Step};
 pub use summary::{SUMMARISED, Summary};
+pub use throttles::is_throttle_config;
 pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, TopicDeletion};
 
 /// The checker's model of the cluster, built from the trace and shared by all checks.
@@ -95,6 +97,7 @@ pub struct Model {
     /// The resource whose `min.insync.replicas` changed last, and the time of the change.
     min_isr_changed: Option<(String, Instant)>,
     settings: Settings,
+    throttles: throttles::ThrottleConfigs,
     faults: Faults,
     impairments: impairments::Impairments,
     out_of_service: VecMap<HostId, OutOfService>,
@@ -119,6 +122,7 @@ impl Model {
         Model {
             cluster: Cluster::new((0..count).map(|host| config.node_of(HostId(host as u32))).collect()),
             settings: Settings::new(&config.settings),
+            throttles: throttles::ThrottleConfigs::new(&config.settings),
             config,
             hosts: vec![Host::default(); count],
             logs: Vec::new(),
@@ -423,6 +427,7 @@ impl Model {
             || matches!(event.data, EventData::World(_) | EventData::Client(HistoryEvent::Operated { .. }))
         {
             self.change_settings(event);
+            self.change_throttles(event);
         }
         self.retire_settings();
         match (&event.data, event.host) {
