@@ -89,6 +89,9 @@ pub struct SuiteItem {
     /// accept.
     #[serde(default)]
     pub permitted: bool,
+    /// Whether the run lost records in a way that the configuration permits. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_permitted_loss: bool,
     /// The process exit code for this run alone.
     pub exit_code: u8,
     /// Whether the run does not fail the suite, because the scenario has `seeds = "some"` and another seed
@@ -176,6 +179,7 @@ impl SuiteItem {
             outcome: Outcome::Inconclusive,
             verdict: Verdict::Inconclusive,
             permitted: false,
+            has_permitted_loss: false,
             exit_code: 2,
             found_by_other_seed: false,
             lacks_expected_finding: false,
@@ -210,6 +214,10 @@ impl SuiteItem {
             outcome: report.outcome,
             verdict: report.verdict,
             permitted: report.is_permitted(),
+            has_permitted_loss: report
+                .permitted_anomalies
+                .iter()
+                .any(|one| one.anomaly == super::Anomaly::Lost),
             exit_code: report.exit_code,
             failovers: RunFailovers::from(&report.failover_summary),
             report_digest: Some(report_digest),

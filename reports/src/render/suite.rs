@@ -1,6 +1,7 @@
 //! Renders a suite: one row for each scenario, then the runs with an unexpected result.
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
+use super::verdict::{EXPECTED_ANOMALY, EXPECTED_LOSS, EXPECTED_VIOLATION};
 use crate::model::{
     FailureDetails, ItemKind, Report, SeedFailovers, SuiteCounts, SuiteItem, SuiteReport, Verdict,
 };
@@ -41,6 +42,7 @@ pub fn failure_details(report: &Report, line: u64) -> FailureDetails {
 pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
     let counts = &report.counts;
     let permitted = report.items.iter().filter(|item| is_permitted(item)).count() as u64;
+    let expected: Vec<&str> = report.items.iter().filter_map(expected_label).collect();
     let (word, tone) = match counts {
         SuiteCounts { internal_errors: 1.., .. } => ("INTERNAL ERROR", Tone::Bad),
         SuiteCounts { nondeterministic: 1.., .. } => ("NONDETERMINISTIC", Tone::Bad),
@@ -49,9 +51,12 @@ pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
         SuiteCounts { inconclusive: 1.., .. } => ("INCONCLUSIVE", Tone::Warning),
         _ if !report.complete => ("INTERRUPTED", Tone::Warning),
         SuiteCounts { total: 0, .. } => ("NOTHING RAN", Tone::Warning),
-        _ => ("PASS", Tone::Good),
+        _ => [EXPECTED_VIOLATION, EXPECTED_LOSS, EXPECTED_ANOMALY]
+            .into_iter()
+            .find(|label| expected.contains(label))
+            .map_or(("PASS", Tone::Good), |label| (label, Tone::Warning)),
     };
-    let mut parts = vec![format!("{} as expected{}", counts.as_expected, expected_findings(report))];
+    let mut parts = vec![format!("{} as expected{}", counts.as_expected, expected_findings(&expected))];
     for (count, name) in [
         (counts.unexpected - permitted, "unexpected"),
         (permitted, "with anomalies that the configuration permits"),
@@ -69,15 +74,22 @@ pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
     format!("{}  {line}\n", style.paint(tone, word))
 }
 
-/// Says how many runs had a violation or an anomaly that their scenario expects, so that `PASS` is not read
-/// as "nothing was lost".
-fn expected_findings(report: &SuiteReport) -> String {
-    let describe = |(verdict, finding)| {
-        let is_counted = |item: &&SuiteItem| item.verdict == verdict && item.kind() == ItemKind::AsExpected;
-        let count = report.items.iter().filter(is_counted).count();
-        (count > 0).then(|| format!("{count} with {finding}"))
-    };
-    let findings = [(Verdict::Violation, "a violation"), (Verdict::PermittedLoss, "a loss or other anomaly")];
+/// Returns the label of a run that had a violation, a loss or another anomaly as its scenario expects.
+fn expected_label(item: &SuiteItem) -> Option<&'static str> {
+    match item.verdict {
+        _ if item.kind() != ItemKind::AsExpected => None,
+        Verdict::Violation => Some(EXPECTED_VIOLATION),
+        _ if item.has_permitted_loss => Some(EXPECTED_LOSS),
+        Verdict::PermittedLoss => Some(EXPECTED_ANOMALY),
+        _ => None,
+    }
+}
+
+/// Says how many runs had an expected violation or anomaly, given the label of each such run.
+fn expected_findings(labels: &[&str]) -> String {
+    let violations = labels.iter().filter(|label| **label == EXPECTED_VIOLATION).count();
+    let findings = [(violations, "a violation"), (labels.len() - violations, "a loss or other anomaly")];
+    let describe = |(count, finding): (usize, &str)| (count > 0).then(|| format!("{count} with {finding}"));
     let parts: Vec<String> = findings.into_iter().filter_map(describe).collect();
     if parts.is_empty() { String::new() } else { format!(" ({})", parts.join(", ")) }
 }

@@ -36,7 +36,9 @@ pub(super) fn section(report: &Report, style: &Style) -> String {
 /// The partition of the KRaft metadata log.
 const METADATA: &str = "__cluster_metadata/0";
 
-const EXPECTED_LOSS: &str = "EXPECTED LOSS";
+pub(super) const EXPECTED_LOSS: &str = "EXPECTED LOSS";
+pub(super) const EXPECTED_ANOMALY: &str = "EXPECTED ANOMALY";
+pub(super) const EXPECTED_VIOLATION: &str = "EXPECTED VIOLATION";
 const PERMITTED: &str = "PERMITTED";
 const INCONCLUSIVE: &str = "INCONCLUSIVE";
 
@@ -97,9 +99,9 @@ fn verdict_and_reason(report: &Report) -> (&'static str, Tone, String) {
             ("WARNING", Tone::Warning, passed(report))
         }
         (Verdict::Pass, Outcome::AsExpected) => ("PASS", Tone::Good, passed(report)),
-        (Verdict::Violation, Outcome::AsExpected) => ("EXPECTED VIOLATION", Tone::Warning, violated(report)),
+        (Verdict::Violation, Outcome::AsExpected) => (EXPECTED_VIOLATION, Tone::Warning, violated(report)),
         (Verdict::PermittedLoss, Outcome::AsExpected) => {
-            (if has_loss { EXPECTED_LOSS } else { "EXPECTED ANOMALY" }, Tone::Warning, permitted())
+            (if has_loss { EXPECTED_LOSS } else { EXPECTED_ANOMALY }, Tone::Warning, permitted())
         }
     }
 }

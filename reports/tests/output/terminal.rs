@@ -133,6 +133,29 @@ fn a_suite_with_only_permitted_anomalies_begins_with_permitted() {
 }
 
 #[test]
+fn a_suite_begins_with_the_label_of_its_worst_expected_finding() {
+    let mut items = Vec::new();
+    for (seed, verdict, has_permitted_loss, start) in [
+        (1, Verdict::Pass, false, "PASS  1 run: 1 as expected\n"),
+        (2, Verdict::PermittedLoss, false, "EXPECTED ANOMALY  2 runs"),
+        (3, Verdict::Pass, true, "EXPECTED LOSS  3 runs: 3 as expected (2 with a loss"),
+        (4, Verdict::Violation, true, "EXPECTED VIOLATION  4 runs"),
+    ] {
+        let item = SuiteItem::new("a", None, Seed(seed));
+        items.push(SuiteItem {
+            outcome: Outcome::AsExpected,
+            exit_code: 0,
+            verdict,
+            has_permitted_loss,
+            ..item
+        });
+        let suite = SuiteReport::assemble(support::suite().tool, String::new(), true, items.clone());
+        let text = render::suite(&suite, "out", &narrow());
+        assert!(text.starts_with(start), "{text}");
+    }
+}
+
+#[test]
 fn an_interrupted_suite_says_so() {
     let whole = support::suite();
     let items = whole.items.into_iter().filter(|item| item.exit_code == 0).collect();

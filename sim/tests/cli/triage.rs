@@ -117,7 +117,7 @@ fn a_regression_is_kept_while_it_reproduces_a_failure() {
     let file = "scenarios/regressions/001-vote.toml";
     prints(&["shrink", REPORT, "--save", "vote"], 0, file);
     prints(&["regress", "add", REPORT], 0, "already saved");
-    prints(&["suite", "scenarios"], 0, "PASS");
+    prints(&["suite", "scenarios"], 0, "EXPECTED VIOLATION  ");
     fs::write(dir.path().join("scenarios/regressions/guard.toml"), TINY).unwrap();
     prints(&["suite", "--regressions"], 0, &format!("shows   {file}"));
     prints(&["suite", "--regressions", "--prune"], 0, "2 of 2");
