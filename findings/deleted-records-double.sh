@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# SURPRISE: a consumer reads a record twice, at two offsets, that an idempotent producer was given once. It takes one lost answer,
+# SURPRISE: a consumer reads a record twice, at two offsets, that an idempotent producer was given once. It takes one lost response,
 # and DeleteRecords and a move of the partition before the retry.
 #
 # Seen 2026-12-26, Apache Kafka 4.4.0 (one controller, three brokers, two replicas, min.insync.replicas=2, Java producer with its
 #   defaults: idempotent, acks=all), OpenJDK 17.
 # One would guess: a partition remembers a producer for producer.id.expiration.ms (a day), whichever replica leads it.
-# What really happens: a replica learns of producers only from the batches that it copies. Here b is committed and read, but its answer
+# What really happens: a replica learns of producers only from the batches that it copies. Here b is committed and read, but its response
 #   does not reach the producer. The records that were read are deleted, and the partition is reassigned. The new replica begins at
-#   the new start of the log, so it knows no producer, and it becomes the leader. It takes the retry of b for a new batch, although
-#   the sequence is not 0. After the same move without DeleteRecords, the new leader knows the retry for what it is.
+#   the new start of the log, so it knows no producer, and it becomes the leader. It treats the retry of b as a new batch, although
+#   the sequence is not 0. After the same move without DeleteRecords, the new leader detects the duplicate.
 # Output seen:
 #   b, without DeleteRecords:
 #     broker 0, producer epoch 0, sequence 1: offset 1 (answer lost)
@@ -18,7 +18,7 @@
 #     broker 0, producer epoch 0, sequence 1: offset 1 (answer lost)
 #     broker 2, producer epoch 0, sequence 1: offset 2
 #     the one send succeeds with offset 2, the consumer has read [a, b, b]
-# Hurts: applications that delete records as soon as they have read them, when a new replica takes the lead while a retry is due.
+# Hurts: applications that delete records as soon as they have read them, when a new replica becomes the leader while a retry is due.
 set -euo pipefail
 T=$(mktemp -d); export T PORT=${PORT:-$((RANDOM % 120 * 100 + 20000))}
 JAVA_PID=

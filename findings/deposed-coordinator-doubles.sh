@@ -3,15 +3,15 @@
 # example does, copies records twice. It takes no more than a broker that has lost its link to the controller.
 #
 # Seen 2026-12-26, Apache Kafka 4.4.0 (one controller, three brokers, three replicas, min.insync.replicas=2, Java client), OpenJDK 17.
-# One would guess: Consumer.committed() waits for offsets that are not stable (KIP-447), so it never tells one that is older than
+# One would guess: Consumer.committed() waits for offsets that are not stable (KIP-447), so it never returns one that is older than
 #   what the same application has committed in a transaction.
-# What really happens: the broker that coordinated the group is fenced and does not know it. It goes on answering the consumer's
+# What really happens: the broker that coordinated the group is fenced and does not know it. It keeps responding to the consumer's
 #   heartbeats and OffsetFetch from what it had. The producer finds the new coordinator, which takes the member's offsets until the
-#   session that it has given it ends. So the application commits at one coordinator, and asks the other.
+#   session that it has given it ends. So the application commits at one coordinator, and fetches offsets from the other.
 # Output seen:
 #   committed in a transaction: 10, Consumer.committed() tells: 5
 #   10 records, copies that read_committed delivers: 15
-# Hurts: exactly-once applications that abort or rebuild their producer while their group's coordinator is cut off.
+# Hurts: exactly-once applications that abort or rebuild their producer while their group's coordinator is isolated.
 set -euo pipefail
 T=$(mktemp -d); export T PORT=${PORT:-$((RANDOM % 200 * 100 + 20000))}
 JAVA_PID=

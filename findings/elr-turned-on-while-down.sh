@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
-# SURPRISE: a broker that alone has a partition crashes. While it is down somebody turns eligible leader replicas on. The broker comes
+# SURPRISE: a broker that alone has a partition crashes. While it is down an operator turns eligible leader replicas on. The broker comes
 # back with every record, and the partition stays without a leader.
 #
 # Seen 2026-12-24, Apache Kafka 4.4.0 (two brokers, one of them the controller, Java client), OpenJDK 17.
 # One would guess: the feature (ELR, KIP-966) adds candidates to the ISR, so turning it on can only help a partition that is down.
-# What really happens: without it the last member of an ISR stays there, whatever befalls it, and leads when it is back. With it, who
-#   returns from a crash is taken out of the ISR. The controller would then fall back on the last known leader, but it notes that one
-#   only at the moment at which a partition loses its leader, and that was before the feature was on. So nobody is a candidate.
+# What really happens: without it the last member of an ISR stays there, even after a crash, and leads when it is back. With it, a
+#   broker that returns from a crash is taken out of the ISR. The controller would then fall back on the last known leader, but it notes that one
+#   only at the moment at which a partition loses its leader, and that was before the feature was on. So no replica is eligible.
 # Prevented by turning the feature on only while every partition has a leader: kafka-topics.sh --describe --unavailable-partitions
 #   lists those that have none.
-# Mended by an unclean election by request (kafka-leader-election.sh --election-type unclean). Here nothing was lost.
+# Fixed by a requested unclean election (kafka-leader-election.sh --election-type unclean). Here nothing was lost.
 # Output seen:
 #   left off:  a leader, ISR [0], ELR [], last known leader []; 100 records
 #   turned on: no leader, ISR [], ELR [], last known leader []
 #     after an unclean election by request: 100 records
-# Hurts: whoever raises the features of an upgraded cluster during an outage, or with an unwatched partition that is down.
+# Hurts: operators who raise the features of an upgraded cluster during an outage, or with an unwatched partition that is down.
 set -euo pipefail
 T=$(mktemp -d); export T PORT=${PORT:-$((RANDOM % 200 * 100 + 20000))}
 JAVA_PID=

@@ -4,12 +4,12 @@
 #
 # Seen 2026-12-25, Apache Kafka and Kafka Streams 4.4.0 (one broker, one instance), OpenJDK 17.
 # One would guess: the address for interactive queries has no bearing on what is said of a missing topic (KIP-1071).
-# What really happens: the coordinator answers the heartbeat with UNKNOWN_SERVER_ERROR, not with the status MISSING_SOURCE_TOPICS.
+# What really happens: the coordinator responds to the heartbeat with UNKNOWN_SERVER_ERROR, not with the status MISSING_SOURCE_TOPICS.
 # Prevented by creating all sources before the first instance starts.
 # Output seen:
 #   without application.server: MissingSourceTopicException
 #   with application.server:    UnknownServerException
-# Hurts: whoever handles MissingSourceTopicException, or has misspelt a topic and looks for the fault in the cluster.
+# Hurts: applications that handle MissingSourceTopicException, and users who misspell a topic and look for the fault in the cluster.
 set -euo pipefail
 T=$(mktemp -d); export T PORT=${PORT:-$((RANDOM % 200 * 100 + 20000))}
 BROKER=

@@ -4,14 +4,14 @@
 #
 # Seen 2026-12-25, Apache Kafka and Kafka Streams 4.4.0 (one broker, one instance, exactly_once_v2, no cache), OpenJDK 17.
 # One would guess: a join of tables is eventually consistent (KIP-213).
-# What really happens: the first change points the order at a product that is not there, and the right side answers "no partner". By then
-#   the order has changed again, so that answer is dropped as outdated. The second change keeps the foreign key, and for those the right
-#   side answers only if it has a partner (PROPAGATE_ONLY_IF_FK_VAL_AVAILABLE). Nobody deletes the old result.
-# Prevented by a left join, followed by a filter: it is always answered.
+# What really happens: the first change points the order at a product that is not there, and the right side responds "no partner". By then
+#   the order has changed again, so that response is dropped as outdated. The second change keeps the foreign key, and for those the right
+#   side responds only if it has a partner (PROPAGATE_ONLY_IF_FK_VAL_AVAILABLE). The old result is never deleted.
+# Prevented by a left join, followed by a filter: the right side always responds.
 # Output seen:
 #   one change:  null
 #   two changes: tea,1 is green
-# Hurts: whoever takes the result for the join of the two tables as they are.
+# Hurts: applications that expect the result to match the current rows of both tables.
 set -euo pipefail
 T=$(mktemp -d); export T PORT=${PORT:-$((RANDOM % 200 * 100 + 20000))}
 BROKER=

@@ -8,7 +8,7 @@
 #   offsets 1 to 3, and deletes the records before offset 3, which also removes the old epoch from its leader epoch cache. Broker 0 is
 #   elected uncleanly and reports that the old epoch ends at offset 2. Broker 1 no longer knows that its own copy of that epoch ended at
 #   offset 1. It truncates to offset 2, lowers its log start offset to 2, and is in sync with an empty log. Its segment file still holds
-#   x where the leader has b, but below the log start offset, so no client can read x. Nobody asked to delete b.
+#   x where the leader has b, but below the log start offset, so no client can read x. No request was meant to delete b.
 # Output seen:
 #   without DeleteRecords:
 #     leader 0 (unclean), ISR [0]: log start 0, high watermark 1, a consumer reads [a]

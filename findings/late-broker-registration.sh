@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
 # SURPRISE: a broker registers, dies and boots again. If its first registration arrives late, it replaces the second one, and the broker
-# that lives is shut out until somebody restarts it.
+# that is running stays fenced until it is restarted.
 #
 # Seen 2026-12-24, Apache Kafka 4.4.0 (one controller, two brokers, Java client), OpenJDK 17.
 # One would guess: a registration carries the incarnation of its process, so the controller tells an old one from a new one, or the broker
 #   registers again when it is refused.
 # What really happens: the controller refuses a second incarnation only while the first has a session, and a session begins with the first
-#   heartbeat, not with the registration. Whoever arrives last counts. The living broker is answered STALE_BROKER_EPOCH for ever: its
+#   heartbeat, not with the registration. The last registration wins. The running broker gets STALE_BROKER_EPOCH for ever: its
 #   process runs, its log has a line for each heartbeat, and its replicas stay out of every ISR.
 # The moment between registration and heartbeat is short. Here a pause of the broker that is longer than its session makes room for it.
 # Output seen (3 runs alike):
 #   after a pause:                         in the ISR again
 #   after a pause and a late registration: not in the ISR after 60 s
 #   after a restart:                       in the ISR again
-# Hurts: whoever takes a running process for a working broker, after a crash loop or a stalled controller connection.
+# Hurts: monitoring that treats a running process as a working broker, after a crash loop or a stalled controller connection.
 set -euo pipefail
 T=$(mktemp -d); export T PORT=${PORT:-$((RANDOM % 200 * 100 + 20000))}
 JAVA_PID=

@@ -4,18 +4,18 @@
 #
 # Seen 2026-12-23, Apache Kafka 4.4.0 (three brokers, one of them the controller, Java client), OpenJDK 17.
 # One would guess: min.insync.replicas only decides when a write is accepted, so a lower value can only bring a partition back sooner.
-# What really happens: while nobody is in sync, the controller knows whom it may elect from two notes alone, the eligible leader
+# What really happens: while the ISR is empty, the controller takes its candidates from only two fields, the eligible leader
 #   replicas (ELR, KIP-966) and the last known leader. Changing min.insync.replicas, up or down, wipes both. Then no replica is a
 #   candidate, and none becomes one, because it takes a leader to let a replica back into the ISR.
-# No help: the old value again, restarts of the brokers, a preferred election, six minutes of patience.
+# No help: the old value again, restarts of the brokers, a preferred election, waiting for six minutes.
 # Prevented by changing the value only while the partition has a leader. (Setting the value it already has does no harm.)
-# Mended by an unclean election by request (kafka-leader-election.sh --election-type unclean). Here nothing was lost, as both replicas
+# Fixed by a requested unclean election (kafka-leader-election.sh --election-type unclean). Here nothing was lost, as both replicas
 #   had every record. Wait for all replicas first: the first live one in the assignment is elected, whatever its log holds.
 # Output seen (3 runs alike):
 #   kept at 2:    a leader, ISR [0, 1], ELR [], last known leader []; 100 records
 #   lowered to 1: no leader, ISR [], ELR [], last known leader []
 #     after an unclean election by request: 100 records
-# Hurts: whoever lowers min.insync.replicas in an outage so that the first broker back can take writes. Changing the cluster-wide
+# Hurts: operators who lower min.insync.replicas in an outage so that the first broker back can take writes. Changing the cluster-wide
 #   default does it to every partition that is down, even in topics with a value of their own (tried once, not part of this run).
 set -euo pipefail
 T=$(mktemp -d); export T PORT=${PORT:-$((RANDOM % 200 * 100 + 20000))}

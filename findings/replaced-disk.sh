@@ -11,7 +11,7 @@
 # Output seen (3 runs alike):
 #   min.insync.replicas=1: 100 acknowledged, broker 0 has a new disk, left: 0
 #   min.insync.replicas=2: 100 acknowledged, broker 0 has a new disk, left: 100
-# Hurts: whoever replaces disks during a maintenance in which all brokers are down, on clusters with two replicas.
+# Hurts: operators who replace disks during a maintenance in which all brokers are down, on clusters with two replicas.
 set -euo pipefail
 T=$(mktemp -d); export T PORT=${PORT:-$((RANDOM % 200 * 100 + 20000))}
 JAVA_PID=

@@ -4,7 +4,7 @@
 #
 # Seen 2026-12-28, Apache Kafka and its Java client 4.4.0 (one broker), confluent-kafka 2.16.2, OpenJDK 17.
 # One would guess: enable.idempotence=true means the same in both libraries, and both implement KIP-360.
-# What really happens: the broker returns with an older copy of its disk, as after a power loss, and answers the next batch with
+# What really happens: the broker returns with an older copy of its disk, as after a power loss, and rejects the next batch with
 #   OUT_OF_ORDER_SEQUENCE_NUMBER. Java bumps its epoch and retries, so the application never learns of the loss. With librdkafka, the
 #   application must create a new producer.
 # Output seen (the offset or the error of each send; the third record is lost):

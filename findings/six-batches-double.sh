@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # SURPRISE: an idempotent producer writes six batches twice, though every node is healthy and the application has sent each once.
-# It takes a clean move of the lead, and answers lost on two connections. If only those of the former leader are lost, there is no
+# It takes a clean leader change, and responses lost on two connections. If only those of the former leader are lost, there is no
 # copy, but the partition stalls until delivery.timeout.ms, and a send fails whose record is in the log.
 #
 # Seen 2026-12-26, Apache Kafka 4.4.0 (one controller, three brokers, three replicas, min.insync.replicas=2, Java producer with its
 #   defaults but for metadata.max.age.ms=1000: idempotent, acks=all, max.in.flight.requests.per.connection=5), OpenJDK 17.
 # One would guess: a broker remembers a producer's last five batches and at most five are in flight, so it knows every retry.
-# What really happens: the limit is per connection, not per partition. Batches 1 to 5 are written at broker 0, and their answers are
+# What really happens: the limit is per connection, not per partition. Batches 1 to 5 are written at broker 0, and their responses are
 #   held up. The lead goes to broker 1, the producer learns of it and sends 6 there, which pushes 1 out of the broker's memory. Then
-#   the stuck connections break, and the retry of 1 is answered OUT_OF_ORDER_SEQUENCE_NUMBER.
-#   If the answer for 6 was lost too, the producer bumps its epoch (KIP-360), numbers all six anew, and all are written again.
+#   the stuck connections break, and the retry of 1 gets OUT_OF_ORDER_SEQUENCE_NUMBER.
+#   If the response for 6 was lost too, the producer bumps its epoch (KIP-360), renumbers all six, and all are written again.
 #   If 6 was acknowledged, it does not bump: it retries 1 in vain, with 2 to 5 waiting behind it, until 1 expires after two minutes.
 #   (How many of 2 to 5 expire with it depends on timing.) A limit of 2 does not prevent that. A limit of 1 prevents both.
 # Output seen:

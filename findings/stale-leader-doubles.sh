@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # SURPRISE: an idempotent producer writes a record twice, though no broker has lost anything and the application has sent it once.
-# It takes one lost answer, and a former leader that has lost its link to the controller.
+# It takes one lost response, and a former leader that has lost its link to the controller.
 #
 # Seen 2026-12-26, Apache Kafka 4.4.0 (one controller, three brokers, three replicas, min.insync.replicas=2, Java producer with its
 #   defaults: idempotent, acks=all), OpenJDK 17.
 # One would guess: the producer's own retries never add a copy, because the leader knows a batch by its epoch and sequence.
 # What really happens: while the producer is idle, the lead goes from broker 0 to broker 1, which is then cut off from the controller
-#   and fenced, so the lead goes back. The producer has learnt nothing of this, and writes c and d to broker 0. The answer for d is
+#   and fenced, so the lead goes back. The producer has learnt nothing of this, and writes c and d to broker 0. The response for d is
 #   lost with the connection. The producer asks broker 1 for metadata (it has a connection there, for another partition), is told of
-#   a newer leader epoch than it knows, and retries at broker 1. That one lacks c, and answers OUT_OF_ORDER_SEQUENCE_NUMBER. The
-#   producer bumps its epoch (KIP-360) and numbers d anew. When the link is back, d reaches broker 0, which takes it for a new batch.
+#   a newer leader epoch than it knows, and retries at broker 1. That one lacks c, and returns OUT_OF_ORDER_SEQUENCE_NUMBER. The
+#   producer bumps its epoch (KIP-360) and renumbers d. When the link is back, d reaches broker 0, which treats it as a new batch.
 # Output seen:
 #   b, sent in a healthy cluster:
 #     broker 0, producer epoch 0, sequence 1: offset 1 (answer lost)

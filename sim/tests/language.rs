@@ -43,8 +43,17 @@ const REJECTED: &[(&str, &str)] = &[
     ("whom", "a noun"),
 ];
 
-const SCANNED: &[&str] =
-    &["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs", "broker", "reports", "scenarios", "sim"];
+const SCANNED: &[&str] = &[
+    "README.md",
+    "CHANGELOG.md",
+    "CONTRIBUTING.md",
+    "docs",
+    "findings",
+    "broker",
+    "reports",
+    "scenarios",
+    "sim",
+];
 
 /// The files that list the former names of report keys.
 const FORMER_NAMES: [&str; 2] = ["reports/src/upgrade.rs", "docs/reference/reports.md"];
@@ -85,14 +94,22 @@ fn rejected(line: &str) -> Vec<&'static (&'static str, &'static str)> {
     words.filter_map(|word| REJECTED.iter().find(|(stem, _)| is_form_of(word, stem))).collect()
 }
 
+/// Returns whether a line is part of a recorded run: the program of a finding, or the id of a fault in a
+/// regression scenario, which seeds that fault's random stream.
+fn is_exempt(path: &Path, line: &str) -> bool {
+    let is_in = |directory: &str| path.starts_with(root().join(directory));
+    (is_in("findings") && !line.starts_with('#'))
+        || (is_in("scenarios/regressions") && line.starts_with("id "))
+}
+
 #[test]
 fn code_output_and_documentation_use_no_rejected_word() {
     let mut found = Vec::new();
-    for (path, text) in files(&["rs", "md", "snap", "txt"]) {
+    for (path, text) in files(&["rs", "md", "snap", "txt", "toml", "sh"]) {
         if FORMER_NAMES.iter().any(|file| path.ends_with(file)) {
             continue;
         }
-        for (number, line) in (1..).zip(text.lines()) {
+        for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !is_exempt(&path, line)) {
             let place = |(word, instead): &(&str, &str)| {
                 format!("{}:{number}: `{word}`, expected {instead}", path.display())
             };

@@ -55,7 +55,7 @@ use_kafkasim
 server="" failed=0
 trap '[ -z "$server" ] || kill "$server" 2>/dev/null' EXIT
 echo "-- without faults"
-run_clients calm --set broker.config.group.consumer.heartbeat.interval.ms=200 --set broker.config.num.partitions=2 ||
+run_clients fault-free --set broker.config.group.consumer.heartbeat.interval.ms=200 --set broker.config.num.partitions=2 ||
   failed=1
 echo "-- with faults"
 run_clients storm "$interop/clients/storm.toml" --set "params.clients=hw(storm/0) >= ${#clients[@]}" || failed=1

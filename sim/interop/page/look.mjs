@@ -89,7 +89,7 @@ const looks = {
     await page.getByRole('button', { name: 'zoom in' }).click();
     assert.ok(Number(await page.getByRole('slider').getAttribute('max')) < report.time.end_us, 'a part of the time');
   },
-  async calm(page, report) {
+  async healthy(page, report) {
     assert.equal(report.faults.length, 0);
     assert.match(await page.locator('.about').innerText(), /<b>Texts<\/b>.*<\/script><script>throw 1<\/script>$/);
   },

@@ -17,7 +17,7 @@ page() { # name, then what to run
   "$KAFKASIM" "$@" --html "$scripts/$name.html" --format json --out "$scripts/out" >"$scripts/$name.json"
 }
 page quickstart run quickstart
-page calm run $here/calm.toml
+page healthy run $here/healthy.toml
 page museum run museum/R01-truncate-to-high-watermark
 page permitted run replaced-disk
 page explained run replaced-disk

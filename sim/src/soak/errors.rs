@@ -1,4 +1,4 @@
-//! Generates faults that answer requests with an error code.
+//! Generates faults that respond to requests with an error code.
 
 use broker::wire::{ApiKey, ErrorCode};
 use scenarios::model::{ErrorFault, Fault, FaultAction, KafkaError, Micros, Trigger};
@@ -20,13 +20,13 @@ const ERRORS: [(ApiKey, ErrorCode); 8] = [
     (ApiKey::EndTxn, ErrorCode::NotCoordinator),
 ];
 
-/// Generates, for one plan in twenty, a fault that answers requests with one of `ERRORS`.
+/// Generates, for one plan in twenty, a fault that responds to requests with one of `ERRORS`.
 pub(super) fn generate(rng: &mut SimRng) -> Option<Fault> {
     if !rng.one_in(20) {
         return None;
     }
     let (api, error) = rng.pick(&ERRORS);
-    let action = answer(api, error, rng);
+    let action = error_action(api, error, rng);
     let trigger = Trigger::at(Micros::from_millis(rng.pick(&[0, 500, 1_500])));
     let fault = Fault::new(trigger, action, Some(Micros::from_secs(1)));
     Some(Fault { id: "answer".to_owned(), phase: Some("chaos".to_owned()), ..fault })
@@ -36,10 +36,10 @@ pub(super) fn generate(rng: &mut SimRng) -> Option<Fault> {
 pub(super) fn measured(client_kinds: &[&str], rng: &mut SimRng) -> FaultAction {
     let listed: Vec<_> = client_kinds.iter().flat_map(|kind| measured_errors(kind)).collect();
     let (api, error) = rng.pick(&listed);
-    answer(api, error, rng)
+    error_action(api, error, rng)
 }
 
-fn answer(api: ApiKey, error: ErrorCode, rng: &mut SimRng) -> FaultAction {
+fn error_action(api: ApiKey, error: ErrorCode, rng: &mut SimRng) -> FaultAction {
     FaultAction::Error(ErrorFault {
         request: request(api),
         code: KafkaError { name: error_name(error), code: error.code() },
