@@ -75,11 +75,11 @@ const PRELUDES: &[Prelude] = {
         of("quota", 20, &[Blocked], Needs::Topic),
         of("controller-disk", 15, &[MetadataLost], Needs::ThreeControllers),
         of("damaged-batch", 28, &[DiskDamaged], Needs::ReplicatedTopic),
-        of("replication-throttle", 12, &[Blocked], Needs::ReplicatedTopic),
+        of("replication-throttle", 16, &[Blocked], Needs::ReplicatedTopic),
         of("two-partitioners", 3, &[ClientSetting], Needs::PartitionedTopic),
         of("aborted-transaction", 5, &[ClientSetting], Needs::Coordinator),
         // A load is not a cause, but it extends the bounds of the liveness checks.
-        of("coordinator-load", 14, &[], Needs::Coordinator),
+        of("coordinator-load", 19, &[], Needs::Coordinator),
         of("poison-record", 5, &[Blocked], Needs::Coordinator),
     ]
 };
