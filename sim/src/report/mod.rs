@@ -27,6 +27,7 @@ use scenarios::model::ExpectedVerdict;
 
 pub(crate) use findings::{node, step};
 pub use origin::ScenarioSource;
+pub(crate) use trace::metadata_record;
 pub use trace::{TraceLevel, TracePrinter};
 
 use crate::run::Outcome;

@@ -219,7 +219,10 @@ fn node(data: &Observation) -> (TraceLevel, String) {
             Info,
             format!("controller {} epoch {epoch}", if *active { "active" } else { "no longer active" }),
         ),
-        Observation::MetadataCommitted { offset, record: data } => metadata(*offset, data),
+        Observation::MetadataCommitted { offset, record: data } => {
+            let (level, what) = metadata_record(data);
+            (level, format!("@{offset} {what}"))
+        }
         Observation::FetchSessionPartitions { peer, session_id, session_epoch, is_leader, partitions } => {
             let side = if *is_leader { "Fetch from" } else { "Fetch to" };
             let internal = partitions.iter().filter(|one| one.log.partition.topic.starts_with("__")).count();
@@ -316,10 +319,11 @@ fn node(data: &Observation) -> (TraceLevel, String) {
 }
 
 /// Describes a committed metadata record, prefixed with its offset in the metadata log.
-fn metadata(offset: i64, data: &MetadataEvent) -> (TraceLevel, String) {
+/// Describes a metadata record, and returns the trace level from which it is shown.
+pub(crate) fn metadata_record(data: &MetadataEvent) -> (TraceLevel, String) {
     let what = match data {
         MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
-            return (Debug, format!("@{offset} broker {broker} registered, epoch {broker_epoch}"));
+            return (Debug, format!("broker {broker} registered, epoch {broker_epoch}"));
         }
         MetadataEvent::BrokerUnregistered { broker } => format!("broker {broker} unregistered"),
         MetadataEvent::BrokerFenced { broker } => format!("broker {broker} fenced"),
@@ -340,10 +344,10 @@ fn metadata(offset: i64, data: &MetadataEvent) -> (TraceLevel, String) {
             format!("{log} {word}{}", partition(state))
         }
         MetadataEvent::ProducerIdsAllocated { broker, first, size } => {
-            return (Debug, format!("@{offset} producer ids {first}+{size} for broker {broker}"));
+            return (Debug, format!("producer ids {first}+{size} for broker {broker}"));
         }
     };
-    (Info, format!("@{offset} {what}"))
+    (Info, what)
 }
 
 fn partition(state: &PartitionSnapshot) -> String {

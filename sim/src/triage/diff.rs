@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use broker::trace::Observation;
 use reports::Report;
 use reports::json::Document;
 use reports::model::{Difference, RunDiff, Step};
 
 use super::{clients_start_event, without_labels};
-use crate::report::{ScenarioSource, TraceLevel, TracePrinter};
+use crate::report::{ScenarioSource, TraceLevel, TracePrinter, metadata_record};
 use crate::run::Outcome;
+use crate::trace::{EventData, TraceEvent};
 
 /// Compares two runs, each given as its scenario, its current outcome from [`run_traced`](super::run_traced),
 /// and its report. If a report does not match the replayed outcome, its events are unavailable and only the
@@ -28,10 +30,9 @@ pub fn diff(runs: [(&ScenarioSource, &Outcome, &Report); 2]) -> RunDiff {
         has_same_events: reports[0].fingerprint == reports[1].fingerprint,
         is_replayed,
         inputs: Difference::between(runs.map(|(origin, _, report)| inputs(origin, report, is_replayed))),
-        first_event: first_difference(
-            |outcome| steps(outcome, TraceLevel::Debug),
-            |a, b| (a.t_us, &a.node, &a.description) == (b.t_us, &b.node, &b.description),
-        ),
+        first_event: first_difference(steps, |a, b| {
+            (a.t_us, &a.node, &a.description) == (b.t_us, &b.node, &b.description)
+        }),
         first_major_event: first_difference(state_changes, |a, b| {
             (&a.node, &a.description) == (&b.node, &b.description)
         }),
@@ -52,8 +53,8 @@ fn inputs(origin: &ScenarioSource, report: &Report, is_replayed: bool) -> Vec<(S
     inputs.into_iter().collect()
 }
 
-fn steps(outcome: &Outcome, level: TraceLevel) -> Vec<Step> {
-    let mut printer = TracePrinter::new(&outcome.plan, level);
+fn steps(outcome: &Outcome) -> Vec<Step> {
+    let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Debug);
     outcome.trace.iter().flatten().filter_map(|event| printer.step(event)).collect()
 }
 
@@ -61,13 +62,17 @@ fn steps(outcome: &Outcome, level: TraceLevel) -> Vec<Step> {
 /// node that saw it first, are removed as irrelevant.
 fn state_changes(outcome: &Outcome) -> Vec<Step> {
     let begin = clients_start_event(outcome);
-    let plain = |step: Step| match step.description.strip_prefix('@').and_then(|rest| rest.split_once(' ')) {
-        Some((_, what)) => Step::new(step.event, step.t_us, "controllers", what),
-        None => step,
+    let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Info);
+    let change = |event: &TraceEvent| {
+        let step = printer
+            .step(event)
+            .filter(|step| step.event > begin && outcome.plan.client(&step.node).is_none())?;
+        Some(match &event.data {
+            EventData::Node(Observation::MetadataCommitted { record, .. }) => {
+                Step::new(step.event, step.t_us, "controllers", &metadata_record(record).1)
+            }
+            _ => step,
+        })
     };
-    steps(outcome, TraceLevel::Info)
-        .into_iter()
-        .filter(|step| step.event > begin && outcome.plan.client(&step.node).is_none())
-        .map(plain)
-        .collect()
+    outcome.trace.iter().flatten().filter_map(change).collect()
 }
