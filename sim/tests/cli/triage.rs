@@ -6,6 +6,7 @@ use reports::json;
 use reports::model::RunDiff;
 use tempfile::TempDir;
 
+use super::applications::{group, scenario};
 use super::support::{TINY, directory, kafkasim, read, root};
 
 const REPORT: &str = "kafkasim-out/tiny/seed-5/report.json";
@@ -75,6 +76,16 @@ fn the_replaced_disk_is_explained_as_the_guide_shows() {
     let ended = kafkasim(&root(), &["explain", "replaced-disk", "--runs", "5"]);
     assert!(ended.code == Some(0) && ended.out.starts_with("PERMITTED: "), "{ended:?}");
     assert!(read(&root(), "docs/guides/debugging.md").contains(&ended.out), "{}", ended.out);
+}
+
+#[test]
+fn explain_omits_a_group_whose_id_is_a_prefix_of_the_affected_one() {
+    let healthy = group("").replace("'t'", "'u'");
+    let blocked = group("poison = { at = '5s', on_failure = 'retry' }").replace("'g'", "'gh'");
+    let text =
+        scenario("", &(healthy + &blocked)).replace("{ name = 't' }", "{ name = 't' }, { name = 'u' }");
+    let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &["explain", "a.toml", "--runs", "4"]);
+    assert!(ended.out.contains(" gh-0 ") && !ended.out.contains(" g-0 "), "{ended:?}");
 }
 
 #[test]
