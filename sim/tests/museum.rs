@@ -216,8 +216,9 @@ fn random_faults_also_find_injected_defects() {
 
 /// Injected defects that cause a failure even without faults. Their control variants provide the contrast
 /// instead.
-const NEED_NO_FAULT: [&str; 4] = [
+const NEED_NO_FAULT: [&str; 5] = [
     "museum/C12-controller-ignores-min-isr",
+    "museum/C19-flush-messages-ignored",
     "museum/K01-vote-not-durable",
     "museum/K06-no-pre-vote",
     "museum/K07-fixed-election-timeout",
