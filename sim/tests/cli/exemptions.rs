@@ -40,7 +40,7 @@ fn a_liveness_probe_explains_a_crash_loop_only_if_the_member_had_no_time_to_join
     let text = scenario("", &(restarted_member("") + policy));
     assert_has(&run(&text, 0), &["PASS"]);
     assert_caught(&text, "C11", "liveness");
-    assert_has(&run(&text.replace("'5s'", "'1s'"), 1), &["PERMITTED", "crash loop (liveness probe)"]);
+    assert_has(&run(&text.replace("'5s'", "'500ms'"), 1), &["PERMITTED", "crash loop (liveness probe)"]);
 }
 
 #[test]
