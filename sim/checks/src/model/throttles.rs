@@ -1,6 +1,6 @@
 //! The configs of replication throttles (KIP-73), according to the plan and the operator's requests.
 //!
-//! A metadata record only tells when a requested value took effect. A value that nobody requested is ignored,
+//! A metadata record only tells when a requested value took effect. A value that was not requested is ignored,
 //! and a request that succeeded counts even without a record.
 
 use broker::collections::{VecMap, VecSet};

@@ -1,6 +1,6 @@
 //! The settle phase's wait for consumers with long backoffs.
 //!
-//! Such a consumer, and its group, get the settle timeout anew from the end of each backoff that it takes.
+//! Such a consumer, and its group, get the settle timeout again from the end of each backoff that it takes.
 //! Everything else must have recovered by the ordinary deadline.
 
 use broker::collections::VecMap;
