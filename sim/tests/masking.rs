@@ -15,13 +15,13 @@ use broker::ids::LogId;
 use broker::trace::{MetadataEvent, Observation};
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::{
-    FaultScope, HostId, HostKind, Plan, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger,
+    FaultScope, HostKind, Plan, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger,
 };
 use kafkasim::run::suite::{self, SuiteOptions};
 use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use kafkasim::trace::EventData;
-use reports::model::{CauseKind, CheckResult, DelayKind, UnfiredFault, UnfiredReason};
+use reports::model::{CauseKind, CheckResult, UnfiredFault, UnfiredReason};
 use scenarios::model::{Condition, Measure, Micros, Operand, PhaseEnd, PhaseKind};
 use toml::{Table, Value};
 
@@ -44,7 +44,6 @@ struct Prelude {
 enum Needs {
     Topic,
     ReplicatedTopic,
-    PartitionedTopic,
     Coordinator,
     ThreeControllers,
 }
@@ -75,12 +74,6 @@ const PRELUDES: &[Prelude] = {
         of("quota", 20, &[Blocked], Needs::Topic),
         of("controller-disk", 15, &[MetadataLost], Needs::ThreeControllers),
         of("damaged-batch", 28, &[DiskDamaged], Needs::ReplicatedTopic),
-        of("replication-throttle", 16, &[Blocked], Needs::ReplicatedTopic),
-        of("two-partitioners", 3, &[ClientSetting], Needs::PartitionedTopic),
-        of("aborted-transaction", 5, &[ClientSetting], Needs::Coordinator),
-        // A load is not a cause, but it extends the bounds of the liveness checks.
-        of("coordinator-load", 19, &[], Needs::Coordinator),
-        of("poison-record", 5, &[Blocked], Needs::Coordinator),
     ]
 };
 
@@ -131,7 +124,6 @@ impl Prelude {
         match self.needs {
             Needs::Topic => topics.collect(),
             Needs::ReplicatedTopic => topics.filter(replicated).collect(),
-            Needs::PartitionedTopic => topics.filter(|topic| topic.partitions >= 2).collect(),
             Needs::Coordinator => {
                 topics.find(replicated).filter(|_| !plan.members.is_empty()).into_iter().collect()
             }
@@ -155,10 +147,9 @@ impl Part<'_> {
             .replace("CLEANUP_POLICY", config("cleanup.policy", "delete"))
             .replace("RETENTION_MS", config("retention.ms", "604800000"));
         let mut fragment: Table = text.parse().unwrap_or_else(|error| panic!("{}: {error}", prelude.name));
-        let clients = ["producer", "consumer", "transform", "group"]
-            .map(|key| list(&mut fragment, key).clone())
-            .concat();
-        let starts = clients.iter().filter_map(|client| client.get("name").or(client.get("id"))?.as_str());
+        let clients =
+            ["producer", "consumer", "transform"].map(|key| list(&mut fragment, key).clone()).concat();
+        let starts = clients.iter().filter_map(|client| client["name"].as_str());
         let starts = starts.map(|name| format!("at = '0s'\nrestart = 'client({name}-0)'"));
         let elect = |topic: &PlannedTopic| {
             format!("at = '{}s'\nelect.partition = '{}/*'", prelude.seconds - 3, topic.name)
@@ -242,7 +233,6 @@ impl Case {
         // A bug that a prelude has already triggered may keep the schedule waiting, and the settle phase
         // needs its time too.
         plan.time_limit_us = 2 * plan.time_limit_us + total_us;
-        move_poison(&mut plan);
         shift_acked(&mut plan);
         shift_epochs(&mut plan);
         plan
@@ -282,19 +272,6 @@ fn comparisons(trigger: &mut PlannedTrigger) -> Vec<(&Measure, &mut Operand)> {
             of(condition)
         }
         _ => Vec::new(),
-    }
-}
-
-/// Makes the poison record of a prelude one of its own producer, instead of the topic's first producer.
-fn move_poison(plan: &mut Plan) {
-    let prelude_of = |host: HostId| {
-        plan.hosts[host.0 as usize].name.split('-').next().filter(|name| name.starts_with(PRELUDE))
-    };
-    for member in plan.members.iter_mut().filter(|member| prelude_of(member.host).is_some()) {
-        let own = plan.producers.iter().find(|one| prelude_of(one.host) == prelude_of(member.host));
-        if let Some((producer, ..)) = member.processing.as_mut().and_then(|one| one.poison.as_mut()) {
-            *producer = own.expect("a prelude with a poison record has a producer").number;
-        }
     }
 }
 
@@ -469,40 +446,5 @@ fn every_prelude_has_its_effect() {
         [CommittedSuffixLost, WeakAck, Retention, DeletedByRequest, ClientSetting, SendFailed, Repartitioned]
     {
         assert!(has_explained(cause), "{cause} explained nothing");
-    }
-}
-
-/// In a sequence, these effects could come from another prelude with the same cause.
-#[test]
-fn preludes_that_share_a_cause_have_their_effect_alone() {
-    let cases = cases_of("transactions/copy.toml", false);
-    let after = |prelude: &str| {
-        let case = cases.iter().find(|case| case.title.contains(prelude)).expect("the prelude applies");
-        let outcome = simulate(&case.plan(1), &RunSetup::kafka(), RunOptions::default());
-        assert_eq!(violations(&outcome), [""; 0], "{prelude}");
-        outcome
-    };
-    for (prelude, check, cause) in [
-        ("injected-error", "no-duplicates", CauseKind::ClientSetting),
-        ("two-partitioners", "key-order", CauseKind::ClientSetting),
-        ("aborted-transaction", "transactions-commit", CauseKind::ClientSetting),
-        ("poison-record", "group-reads-all", CauseKind::Blocked),
-    ] {
-        let findings = after(prelude).check_results.findings;
-        let explained: Vec<_> =
-            findings.iter().filter(|one| one.causes.contains(&cause)).map(|one| one.check).collect();
-        assert!(
-            explained.contains(&check),
-            "{prelude}: expected {cause} for {check}, found it for {explained:?}"
-        );
-    }
-    for (prelude, kind) in [
-        ("replication-throttle", DelayKind::ReplicationThrottle),
-        ("coordinator-load", DelayKind::CoordinatorLoad),
-    ] {
-        let outcome = after(prelude);
-        let delays = outcome.stats.delays(&outcome.plan, outcome.at);
-        let has_ended = delays.iter().any(|delay| delay.kind == kind && delay.is_finished);
-        assert!(has_ended, "{prelude}: expected a finished {kind:?}, found {delays:?}");
     }
 }
