@@ -15,13 +15,13 @@ use broker::ids::LogId;
 use broker::trace::{MetadataEvent, Observation};
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::{
-    FaultScope, HostKind, Plan, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger,
+    FaultScope, HostId, HostKind, Plan, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger,
 };
 use kafkasim::run::suite::{self, SuiteOptions};
 use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use kafkasim::trace::EventData;
-use reports::model::{CauseKind, CheckResult, UnfiredFault, UnfiredReason};
+use reports::model::{CauseKind, CheckResult, DelayKind, UnfiredFault, UnfiredReason};
 use scenarios::model::{Condition, Measure, Micros, Operand, PhaseEnd, PhaseKind};
 use toml::{Table, Value};
 
@@ -44,6 +44,7 @@ struct Prelude {
 enum Needs {
     Topic,
     ReplicatedTopic,
+    PartitionedTopic,
     Coordinator,
     ThreeControllers,
 }
@@ -74,6 +75,12 @@ const PRELUDES: &[Prelude] = {
         of("quota", 20, &[Blocked], Needs::Topic),
         of("controller-disk", 15, &[MetadataLost], Needs::ThreeControllers),
         of("damaged-batch", 28, &[DiskDamaged], Needs::ReplicatedTopic),
+        of("replication-throttle", 16, &[Blocked], Needs::ReplicatedTopic),
+        of("two-partitioners", 3, &[ClientSetting], Needs::PartitionedTopic),
+        of("aborted-transaction", 5, &[ClientSetting], Needs::Coordinator),
+        // A load is not a cause, but it extends the bounds of the liveness checks.
+        of("coordinator-load", 19, &[], Needs::Coordinator),
+        of("poison-record", 5, &[Blocked], Needs::Coordinator),
     ]
 };
 
@@ -89,6 +96,10 @@ const PREVENTED: &[(&[&str], &[&str])] = &[
     // The prelude itself triggers the bug, and `replicas-converge` fails.
     (&["unclean-election-with-loss"], &["R15"]),
 ];
+
+/// Preludes that run alone instead of in the sequence, with the ids of the bugs. These schedules need writes to
+/// partition 0 or to a partition with the same leaders, and after the sequence the producer may pick another.
+const OUTSIDE_SEQUENCE: &[(&[&str], &[&str])] = &[(&["add-partitions"], &["R16", "S03"])];
 
 /// One prelude for one topic.
 #[derive(Clone, Copy)]
@@ -124,6 +135,7 @@ impl Prelude {
         match self.needs {
             Needs::Topic => topics.collect(),
             Needs::ReplicatedTopic => topics.filter(replicated).collect(),
+            Needs::PartitionedTopic => topics.filter(|topic| topic.partitions >= 2).collect(),
             Needs::Coordinator => {
                 topics.find(replicated).filter(|_| !plan.members.is_empty()).into_iter().collect()
             }
@@ -147,9 +159,10 @@ impl Part<'_> {
             .replace("CLEANUP_POLICY", config("cleanup.policy", "delete"))
             .replace("RETENTION_MS", config("retention.ms", "604800000"));
         let mut fragment: Table = text.parse().unwrap_or_else(|error| panic!("{}: {error}", prelude.name));
-        let clients =
-            ["producer", "consumer", "transform"].map(|key| list(&mut fragment, key).clone()).concat();
-        let starts = clients.iter().filter_map(|client| client["name"].as_str());
+        let clients = ["producer", "consumer", "transform", "group"]
+            .map(|key| list(&mut fragment, key).clone())
+            .concat();
+        let starts = clients.iter().filter_map(|client| client.get("name").or(client.get("id"))?.as_str());
         let starts = starts.map(|name| format!("at = '0s'\nrestart = 'client({name}-0)'"));
         let elect = |topic: &PlannedTopic| {
             format!("at = '{}s'\nelect.partition = '{}/*'", prelude.seconds - 3, topic.name)
@@ -233,6 +246,7 @@ impl Case {
         // A bug that a prelude has already triggered may keep the schedule waiting, and the settle phase
         // needs its time too.
         plan.time_limit_us = 2 * plan.time_limit_us + total_us;
+        move_poison(&mut plan);
         shift_acked(&mut plan);
         shift_epochs(&mut plan);
         plan
@@ -272,6 +286,19 @@ fn comparisons(trigger: &mut PlannedTrigger) -> Vec<(&Measure, &mut Operand)> {
             of(condition)
         }
         _ => Vec::new(),
+    }
+}
+
+/// Makes the poison record of a prelude one of its own producer, instead of the topic's first producer.
+fn move_poison(plan: &mut Plan) {
+    let prelude_of = |host: HostId| {
+        plan.hosts[host.0 as usize].name.split('-').next().filter(|name| name.starts_with(PRELUDE))
+    };
+    for member in plan.members.iter_mut().filter(|member| prelude_of(member.host).is_some()) {
+        let own = plan.producers.iter().find(|one| prelude_of(one.host) == prelude_of(member.host));
+        if let Some((producer, ..)) = member.processing.as_mut().and_then(|one| one.poison.as_mut()) {
+            *producer = own.expect("a prelude with a poison record has a producer").number;
+        }
     }
 }
 
@@ -329,17 +356,16 @@ fn cases_of(file: &str, is_in_sequence: bool) -> Vec<Case> {
     let text = read(&format!("scenarios/{file}"));
     let plan = draw(file, &text, 1);
     let is_own = |id: &&str| file.starts_with(&format!("museum/{id}-"));
-    let prevents = |prelude: &Prelude| {
-        PREVENTED.iter().any(|(names, ids)| names.contains(&prelude.name) && ids.iter().any(is_own))
+    let is_listed = |list: &[(&[&str], &[&str])], prelude: &Prelude| {
+        list.iter().any(|(names, ids)| names.contains(&prelude.name) && ids.iter().any(is_own))
     };
-    let preludes = PRELUDES.iter().filter(|prelude| !prevents(prelude));
-    let parts = preludes
-        .flat_map(|prelude| prelude.topics(&plan).into_iter().map(move |topic| Part { prelude, topic }));
-    let parts: Vec<Part<'_>> = parts.collect();
-    parts
-        .chunks(if is_in_sequence { parts.len() } else { 1 })
-        .map(|parts| Case::new(&text, &plan, parts))
-        .collect()
+    let (sequence, alone): (Vec<Part<'_>>, _) = PRELUDES
+        .iter()
+        .filter(|prelude| !is_listed(PREVENTED, prelude))
+        .flat_map(|prelude| prelude.topics(&plan).into_iter().map(move |topic| Part { prelude, topic }))
+        .partition(|part| is_in_sequence && !is_listed(OUTSIDE_SEQUENCE, part.prelude));
+    let all = std::iter::once(&sequence[..]).chain(alone.chunks(1));
+    all.filter(|parts| !parts.is_empty()).map(|parts| Case::new(&text, &plan, parts)).collect()
 }
 
 fn run<T: Send>(cases: &[Case], seed: u64, keep: impl Fn(&Outcome) -> T + Sync) -> Vec<T> {
@@ -446,5 +472,40 @@ fn every_prelude_has_its_effect() {
         [CommittedSuffixLost, WeakAck, Retention, DeletedByRequest, ClientSetting, SendFailed, Repartitioned]
     {
         assert!(has_explained(cause), "{cause} explained nothing");
+    }
+}
+
+/// In a sequence, these effects could come from another prelude with the same cause.
+#[test]
+fn preludes_that_share_a_cause_have_their_effect_alone() {
+    let cases = cases_of("transactions/copy.toml", false);
+    let after = |prelude: &str| {
+        let case = cases.iter().find(|case| case.title.contains(prelude)).expect("the prelude applies");
+        let outcome = simulate(&case.plan(1), &RunSetup::kafka(), RunOptions::default());
+        assert_eq!(violations(&outcome), [""; 0], "{prelude}");
+        outcome
+    };
+    for (prelude, check, cause) in [
+        ("injected-error", "no-duplicates", CauseKind::ClientSetting),
+        ("two-partitioners", "key-order", CauseKind::ClientSetting),
+        ("aborted-transaction", "transactions-commit", CauseKind::ClientSetting),
+        ("poison-record", "group-reads-all", CauseKind::Blocked),
+    ] {
+        let findings = after(prelude).check_results.findings;
+        let explained: Vec<_> =
+            findings.iter().filter(|one| one.causes.contains(&cause)).map(|one| one.check).collect();
+        assert!(
+            explained.contains(&check),
+            "{prelude}: expected {cause} for {check}, found it for {explained:?}"
+        );
+    }
+    for (prelude, kind) in [
+        ("replication-throttle", DelayKind::ReplicationThrottle),
+        ("coordinator-load", DelayKind::CoordinatorLoad),
+    ] {
+        let outcome = after(prelude);
+        let delays = outcome.stats.delays(&outcome.plan, outcome.at);
+        let has_ended = delays.iter().any(|delay| delay.kind == kind && delay.is_finished);
+        assert!(has_ended, "{prelude}: expected a finished {kind:?}, found {delays:?}");
     }
 }
