@@ -5,7 +5,8 @@
 //! | `assignment.rs` | `group-owners`, `group-subscribed`, `group-single-holder`, `group-epochs` |
 //! | `balance.rs` | `group-balanced` |
 //! | `restarts.rs` | when a group may restart from epoch 0 |
-//! | `commits.rs` | `commit-fencing`, `committed-offsets-durable`, `commits-behind-reads` |
+//! | `commit_fencing.rs` | `commit-fencing` |
+//! | `commits.rs` | `committed-offsets-durable`, `commits-behind-reads` |
 //! | `expected_starts.rs` | the offsets from which a group is expected to read |
 //! | `fixture.rs` | traces of a group, for tests |
 //! | `handover.rs` | `group-resumes`, `group-hands-over` |
@@ -16,22 +17,22 @@
 
 mod assignment;
 mod balance;
+mod commit_fencing;
 mod commits;
-mod restarts;
-
 mod expected_starts;
 #[cfg(test)]
 pub mod fixture;
 mod handover;
 mod members;
 mod reads_all;
+mod restarts;
 mod retained;
 mod timers;
 
 pub use assignment::{GroupEpochs, GroupOwners, GroupSingleHolder, GroupSubscribed};
 pub use balance::GroupBalanced;
-pub use commits::{CommitFencing, CommitsBehindReads, CommittedOffsetsDurable};
-
+pub use commit_fencing::CommitFencing;
+pub use commits::{CommitsBehindReads, CommittedOffsetsDurable};
 pub use expected_starts::ExpectedStarts;
 pub use handover::{GroupHandsOver, GroupResumes};
 pub use members::{HeartbeatFencing, RevocationsBounded};
