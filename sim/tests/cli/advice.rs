@@ -101,6 +101,13 @@ fn no_timeout_is_advised_for_a_partition_that_the_recreated_topic_lacks() {
 }
 
 #[test]
+fn more_replicas_of_one_internal_topic_are_not_claimed_to_save_offsets_lost_with_both() {
+    let trial = Trial::run(Kind::Any, 721).unwrap();
+    assert!(trial.permitted.iter().any(|one| one.contains("also affected transactions")), "{trial:?}");
+    assert_eq!(trial.problem, None);
+}
+
+#[test]
 fn more_replicas_can_be_applied_to_a_topic_that_an_application_creates() {
     let trial = Trial::run(Kind::Any, 507_221).unwrap();
     assert!(trial.permitted.iter().any(|one| one.contains("lost its disk")), "{trial:?}");

@@ -1,6 +1,8 @@
 //! Remedies for lost committed records and metadata.
 
+use broker::group::OFFSETS_TOPIC;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::Acks;
 
 use super::{Remedies, clients, topics};
@@ -10,6 +12,7 @@ use crate::causes::outages::brokers;
 use crate::{Change, Remedy};
 
 const UNCLEAN_ELECTIONS: &str = "unclean.leader.election.enable";
+const COORDINATOR_TOPICS: [&str; 2] = [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC];
 
 /// The highest replication factor that is advised.
 const MAX_REPLICAS: usize = 5;
@@ -19,27 +22,53 @@ impl Remedies<'_> {
     /// committed records, adds the topic config that prevents that loss. If no single topic config does,
     /// `acks=all` is only a suggestion.
     pub(super) fn of_weak_ack(&self, topic: &str) -> Remedy {
-        let is_own = |log: usize| *self.model.log(log).id.partition.topic == *topic;
         let mut changes = vec![clients("acks", "all")];
-        for taint in self.causes.taints().all() {
-            if let (Cause::CommittedSuffixLost(reason), Subject::Branch(log)) =
-                (&taint.cause, &taint.scope.subject)
-                && is_own(*log)
-            {
-                let remedy = self.of_loss(*reason).unwrap_or_default();
-                let [change @ Change::Topics(..)] = remedy.changes() else {
-                    let reason = taint.cause.text().reason;
-                    return Remedy::Suggestion(format!("acks=all, which alone may not be enough ({reason})"));
-                };
-                if !changes.contains(change) {
-                    changes.push(change.clone());
-                }
+        for reason in self.losses_of(topic) {
+            let remedy = self.of_loss(reason).unwrap_or_default();
+            let [change @ Change::Topics(..)] = remedy.changes() else {
+                let reason = Cause::CommittedSuffixLost(reason).text().reason;
+                return Remedy::Suggestion(format!("acks=all, which alone may not be enough ({reason})"));
+            };
+            if !changes.contains(change) {
+                changes.push(change.clone());
             }
         }
         Remedy::of(changes)
     }
 
-    pub(super) fn of_loss(&self, reason: LossReason) -> Option<Remedy> {
+    /// Returns the remedy for the anomalies that a loss of committed records has caused in a topic or a group.
+    /// More copies of a coordinator's topic are only a suggestion if the affected topic or the other
+    /// coordinator's topic lost records too, because that loss alone can cause the same anomalies.
+    pub(super) fn of_loss_affecting(&self, reason: LossReason, affected: &str) -> Option<Remedy> {
+        let remedy = self.of_loss(reason)?;
+        let Some(Change::Replicas { topic, .. } | Change::MinIsr { topic, .. }) = remedy.changes().first()
+        else {
+            return Some(remedy);
+        };
+        let is_indirect = topic != affected && COORDINATOR_TOPICS.contains(&topic.as_str());
+        let mut others = COORDINATOR_TOPICS.into_iter().chain([affected]).filter(|other| other != topic);
+        Some(match others.find(|other| is_indirect && self.losses_of(other).next().is_some()) {
+            Some(other) => Remedy::Suggestion(format!(
+                "{}, which alone may not be enough ({other} also lost records)",
+                remedy.prevented_by()?
+            )),
+            None => remedy,
+        })
+    }
+
+    /// Returns the reason for each loss of committed records in a topic.
+    fn losses_of(&self, topic: &str) -> impl Iterator<Item = LossReason> {
+        self.causes.taints().all().iter().filter_map(move |taint| {
+            match (&taint.cause, &taint.scope.subject) {
+                (Cause::CommittedSuffixLost(reason), Subject::Branch(log)) => {
+                    (*self.model.log(*log).id.partition.topic == *topic).then_some(*reason)
+                }
+                _ => None,
+            }
+        })
+    }
+
+    fn of_loss(&self, reason: LossReason) -> Option<Remedy> {
         let unclean_requests = self.model.config().unclean_requests.len();
         match reason {
             LossReason::UncleanElection => Some(Remedy::of([topics(UNCLEAN_ELECTIONS, false)])),

@@ -62,7 +62,7 @@ impl<'a> Remedies<'a> {
             Cause::DeletedByRequest(_)
             | Cause::Repartitioned(_)
             | Cause::Blocked(BlockReason::OutputDeleted(_)) => Some(Remedy::Unavoidable),
-            Cause::CommittedSuffixLost(reason) => self.of_loss(*reason),
+            Cause::CommittedSuffixLost(reason) => self.of_loss_affecting(*reason, topic),
             Cause::WeakAck(_) => Some(self.of_weak_ack(topic)),
             Cause::MetadataLost { controllers: 1, .. } => self.of_lost_metadata(),
             Cause::SendFailed(failure) => self.of_failed_send(&failure.limit, topic),
