@@ -214,14 +214,17 @@ fn random_faults_also_find_injected_defects() {
     }
 }
 
-/// Injected defects that cause a failure even without faults. Their control variants provide the contrast
-/// instead.
-const NEED_NO_FAULT: [&str; 5] = [
+/// The runs that fail even without faults, because of an injected defect or a client's setting. Another variant
+/// of each provides the contrast instead.
+const NEED_NO_FAULT: &[&str] = &[
+    "deployments/rolling-update@planted-bug",
+    "deployments/shutdown-flushes@no-flush",
     "museum/C12-controller-ignores-min-isr",
     "museum/C19-flush-messages-ignored",
     "museum/K01-vote-not-durable",
     "museum/K06-no-pre-vote",
     "museum/K07-fixed-election-timeout",
+    "regressions/274-automatic-commit-passes-a-retry@planted-bug",
 ];
 
 #[test]
@@ -234,12 +237,13 @@ fn nothing_is_proven_without_faults() {
         let all: Vec<Parsed> = variants.chain([parsed.clone()]).collect();
         plans.extend(all.iter().flat_map(|parsed| planned_runs(parsed, [1])));
     }
-    plans.retain(|planned| !planned.plan.faults.is_empty());
+    // With `unfired = "accepted"`, a scenario asks for a verdict even if its faults do not fire.
+    plans.retain(|planned| !planned.plan.faults.is_empty() && !planned.plan.expect.accepts_unfired);
     assert!(plans.len() > 10, "the shipped scenarios break nothing any more");
     let inert = RunOptions { inert_faults: true, ..RunOptions::default() };
     let wrong = run_all(&plans, WORKERS, inert, |_, outcome| {
         let got = &outcome.conclusion;
-        if NEED_NO_FAULT.contains(&outcome.plan.scenario.as_str()) && outcome.plan.variant.is_none() {
+        if NEED_NO_FAULT.iter().any(|run| outcome.key() == format!("{run}/seed-1")) {
             return None;
         }
         // A scenario that expects an inconclusive run exits with 0.

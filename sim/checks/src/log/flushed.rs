@@ -152,3 +152,21 @@ impl Check for FlushedBeforeAck {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Acks, Observation};
+    use crate::CheckResult;
+    use crate::fixture::{TraceBuilder, batch, config, log, values};
+
+    #[test]
+    fn an_acks_1_response_needs_the_leaders_sync() {
+        for (synced_host, expected) in [(0, CheckResult::Held), (1, CheckResult::Violated)] {
+            let mut trace = TraceBuilder::started(config().with_setting("flush.messages", "1"));
+            trace.send(values(0..2)).write(0, &[1], batch(0, 2, 0, 1));
+            trace.node(synced_host, Observation::Flushed { log: log(), up_to: 2 });
+            trace.ack_as(Acks::Leader, 0, values(0..2));
+            assert_eq!(trace.outcome("flushed-before-ack"), expected, "broker {synced_host} synced");
+        }
+    }
+}

@@ -276,3 +276,30 @@ impl Check for ReplicationThrottled {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use scenarios::model::AlterTarget;
+
+    use super::MetadataEvent;
+    use crate::CheckResult;
+    use crate::fixture::{CONFIGURE, TraceBuilder, config};
+
+    #[test]
+    fn the_controller_may_commit_only_a_rate_that_was_requested() {
+        let name = "leader.replication.throttled.rate";
+        for (rate, is_requested, is_legal) in
+            [("800", true, true), ("100", true, false), ("800", false, false)]
+        {
+            let config = config().with_setting("leader.replication.throttled.replicas", "*");
+            let mut trace = TraceBuilder::started(config.with_change(AlterTarget::Brokers, name, "800"));
+            if is_requested {
+                trace.fire_admin_fault(CONFIGURE);
+            }
+            let (resource, name, value) = ("broker".to_owned(), name.to_owned(), Some(rate.to_owned()));
+            trace.commit_metadata(MetadataEvent::ConfigChanged { resource, name, value });
+            let result = trace.outcome("replication-throttled");
+            assert_eq!(result != CheckResult::Violated, is_legal, "{rate} {is_requested}");
+        }
+    }
+}
