@@ -274,6 +274,8 @@ pub struct Anomaly {
     pub group: Option<String>,
     /// Whether the anomaly is about the offset that is stored for `group` and the partition of `log`.
     pub is_about_stored_offset: bool,
+    /// Whether the reader has moved past the records. A cause that only blocks progress cannot explain that.
+    pub is_passed: bool,
     /// The number of records concerned.
     pub record_count: RecordCount,
     /// The event at which the anomaly happened, if that is before it was detected. Only a cause that had
@@ -302,6 +304,7 @@ impl Anomaly {
             offsets: None,
             group: None,
             is_about_stored_offset: false,
+            is_passed: false,
             record_count: RecordCount::Fixed(1),
             occurred_at: None,
             since: None,

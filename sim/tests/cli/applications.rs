@@ -170,6 +170,23 @@ fn an_idle_transactional_id_does_not_explain_another_error() {
 }
 
 #[test]
+fn the_exit_of_an_idle_transform_does_not_explain_earlier_missing_output() {
+    let transform = "[[transform]]
+        name = 'copy'
+        members = 1
+        client = 'librdkafka'
+        from = 't'
+        to = 'out'
+        config = { auto.offset.reset = 'earliest', max.poll.records = 2 }";
+    let configs = "transactional.id.expiration.ms = 10000
+                   transaction.remove.expired.transaction.cleanup.interval.ms = 5000";
+    let text = scenario("", &(fault("pause = 'client(p-0)'\nfor = '30s'") + transform));
+    let text = with_broker(&text, configs).replace("{ name = 't' }", "{ name = 't' }, { name = 'out' }");
+    assert_has(&run(&text, 1), &["PERMITTED: copy-0 exited with INVALID_PRODUCER_ID_MAPPING"]);
+    assert_caught(&text, "C05", "exactly-once");
+}
+
+#[test]
 fn a_group_that_is_processing_when_the_run_ends_is_not_stuck() {
     let tables = fault("crash = 'members(g)'\nfor = '10s'") + &group("processing = '20s'");
     let out = run(&scenario("", &tables), 0);

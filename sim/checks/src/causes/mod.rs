@@ -174,7 +174,7 @@ impl Causes {
         self.taints.next_event();
         let blocks = self.blocks(model).into_iter().filter(|block| block.is_permanent || !end.settled);
         for block in blocks {
-            self.taints.add(block.taint);
+            self.taints.add(Taint { only_blocks: true, ..block.taint });
         }
         self.forks.finish(end, model, &mut self.taints);
         weak_acks::finish(model, &mut self.taints);

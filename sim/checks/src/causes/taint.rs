@@ -28,6 +28,8 @@ pub struct Taint {
     pub consequence: Option<Consequence>,
     /// The offsets, records or clients whose anomalies this occurrence of the cause can explain.
     pub scope: Scope,
+    /// Whether the cause only blocks progress in `scope`, and so explains no record that a reader has passed.
+    pub only_blocks: bool,
     /// The number of the trace event from which the cause applies.
     pub opened: u64,
     /// The number of the trace event at which the cause stopped applying, if it has.
@@ -47,6 +49,7 @@ impl Taint {
             cause,
             consequence: None,
             scope,
+            only_blocks: false,
             opened,
             closed: None,
             closed_for: VecMap::new(),
@@ -107,6 +110,7 @@ impl Taint {
             && other.range.start <= own.range.end
             && (other.range.start < own.range.end || !self.is_per_producer())
             && self.closed.is_none()
+            && self.only_blocks == next.only_blocks
             && (own.epoch, self.consequence, &self.cause) == (other.epoch, next.consequence, &next.cause)
     }
 }
@@ -209,7 +213,8 @@ impl Taints {
         let mut candidates = Vec::new();
         for scope in &anomaly.scopes {
             let single_event = self.single_event.iter().filter(|taint| taint.scope.subject == scope.subject);
-            for taint in self.of(&scope.subject).chain(single_event) {
+            let all = self.of(&scope.subject).chain(single_event);
+            for taint in all.filter(|taint| !(taint.only_blocks && anomaly.is_passed)) {
                 let closed =
                     anomaly.observer.and_then(|one| taint.closed_for.get(&one).copied()).or(taint.closed);
                 let is_open = taint.opened <= happened && closed.is_none_or(|closed| since <= closed);

@@ -11,7 +11,7 @@ use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use scenarios::model::OnFailure;
 
 use super::expected_starts::ExpectedStarts;
-use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::anomaly::{Anomaly, AnomalyKind, Scope};
 use crate::model::{GroupPartition, LogModel};
 use crate::ranges::RangeSet;
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicDeletion};
@@ -70,7 +70,8 @@ impl GroupProgress {
                 ]);
                 from = jump.end;
             }
-            parts.push((from..to, None));
+            let split = self.advanced_to.max(from).min(to);
+            parts.extend([(from..split, None), (split..to, None)]);
         }
         parts.retain(|(part, _)| !part.is_empty());
         parts
@@ -147,10 +148,9 @@ impl GroupReadsAll {
     /// Reports what a group has not received of one log.
     fn check(&mut self, group: &str, log: usize, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let (partition, committed) = (&model.log(log).id.partition, model.log(log).committed.end());
-        let (expected_start, is_read_committed) = (
-            self.expected_start.start_offset(group, partition),
-            model.config().groups[group].is_read_committed,
-        );
+        let spec = &model.config().groups[group];
+        let (expected_start, is_read_committed) =
+            (self.expected_start.start_offset(group, partition), spec.is_read_committed);
         let (read, state) = (&*self.progress_mut(group, partition), model.log(log));
         let to = if end.is_drained { committed } else { committed.min(state.start.max(read.advanced_to)) };
         let from = read.start.unwrap_or(expected_start);
@@ -170,17 +170,18 @@ impl GroupReadsAll {
             let scopes = Scope::of_unread_by(group, log, first..gap.end, is_read_committed);
             let anomaly =
                 Anomaly::new(AnomalyKind::Unread, scopes, summary).in_group(group).at(log, first..gap.end);
-            findings.anomaly(with_skip_event(anomaly.counting_readable(is_read_committed), jump, state));
+            // A member may still be retrying records that an automatic commit has passed.
+            let is_passed = jump.is_some() || first < read.advanced_to && !spec.auto_commits;
+            let anomaly = Anomaly { is_passed, ..anomaly.counting_readable(is_read_committed) };
+            findings.anomaly(with_skip_event(anomaly, jump, state));
         }
     }
 }
 
 /// Dates the anomaly of a gap by the event at which the group jumped over it, so that no later cause explains
 /// it.
-fn with_skip_event(mut anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
+fn with_skip_event(anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
     let Some(event) = jump else { return anomaly.since(0) };
-    // What blocks a group does not make it skip records.
-    anomaly.scopes.retain(|scope| !matches!(scope.subject, Subject::Group(_)));
     // A later fork or a lost marker can make an offset readable after the group has passed it.
     let is_same_branch = log.forks.is_empty() || log.last_takeover_event < event;
     match is_same_branch && log.compacted.missed_markers.is_empty() && log.compacted.stale.is_empty() {
@@ -366,6 +367,20 @@ mod tests {
                 .client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, processed) })
                 .commit_acked(8);
             assert_eq!(trace.verdict_undrained(NAME).result, expected, "{processed}");
+        }
+    }
+
+    #[test]
+    fn a_blocked_group_may_leave_records_unprocessed_only_beyond_its_commit() {
+        for (committed, expected) in [(3, CheckResult::PermittedLoss), (4, CheckResult::Violated)] {
+            let mut trace = started(config(|group| {
+                (group.has_processing_time, group.auto_commits) = (true, false);
+                group.blocking_setting = Some(("a setting".to_owned(), "another".to_owned()));
+            }));
+            trace.positioned(0).poll(0, values(0..8));
+            trace.client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, 3) });
+            trace.commit_acked(committed);
+            assert_eq!(trace.outcome(NAME), expected, "{committed}");
         }
     }
 

@@ -20,6 +20,8 @@ struct InputLog {
     group: String,
     log: usize,
     copied: RangeSet,
+    /// The highest input offset whose output was delivered. The application has passed all lower ones.
+    last_delivered: Offset,
 }
 
 /// Consecutive output records that one transaction derived from consecutive input records.
@@ -60,7 +62,12 @@ pub struct ExactlyOnce {
 impl ExactlyOnce {
     fn source(&mut self, group: &str, log: usize) -> usize {
         self.sources.iter().position(|one| one.log == log && one.group == group).unwrap_or_else(|| {
-            self.sources.push(InputLog { group: group.to_owned(), log, copied: RangeSet::default() });
+            self.sources.push(InputLog {
+                group: group.to_owned(),
+                log,
+                copied: RangeSet::default(),
+                last_delivered: -1,
+            });
             self.sources.len() - 1
         })
     }
@@ -114,7 +121,9 @@ impl ExactlyOnce {
         let Some((run, offset)) = self.input_of(value) else { return };
         findings.count_comparison(1);
         self.pending.remove(&value);
-        if !self.delivered.insert(value.0 as i64) || self.sources[run.source].copied.insert(offset) {
+        let source = &mut self.sources[run.source];
+        source.last_delivered = source.last_delivered.max(offset);
+        if !self.delivered.insert(value.0 as i64) || source.copied.insert(offset) {
             return;
         }
         let InputLog { group, log, .. } = &self.sources[run.source];
@@ -221,7 +230,11 @@ impl ExactlyOnce {
                 let scopes = Scope::of_unread_by(group, index, first..to, spec.is_read_committed);
                 let anomaly =
                     Anomaly::new(AnomalyKind::OutputNotProduced, scopes, summary).at(index, first..to);
-                findings.anomaly(anomaly.counting_readable(spec.is_read_committed).since(0));
+                let is_passed = first < self.sources[source].last_delivered;
+                findings.anomaly(Anomaly {
+                    is_passed,
+                    ..anomaly.counting_readable(spec.is_read_committed).since(0)
+                });
             }
         }
     }
@@ -376,6 +389,18 @@ mod tests {
         derive(&mut trace, 9, 1);
         trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
         assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+    }
+
+    #[test]
+    fn a_blocked_application_may_lack_output_only_for_input_that_it_has_not_passed() {
+        for (delivered, expected) in [(1..3, CheckResult::PermittedLoss), (2..4, CheckResult::Violated)] {
+            let mut config = transform_config();
+            let setting = Some(("a setting".to_owned(), "another".to_owned()));
+            config.groups.values_mut().for_each(|group| group.blocking_setting = setting.clone());
+            let mut trace = copied(config);
+            trace.poll_output(0, values(delivered.clone()));
+            assert_eq!(trace.outcome(NAME), expected, "{delivered:?}");
+        }
     }
 
     #[test]
