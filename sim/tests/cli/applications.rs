@@ -187,6 +187,21 @@ fn the_exit_of_an_idle_transform_does_not_explain_earlier_missing_output() {
 }
 
 #[test]
+fn a_stream_application_exits_again_if_it_restarts_without_its_source_topic() {
+    for protocol in ["classic", "streams"] {
+        let stream = format!(
+            "[[stream]]
+             name = 's'
+             instances = 1
+             sql = 'CREATE STREAM t (id STRING KEY, shop STRING); SELECT * FROM t'
+             config.group.protocol = '{protocol}'"
+        );
+        let text = scenario("values.shop = ['a']", &(fault("admin.delete_topic = 't'") + &stream));
+        assert_has(&run(&text, 1), &["PERMITTED: s-0 exited", "2 times"]);
+    }
+}
+
+#[test]
 fn a_group_that_is_processing_when_the_run_ends_is_not_stuck() {
     let tables = fault("crash = 'members(g)'\nfor = '10s'") + &group("processing = '20s'");
     let out = run(&scenario("", &tables), 0);

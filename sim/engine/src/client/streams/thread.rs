@@ -7,7 +7,7 @@ use broker::collections::VecSet;
 use broker::defects::Defect;
 use broker::ids::TopicPartition;
 use broker::io::{Disk, Effect, ExitReason, Input};
-use broker::time::{Instant, earliest};
+use broker::time::{Duration, Instant, earliest};
 
 use super::Application;
 use super::assignment::{Assignment, PendingAssignment, Subscription, decode_user_data, encode_user_data};
@@ -20,10 +20,15 @@ use crate::client::{GroupConsumer, GroupMember, GroupMetadata, GroupProtocol, Se
 use crate::history::{HistoryEvent, StreamEvent};
 use crate::host::{Boot, Machine, Outputs};
 
+/// How long a new instance waits for its topics before it joins the group, where a missing source topic is fatal.
+///
+/// Differs from Kafka: Kafka Streams joins at once. Here, brokers may not know the scenario's topics yet.
+const TOPICS_TIMEOUT: Duration = Duration::from_secs(60);
+
 #[derive(Debug, Clone, PartialEq)]
 enum Stage {
-    /// Waiting for its topics to exist.
-    Starting,
+    /// Waiting for its topics to exist, at most until this time.
+    Starting(Instant),
     Working,
     /// Waiting until all output is acknowledged, in order to commit as this member.
     Flushing(GroupMetadata),
@@ -75,7 +80,7 @@ impl StreamThread {
                 incarnation == 0,
                 disk,
             ),
-            stage: Stage::Starting,
+            stage: Stage::Starting(now + TOPICS_TIMEOUT),
             pending_assignment: None,
             commit_at: now,
             probe_at: None,
@@ -143,7 +148,9 @@ impl StreamThread {
         }
         let producer = &self.collector.producer;
         match self.stage.clone() {
-            Stage::Starting if self.consumer.knows_topics() || self.shutdown_reason.is_some() => {
+            Stage::Starting(until)
+                if self.consumer.knows_topics() || self.now >= until || self.shutdown_reason.is_some() =>
+            {
                 self.stage = Stage::Working
             }
             Stage::Working => return self.work(disk, out),
