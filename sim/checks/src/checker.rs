@@ -19,6 +19,11 @@ use super::{
 /// The check that reports a quorum which never formed.
 const QUORUM_FORMATION_CHECK: &str = "quorum-leader-elected";
 
+/// The check that reports [`METADATA_LOST`] for all checks.
+const OVERALL_CHECK: &str = "liveness";
+const METADATA_LOST: &str = "the cluster lost its committed metadata, so all checks stopped there, and none \
+                             compared the final logs or results";
+
 /// The least time between two calls of [`Check::tick`].
 const TICK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -57,6 +62,9 @@ pub trait Check: Send {
     /// Frees memory after the model has stopped tracking old records of a log individually. The check may
     /// compress its state for the records below `Summary::end` into ranges.
     fn summarise(&mut self, _log: usize, _model: &Model) {}
+    /// Reports the anomalies that the check has held back until it is known which clients are blocked. Unlike
+    /// [`Check::finish`], this is also called if the cluster has lost its committed metadata.
+    fn report_deferred(&mut self, _findings: &mut Findings) {}
     /// Evaluates the conditions that apply at the end of the run.
     fn finish(&mut self, _end: &EndOfRun, _model: &Model, _findings: &mut Findings) {}
     /// Evaluates the measurements of the whole run.
@@ -230,9 +238,21 @@ impl Checker {
         })
     }
 
+    /// Reports what the checks had found before the cluster lost its metadata, and that they stopped there.
+    fn finish_without_metadata(&mut self, end: &EndOfRun) {
+        self.causes.record_blocks(false, &self.model);
+        for checker in &mut self.checks {
+            checker.check.report_deferred(&mut checker.findings);
+            checker.classify_anomalies(&end.as_event(), &self.model, &self.causes);
+            if checker.definition.name == OVERALL_CHECK {
+                checker.findings.skip(1, METADATA_LOST);
+            }
+        }
+    }
+
     fn finish_checks(&mut self, end: &EndOfRun) {
         if self.metadata_lost_at.is_some() {
-            return;
+            return self.finish_without_metadata(end);
         }
         self.causes.finish(end, &self.model);
         let last = end.as_event();
@@ -243,6 +263,7 @@ impl Checker {
             || !self.causes.taints().explain(&no_quorum, end.event).unexplained.is_empty();
         for checker in &mut self.checks {
             if has_cluster {
+                checker.check.report_deferred(&mut checker.findings);
                 checker.check.finish(end, &self.model, &mut checker.findings);
             } else if checker.definition.name == QUORUM_FORMATION_CHECK {
                 checker.findings.anomaly(

@@ -17,6 +17,30 @@ fn a_lost_quorum_does_not_explain_a_controller_that_stays_active() {
     assert_caught(&text, "K05", "quorum-progress");
 }
 
+/// Returns a scenario in which the member with the only partition crashes for 70 s, and another one runs.
+fn dead_member(tables: &str) -> String {
+    let group = group("config.session.timeout.ms = 6000\nconfig.max.poll.interval.ms = 10000")
+        .replace("members = 1", "members = 2");
+    scenario("", &(group + &fault("crash = 'client(g-0)'\nfor = '70s'") + tables))
+}
+
+#[test]
+fn a_loss_of_metadata_does_not_discard_an_earlier_violation() {
+    let text =
+        dead_member("[[fault]]\nat = '70s'\ncrash = { target = 'broker(0)', mode = 'wipe' }\nfor = '1s'");
+    assert_has(&run(&text, 1), &["PERMITTED", "so all checks stopped there"]);
+    assert_caught(&text, "C11", "partitions-reassigned");
+}
+
+#[test]
+fn a_late_rebalance_during_a_network_fault_is_reported_as_not_checked() {
+    let text = dead_member(&fault("link = { target = 'broker(0)', delay = '1ms' }\nfor = '70s'"));
+    for (defects, is_late) in [("[]", false), ("['C11']", true)] {
+        let out = run(&format!("defects = {defects}\n{text}"), 0);
+        assert_eq!(out.contains("partitions-reassigned skipped"), is_late, "{out}");
+    }
+}
+
 const LONG_BACKOFF: &str = "config.retry.backoff.ms = 120000\nconfig.retry.backoff.max.ms = 120000\n";
 
 /// Returns a group whose only member crashes, and reads again once its old session has expired.

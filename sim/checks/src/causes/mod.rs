@@ -169,13 +169,17 @@ impl Causes {
         }
     }
 
-    /// Records the causes that depend on the state in which the run ends.
-    pub fn finish(&mut self, end: &EndOfRun, model: &Model) {
+    /// Records what blocks progress after the last event. A temporary block counts only if the run has not settled.
+    pub fn record_blocks(&mut self, is_settled: bool, model: &Model) {
         self.taints.next_event();
-        let blocks = self.blocks(model).into_iter().filter(|block| block.is_permanent || !end.settled);
-        for block in blocks {
+        for block in self.blocks(model).into_iter().filter(|block| block.is_permanent || !is_settled) {
             self.taints.add(Taint { only_blocks: true, ..block.taint });
         }
+    }
+
+    /// Records the causes that depend on the state in which the run ends.
+    pub fn finish(&mut self, end: &EndOfRun, model: &Model) {
+        self.record_blocks(end.settled, model);
         self.forks.finish(end, model, &mut self.taints);
         weak_acks::finish(model, &mut self.taints);
         self.groups.finish(model, &mut self.taints);

@@ -15,7 +15,7 @@ use engine::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
 use super::{partitions, running_host};
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
 use crate::model::LogModel;
-use crate::{Check, ContributingEvent, EndOfRun, Findings, GroupSpec, Interest, Model, Step, Violation};
+use crate::{Check, ContributingEvent, Findings, GroupSpec, Interest, Model, Step, Violation};
 
 /// A partition whose leader is down or missing, and that has a running eligible replica, gets a leader within
 /// `broker.session.timeout.ms`. With `unclean.leader.election.enable`, every replica is eligible. Source:
@@ -118,6 +118,8 @@ pub struct PartitionsReassigned {
     active: VecSet<(String, u32)>,
     last_change: Instant,
     last_cluster_fault: Option<Instant>,
+    /// By group: the time since which only a network, disk or clock fault has suspended the bound.
+    suspended: VecMap<String, Instant>,
     /// The anomalies to report at the end, when it is known whether each group is blocked.
     late: VecMap<String, Anomaly>,
 }
@@ -125,6 +127,8 @@ pub struct PartitionsReassigned {
 impl PartitionsReassigned {
     /// The extra time allowed for heartbeat intervals, backoffs and the rebalance itself.
     const SLACK: Duration = Duration::from_secs(20);
+    const SUSPENDED: &str = "a dead member's partition was not reassigned in time, but a network, disk or clock \
+                             fault may have delayed the rebalance";
 
     fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent, model: &Model) {
         let group = event.host.and_then(|host| Some((host, model.config().group_of(host)?)));
@@ -166,6 +170,7 @@ impl PartitionsReassigned {
     }
 
     fn check_deadlines(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        let suspended = std::mem::take(&mut self.suspended);
         for (name, orphans) in &self.orphans {
             let group = &model.config().groups[name];
             let exists = |partition: &&TopicPartition| {
@@ -175,10 +180,17 @@ impl PartitionsReassigned {
             let is_wanted =
                 |one: &&TopicPartition| group.partial_topics.iter().all(|topic| **topic != *one.topic);
             let Some(partition) = orphans.iter().filter(is_wanted).find(exists) else { continue };
-            if !self.active.is_empty()
-                || !model.config().has_steady_network
-                || !self.can_rebalance((name, group), model)
-            {
+            let bound = (group.session_timeout.1 + group.max_processing_time) * 2
+                + model.config().max_clock_loss
+                + Self::SLACK;
+            if !self.can_rebalance((name, group), model) {
+                self.last_change = event.at;
+                continue;
+            }
+            if !self.active.is_empty() || !model.config().has_steady_network {
+                let since = suspended.get(name).copied().unwrap_or(event.at);
+                findings.skip(u64::from(event.at > since + bound), Self::SUSPENDED);
+                self.suspended.insert(name.clone(), since);
                 self.last_change = event.at;
                 continue;
             }
@@ -186,13 +198,11 @@ impl PartitionsReassigned {
             let since = self
                 .last_cluster_fault
                 .map_or(self.last_change, |fault| self.last_change.max(fault + group.rebalance_timeout));
-            let bound = (group.session_timeout.1 + group.max_processing_time) * 2
-                + model.config().max_clock_loss
-                + Self::SLACK;
             if event.at > since + bound && !self.late.contains_key(name) {
                 let waited = (event.at - self.last_change).as_millis();
                 let summary = format!(
-                    "group {name}: {partition} has had no owner for {waited} ms since its member died, expected one within {} ms",
+                    "group {name}: at {}, {partition} had had no owner for {waited} ms since its member died, expected one within {} ms",
+                    reports::time::seconds(event.at.0),
                     bound.as_millis()
                 );
                 let anomaly =
@@ -247,7 +257,7 @@ impl Check for PartitionsReassigned {
         self.check_deadlines(event, model, findings);
     }
 
-    fn finish(&mut self, _end: &EndOfRun, _model: &Model, findings: &mut Findings) {
+    fn report_deferred(&mut self, findings: &mut Findings) {
         std::mem::take(&mut self.late).into_values().for_each(|anomaly| findings.anomaly(anomaly));
     }
 }
