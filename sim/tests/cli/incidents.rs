@@ -90,6 +90,13 @@ fn a_raised_minimum_isr_is_named() {
 }
 
 #[test]
+fn every_replica_that_lost_power_is_counted() {
+    let text = with_fault("crash = { target = 'broker(0) + broker(1) + broker(2)', mode = 'power' }");
+    // With this seed, the loss is detected before the third replica has opened its log.
+    assert_has(&run(&(text + "seed = '10'"), 1), &["and 3 replicas lost their power"]);
+}
+
+#[test]
 fn every_lost_disk_is_counted_and_reused_offsets_are_no_duplicates() {
     let text = with_fault("crash = { target = 'broker(0) + broker(1) + broker(2)', mode = 'wipe' }") + GROUP;
     let out = run(&text.replace("brokers = 4", "brokers = 3"), 1);

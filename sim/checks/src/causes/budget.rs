@@ -137,13 +137,13 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
             all if all == lossy.len() => StorageFailure::Disk,
             _ => StorageFailure::DiskOrPower,
         };
-        // A replica with a new disk has lost the record too, even if it has not started yet.
+        // A replica that failed in the same way counts too, even if it has not started yet.
         let unopened = log.replicas.iter().filter(|(host, replica)| {
-            replica.is_disk_replaced
+            replica.is_disk_replaced == (disks > 0)
                 && replica.power_loss.is_some()
                 && lossy.iter().all(|(known, _)| known != *host)
         });
-        let replicas = lossy.len() + if disks > 0 { unopened.count() } else { 0 };
+        let replicas = lossy.len() + unopened.count();
         LossReason::AllCopies { copies: copies(log, model), replicas, failure: medium, remedy }
     } else if has_elr && is_last_resort && lossy.len() + unclean.len() >= log.guaranteed_copies {
         lossy.extend(unclean);
