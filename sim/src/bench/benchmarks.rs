@@ -177,7 +177,7 @@ pub const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "cluster_100x10000_cpu_s",
         unit: "cpu_s",
-        definition: "like cluster_10x1000_cpu_ms, but with 100 brokers and 10,000 partitions, rounded up",
+        definition: "like cluster_10x1000_cpu_ms, but with 100 brokers and 10,000 partitions, rounded up to seconds",
         threshold: at_most(10),
         value: large_cluster,
     },
@@ -199,7 +199,7 @@ pub const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "group_1000x10000_cpu_s",
         unit: "cpu_s",
-        definition: "like group_100x1000_cpu_ms, but with 1,000 members and 10,000 partitions, rounded up",
+        definition: "like group_100x1000_cpu_ms, but with 1,000 members and 10,000 partitions, rounded up to seconds",
         threshold: at_most(10),
         value: large_group,
     },

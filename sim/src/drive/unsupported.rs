@@ -69,7 +69,7 @@ fn unsupported_reason(fault: &PlannedFault) -> Option<&'static str> {
             Some("every fault on a real cluster is undone at the end: give `for` a duration")
         }
         (PlannedTrigger::On { .. }, _) => {
-            Some("clients cannot observe events inside a node: use `at` or `when` instead of `on`")
+            Some("kafkasim cannot observe events inside a real broker: use `at` or `when` instead of `on`")
         }
         (
             PlannedTrigger::When { condition, .. } | PlannedTrigger::After { condition: Some(condition), .. },

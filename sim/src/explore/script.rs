@@ -50,7 +50,7 @@ pub struct Steps {
 /// The shared record of a run's steps, which is read after the run ends.
 pub(super) type StepLog = Arc<Mutex<Steps>>;
 
-/// Adds steps to a run in progress and records them.
+/// Injects the faults that `explore` chooses into a running simulation, and records them for a replay.
 pub(super) struct Script {
     base: Arc<BaseScenario>,
     seed: Seed,

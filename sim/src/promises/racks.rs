@@ -96,7 +96,7 @@ fn voters_in_one_rack(quorum: &Quorum) -> Option<Setting> {
     let Quorum { voters, most_in_rack, without_rack } = *quorum;
     let because = match most_in_rack * 2 >= voters {
         true => format!("{most_in_rack} of {voters} controllers in one rack"),
-        false => "controllers that [cluster] controller_racks does not place".to_owned(),
+        false => "controllers without a rack in [cluster] controller_racks".to_owned(),
     };
     ((most_in_rack + without_rack) * 2 >= voters).then(|| with_remedy(because, "3 controllers in 3 racks"))
 }

@@ -298,7 +298,7 @@ pub struct LogModel {
     pub former_chains: Vec<HashChain>,
     /// The effects of compaction on the log.
     pub compacted: Compacted,
-    /// How far old records are tracked only as ranges, to save memory.
+    /// The progress of merging old records into offset ranges, to save memory.
     pub summary: Summary,
     /// Whether the topic was deleted.
     pub is_deleted: bool,

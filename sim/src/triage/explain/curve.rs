@@ -58,7 +58,10 @@ struct Curve<'a> {
 impl Curve<'_> {
     fn at(&mut self, place: usize) -> Option<()> {
         let (context, start) = (self.context, &self.context.trace()[place]);
-        (context.effort.progress)(&format!("continuing from {}", reports::time::seconds(start.at.0)));
+        (context.effort.progress)(&format!(
+            "rerunning from {} with other seeds",
+            reports::time::seconds(start.at.0)
+        ));
         let results =
             context.run_continuations(&context.outcome.plan, start.event, SuppressedFaults::AllHarmful)?;
         self.failed.insert(place, results.failed);
