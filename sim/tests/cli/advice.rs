@@ -108,6 +108,13 @@ fn more_replicas_of_one_internal_topic_are_not_claimed_to_save_offsets_lost_with
 }
 
 #[test]
+fn more_replicas_of_the_input_are_not_advised_if_the_output_is_unavailable() {
+    let trial = Trial::run(Kind::Deployments, 10_721).unwrap();
+    assert!(trial.permitted.iter().any(|one| one.starts_with("unread: no write is")), "{trial:?}");
+    assert_eq!(trial.problem, None);
+}
+
+#[test]
 fn more_replicas_can_be_applied_to_a_topic_that_an_application_creates() {
     let trial = Trial::run(Kind::Any, 507_221).unwrap();
     assert!(trial.permitted.iter().any(|one| one.contains("lost its disk")), "{trial:?}");

@@ -79,7 +79,10 @@ impl<'a> Remedies<'a> {
                 self.longer_transactions(*ms)
             }
             Cause::Blocked(BlockReason::OutOfService(_)) => {
-                cause.outage().and_then(|outage| self.of_outage(outage, topic))
+                // The topic's own settings do not help if its readers wait for another topic.
+                let is_own = self.model.logs_of(topic).any(|log| self.model.permanent_outage(log).is_some());
+                let remedy = cause.outage().and_then(|outage| self.of_outage(outage, topic));
+                remedy.filter(|remedy| is_own || remedy.changes().is_empty())
             }
             Cause::QuerySemantics(QueryRule::Row(DifferenceCause::Late)) => self.correct_timestamps(),
             Cause::Retention(rule) => Some(self.unlimited_retention(*rule)),
