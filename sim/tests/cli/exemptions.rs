@@ -141,3 +141,24 @@ fn a_long_backoff_does_not_explain_skipped_records() {
     assert_has(&run(&text, 0), &["PASS", "group g made no progress"]);
     assert_caught(&text, "C05", "group-reads-all");
 }
+
+#[test]
+fn fencing_after_an_injected_unknown_id_does_not_explain_a_rejected_batch() {
+    let faults = fault("error = { request = 'EndTxn', code = 'INVALID_PRODUCER_ID_MAPPING' }\nfor = '3s'")
+        + "[[fault]]\nat = '20s'\nshutdown = 'broker(0)'\nfor = '1s'\n"
+        + "[[restart_policy]]\ntarget = 'clients'";
+    let text =
+        scenario("client = 'librdkafka'\ncommit_interval = '2s'\nconfig.transactional.id = 'x'", &faults);
+    assert_has(&run(&text, 1), &["PERMITTED", "p-0 exited with PRODUCER_FENCED"]);
+    assert_caught(&text, "C13", "writes-succeed");
+}
+
+#[test]
+fn an_injected_unreleased_instance_id_explains_later_exits_only_for_one_session() {
+    let tables = group("static = true\nconfig.group.protocol = 'consumer'")
+        + &fault("error = { request = 'ConsumerGroupHeartbeat', code = 'UNRELEASED_INSTANCE_ID', nth = 1 }")
+        + "[[restart_policy]]\ntarget = 'members(g)'\n[[phase]]\nname = 'run'\nfor = '3m'";
+    let text = scenario("", &tables);
+    assert_has(&run(&text, 0), &["g-0 exited with UNRELEASED_INSTANCE_ID in a crash loop"]);
+    assert_caught(&text, "C17", "no-fatal-errors");
+}

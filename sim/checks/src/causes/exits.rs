@@ -30,6 +30,9 @@ struct Incarnation {
     transaction_began: Option<Instant>,
     /// Whether a transaction since its last commit lasted for `transaction.timeout.ms`.
     has_timed_out: bool,
+    /// Whether it gave up its last transaction after a fault had answered with [`UNKNOWN_ID`]. It then asks for a
+    /// new epoch, which the coordinator answers by aborting the open transaction and fencing the old epoch.
+    has_abandoned_transaction: bool,
     /// Whether a fault may have delayed a request of its previous incarnation beyond its start.
     has_late_predecessor: bool,
     /// Whether a recorded cause explains the last sequence gap that a broker reported to the client.
@@ -118,7 +121,13 @@ impl Incarnation {
     fn observe(&mut self, host: HostId, data: &HistoryEvent, failure: Option<Cause>, model: &Model) {
         match data {
             HistoryEvent::Failed { error, .. } => _ = self.failures.insert(error.clone(), failure),
-            HistoryEvent::TransactionBegun => self.transaction_began = Some(model.now()),
+            HistoryEvent::TransactionBegun => {
+                (self.transaction_began, self.has_abandoned_transaction) = (Some(model.now()), false);
+            }
+            HistoryEvent::TransactionEnded { is_committed: None } => {
+                self.has_abandoned_transaction = model.client(host).was_injected(UNKNOWN_ID, model.now());
+                self.end_transaction(host, model);
+            }
             HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
                 (self.transaction_began, self.has_timed_out) = (None, false);
             }
@@ -151,6 +160,9 @@ impl Incarnation {
             }
             UNRELEASED_INSTANCE_ID if self.old_session.may_be_open(host, model) => {
                 "the session of the member's previous process has not expired"
+            }
+            "PRODUCER_FENCED" if self.has_abandoned_transaction => {
+                "after an injected INVALID_PRODUCER_ID_MAPPING"
             }
             "OUT_OF_ORDER_SEQUENCE_NUMBER" if self.has_explained_gap => "the leader lacks earlier batches",
             _ => return None,

@@ -28,7 +28,7 @@ impl OldSession {
         match &event.data {
             EventData::Client(HistoryEvent::GroupAssigned { .. }) => self.has_joined = true,
             EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } })
-                if reason.error() == Some(UNRELEASED_INSTANCE_ID) => {}
+                if reason.error() == Some(UNRELEASED_INSTANCE_ID) && !self.has_joined => {}
             EventData::World(WorldEvent::Stopped { kind }) => {
                 let has_left = std::mem::take(&mut self.has_joined) && kind.is_controlled_shutdown();
                 self.stopped = model.config().group_of(host).map(|_| (event.at, has_left));

@@ -130,6 +130,26 @@ fn an_injected_error_explains_no_record_that_is_sent_later() {
 }
 
 #[test]
+fn an_injected_unknown_id_explains_fencing_only_until_the_next_transaction() {
+    let finding = |error: &str, begins_again: bool| {
+        let mut trace = TraceBuilder::started(config());
+        trace
+            .wait(1)
+            .client(PRODUCER, HistoryEvent::TransactionBegun)
+            .world(PRODUCER, injected(ApiKey::EndTxn, error));
+        trace.at_same_time().client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: None });
+        if begins_again {
+            trace.client(PRODUCER, HistoryEvent::TransactionBegun);
+        }
+        trace.halt(PRODUCER, "PRODUCER_FENCED");
+        trace.verdict("no-fatal-errors")
+    };
+    assert_explained(&finding("INVALID_PRODUCER_ID_MAPPING", false), CauseKind::Blocked);
+    assert_violated(&finding("NOT_COORDINATOR", false));
+    assert_violated(&finding("INVALID_PRODUCER_ID_MAPPING", true));
+}
+
+#[test]
 fn an_injected_offset_out_of_range_resets_only_the_position_that_the_consumer_had_then() {
     let result = |error: &str, is_positioned_again: bool| {
         let at = |offset, reason| HistoryEvent::Positioned { partition: partition(), offset, reason };
