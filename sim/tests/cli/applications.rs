@@ -202,6 +202,15 @@ fn a_stream_application_exits_again_if_it_restarts_without_its_source_topic() {
 }
 
 #[test]
+fn a_failed_abort_is_repeated() {
+    let error = fault("error = { request = 'EndTxn', code = 'UNKNOWN_SERVER_ERROR' }\nfor = '3s'");
+    let text =
+        scenario("client = 'librdkafka'\ncommit_interval = '2s'\nconfig.transactional.id = 'x'", &error);
+    let out = run(&text, 1);
+    assert!(out.starts_with("PERMITTED") && !out.contains("exited"), "{out}");
+}
+
+#[test]
 fn a_group_that_is_processing_when_the_run_ends_is_not_stuck() {
     let tables = fault("crash = 'members(g)'\nfor = '10s'") + &group("processing = '20s'");
     let out = run(&scenario("", &tables), 0);

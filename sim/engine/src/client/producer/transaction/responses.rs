@@ -47,15 +47,16 @@ impl Producer {
                 }
                 self.schedule_retry(now);
             }
-            Some(_) => {
+            Some(_) if tag.step != (Step::End { is_committed: false }) => transactions.on_abortable_error(),
+            // The coordinator has no transaction to abort. Continue with a new epoch.
+            Some((ErrorCode::InvalidProducerIdMapping | ErrorCode::UnknownProducerId, _)) => {
                 transactions.on_abortable_error();
-                if tag.step == (Step::End { is_committed: false }) {
-                    // The coordinator has no transaction to abort. Continue with a new epoch.
-                    transactions.needs_epoch = true;
-                    let outcome = transactions.likely_outcome();
-                    self.finish(outcome, out);
-                }
+                transactions.needs_epoch = true;
+                let outcome = transactions.likely_outcome();
+                self.finish(outcome, out);
             }
+            // The transaction is still open, so the application aborts it again.
+            Some(_) => self.schedule_retry(now),
         }
     }
 
