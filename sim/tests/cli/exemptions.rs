@@ -1,5 +1,7 @@
 //! Planted bugs next to tolerated anomalies. Each test first shows that the exemption applies without the bug.
 
+use kafkasim::soak::{Kind, Trial};
+
 use crate::applications::{assert_caught, fault, group, scenario};
 use crate::summary::{assert_has, run};
 
@@ -161,4 +163,12 @@ fn an_injected_unreleased_instance_id_explains_later_exits_only_for_one_session(
     let text = scenario("", &tables);
     assert_has(&run(&text, 0), &["g-0 exited with UNRELEASED_INSTANCE_ID in a crash loop"]);
     assert_caught(&text, "C17", "no-fatal-errors");
+}
+
+/// The quorum is lost before a leader takes over, and an injected OFFSET_OUT_OF_RANGE rewinds a group.
+#[test]
+fn random_deployments_that_raised_false_alarms_pass() {
+    for seed in [12_375, 14_245, 14_675] {
+        assert_eq!(Trial::run(Kind::Deployments, seed).unwrap().problem, None, "{seed}");
+    }
 }

@@ -117,7 +117,9 @@ impl Model {
         let state = log.partition.as_ref().filter(|_| !log.is_deleted && !log.id.is_metadata())?;
         let is_lost = |node: &NodeId| self.is_node_out_of_service(*node);
         if self.is_quorum_lost_permanently() {
-            let is_intact = state.isr.iter().all(|node| self.is_serving(*node) && !is_lost(node));
+            // A leader that has not taken over yet can no longer learn of its election.
+            let is_intact = log.epoch_start.is_some()
+                && state.isr.iter().all(|node| self.is_serving(*node) && !is_lost(node));
             return (!is_intact || !self.is_writable(log)).then_some(PermanentOutage::NoQuorum);
         }
         if state.leader.is_none() {

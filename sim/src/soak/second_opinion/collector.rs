@@ -9,12 +9,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicId, TopicPartition};
 use broker::trace::{MetadataEvent, Observation};
 
 use super::keys::{KeyId, Keys};
-use crate::history::{HistoryEvent, Value};
+use crate::history::{HistoryEvent, PositionReason, Value};
 use crate::plan::{HostId, Plan};
 use crate::trace::{EventData, TraceEvent, WorldEvent};
 
@@ -83,6 +83,8 @@ pub struct Collector {
     current: Vec<usize>,
     /// For each process and partition, the history key in which the process last had a position.
     positioned: VecMap<(usize, TopicPartition), KeyId>,
+    /// The positions that an injected OFFSET_OUT_OF_RANGE may reset.
+    forced_resets: VecSet<(usize, TopicPartition)>,
 }
 
 impl Collector {
@@ -105,6 +107,12 @@ impl Collector {
             (EventData::Node(observation), _) => self.broker(observation),
             (EventData::World(WorldEvent::Started { incarnation }), Some(host)) => {
                 self.start(host, *incarnation)
+            }
+            (EventData::World(WorldEvent::ErrorInjected { error, .. }), Some(host))
+                if error == "OFFSET_OUT_OF_RANGE" =>
+            {
+                let process = self.current[host.0 as usize];
+                self.forced_resets.extend(self.positioned.keys().filter(|(own, _)| *own == process).cloned());
             }
             _ => {}
         }
@@ -202,10 +210,17 @@ impl Collector {
                 *polled_to = records.last().map_or(0, |(offset, _)| offset + 1).max(*polled_to);
                 self.read(number, key, Read::Poll(records.clone()));
             }
-            HistoryEvent::Positioned { partition, offset, .. } => {
+            HistoryEvent::Positioned { partition, offset, reason } => {
                 let key = keys.of_client(host, partition);
                 self.positioned.insert((number, partition.clone()), key);
                 self.read(number, key, Read::Seek(*offset));
+                // The scenario has asked for this rewind, which a history expresses as a commit from which
+                // the member resumes.
+                let is_forced = self.forced_resets.remove(&(number, partition.clone()));
+                if is_forced && *reason == PositionReason::Reset && self.processes[number].group.is_some() {
+                    self.read(number, key, Read::Commit(*offset));
+                    self.read(number, key, Read::Seek(*offset));
+                }
             }
             HistoryEvent::OffsetsCommitted { offsets, .. } => {
                 for (partition, offset) in offsets {
