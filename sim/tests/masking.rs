@@ -90,7 +90,8 @@ const PREVENTED: &[(&[&str], &[&str])] = &[
     (&["add-partitions"], &["W01", "W02", "W03", "W04", "W05", "W06"]),
     // The bug needs controllers that started together.
     (&["controller-disk"], &["K07"]),
-    // The bug needs a log that begins in leader epoch 0. With R22 `replicas-converge` fails instead.
+    // The bug needs a log that begins in leader epoch 0. With R22 `replicas-converge` fails instead, and with
+    // S03 the follower truncates too much instead of too little.
     (&["unclean-election", "weak-ack", "stale-leader"], &["R22", "S03"]),
     (&["unclean-election-with-loss", "no-eligible-leader"], &["R22"]),
     // The prelude itself triggers the bug, and `replicas-converge` fails.

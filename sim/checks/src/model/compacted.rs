@@ -12,6 +12,7 @@ use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
 use super::{HashChain, LogModel};
+use crate::ranges::RangeSet;
 use crate::{Model, Step};
 
 /// The effects of compaction on one log, across all replicas.
@@ -36,8 +37,9 @@ pub struct Compacted {
     pub missed_markers: Vec<Range<Offset>>,
     /// Offsets at which a replica keeps records that were never committed.
     pub stale: Vec<Range<Offset>>,
-    /// Whether a follower has replicated the log with compaction gaps.
-    pub(super) is_replicated_with_gaps: bool,
+    /// The offsets that some follower never received, because they were already compacted away. If a leader
+    /// epoch begins at one of them, that follower does not know its start offset.
+    pub(super) replication_gaps: RangeSet,
 }
 
 /// The content of a log at the start of a cleaning pass.
@@ -145,9 +147,10 @@ impl LogModel {
             if is_same || !chain.is_anchored() { chain.end() } else { chain.divergence_offset(original) };
         let stale = divergence..chain.end();
         let keeps_stale = divergence < chain.end() && self.start < chain.end();
+        let was_missed = |offset| self.compacted.replication_gaps.contains(offset);
         let is_gap = chain.end() <= base
             && self.is_removed(divergence, base)
-            && (!keeps_stale || self.compacted.is_replicated_with_gaps);
+            && (!keeps_stale || [divergence, divergence.max(self.start)].into_iter().any(was_missed));
         match (is_gap, is_same) {
             (true, true) => chain.extend_from(original, base),
             (true, false) => *chain = HashChain::starting_at(base, [original]),

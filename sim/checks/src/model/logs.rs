@@ -101,9 +101,11 @@ impl Model {
         let (mut before, epoch) = (chain.end(), chain.last_epoch());
         if role == AppendRole::Follower {
             log.record_missed_markers(host, before, batch);
-            let is_behind_gap = before < batch.base_offset;
+            let gap_from = before;
             before = log.append_original(&mut chain, batch);
-            log.compacted.is_replicated_with_gaps |= is_behind_gap;
+            if gap_from < batch.base_offset {
+                log.compacted.replication_gaps.insert_range(gap_from, batch.base_offset);
+            }
         } else {
             chain.push(batch);
         }
