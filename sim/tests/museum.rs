@@ -217,6 +217,9 @@ fn random_faults_also_find_injected_defects() {
 /// The runs that fail even without faults, because of an injected defect or a client's setting. Another variant
 /// of each provides the contrast instead.
 const NEED_NO_FAULT: &[&str] = &[
+    // Without the update, no member subscribes to the second topic.
+    "deployments/rolling-update",
+    "deployments/rolling-update@consumer-protocol",
     "deployments/rolling-update@planted-bug",
     "deployments/shutdown-flushes@no-flush",
     "museum/C12-controller-ignores-min-isr",
