@@ -159,7 +159,7 @@ fn recipes(seeds: RangeInclusive<u64>) {
                     let is_predicted = |cause| promises.iter().any(|promise| promise.causes.contains(&cause));
                     found.is_some_and(|finding| {
                         finding.result == CheckResult::PermittedLoss
-                            && finding.permitted.iter().all(|loss| is_predicted(loss.cause))
+                            && finding.permitted.iter().all(|loss| is_predicted(loss.cause.kind()))
                             && counts.iter().all(|wanted| wanted.holds(finding.count))
                     })
                 };

@@ -7,12 +7,12 @@ use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
-use reports::model::{Anomaly as Harm, CauseKind, CheckResult, OutageCause};
+use reports::model::{Anomaly as Harm, CauseKind, CheckResult};
 use scenarios::model::Level;
 
 use crate::anomaly::Anomaly;
 use crate::model::{ContributingEvent, EvidenceStep};
-use crate::{EndOfRun, Model, Remedy};
+use crate::{Cause, EndOfRun, Model, Remedy};
 
 /// A violation of a checked property.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,7 +98,7 @@ pub struct PermittedLoss {
     /// What happened to the records.
     pub anomaly: Harm,
     /// The documented behaviour of Kafka that explains the harm.
-    pub cause: CauseKind,
+    pub cause: Cause,
     /// The partition; its number may be [`WHOLE_TOPIC`].
     pub partition: TopicPartition,
     /// First and last offset concerned; -1 where the records have none.
@@ -111,10 +111,6 @@ pub struct PermittedLoss {
     pub at: Instant,
     /// A description of the cause.
     pub reason: String,
-    /// For failed sends and unavailable partitions, the root cause of the outage.
-    pub outage: Option<OutageCause>,
-    /// For failed sends, the name of the producer config whose limit was reached.
-    pub exceeded_config: Option<&'static str>,
     /// The consumer group that caused the anomaly, or whose committed offsets are affected.
     pub group: Option<String>,
     /// What can be done about the anomaly.
@@ -140,7 +136,7 @@ impl PermittedLoss {
     /// Returns whether a scenario with this `[expect] accept` list accepts this loss, by its kind or by its
     /// cause.
     pub fn is_accepted(&self, accept: &std::collections::BTreeSet<String>) -> bool {
-        accept.contains(self.anomaly.name()) || accept.contains(self.cause.name())
+        accept.contains(self.anomaly.name()) || accept.contains(self.cause.kind().name())
     }
 }
 

@@ -8,7 +8,7 @@ use engine::trace::TraceEvent;
 use reports::model::{Anomaly as Harm, CauseKind};
 
 use crate::anomaly::{Anomaly, RecordCount};
-use crate::causes::{Cause, ExplainedPart, Remedies, Taints};
+use crate::causes::{ExplainedPart, Remedies, Taints};
 use crate::findings::inclusive;
 use crate::model::{ContributingEvent, EvidenceStep};
 use crate::{Findings, Model, PermittedLoss, Remedy, Violation, WHOLE_TOPIC};
@@ -21,8 +21,6 @@ const MAX_LISTED_LOSSES: usize = 256;
 pub struct ExplainedAnomalies {
     /// The explained anomalies that harm an application.
     pub permitted: Vec<PermittedLoss>,
-    /// The cause of each entry of `permitted`.
-    permitted_by: Vec<Cause>,
     /// How many records or observations were explained.
     pub explained: u64,
     /// The kinds of cause that explained the check's anomalies.
@@ -79,9 +77,9 @@ impl ExplainedAnomalies {
         event: &TraceEvent,
         model: &Model,
     ) {
-        let cause = part.taint.cause.kind();
+        let cause = &part.taint.cause;
         self.explained += records.max(1);
-        self.causes.insert(cause);
+        self.causes.insert(cause.kind());
         self.is_notable |= !anomaly.kind.is_routine();
         let Some(harm) = part.harm else { return };
         let text = part.taint.text();
@@ -95,7 +93,7 @@ impl ExplainedAnomalies {
         let owner_of_offsets = anomaly.group.as_deref().filter(|_| anomaly.is_about_stored_offset);
         self.merge_loss(PermittedLoss {
             anomaly: harm,
-            cause,
+            cause: cause.clone(),
             partition: anomaly
                 .reported_partition
                 .clone()
@@ -106,19 +104,16 @@ impl ExplainedAnomalies {
             event: event.event,
             at: event.at,
             reason: text.reason + &anomaly.detail,
-            outage: part.taint.cause.outage(),
-            exceeded_config: part.taint.cause.exceeded_config(),
-            group: part.taint.cause.group().or(owner_of_offsets).map(str::to_owned),
+            group: cause.group().or(owner_of_offsets).map(str::to_owned),
             remedy: Remedy::Unknown,
             responsible,
         });
-        self.permitted_by.resize_with(self.permitted.len(), || part.taint.cause.clone());
     }
 
     /// Adds the remedy to each permitted anomaly, at the end of the run.
     pub fn add_remedies(&mut self, remedies: &Remedies<'_>) {
-        for (loss, cause) in self.permitted.iter_mut().zip(&self.permitted_by) {
-            loss.remedy = remedies.of_cause(cause, &loss.partition.topic);
+        for loss in &mut self.permitted {
+            loss.remedy = remedies.of_cause(&loss.cause, &loss.partition.topic);
         }
     }
 
@@ -127,7 +122,8 @@ impl ExplainedAnomalies {
     fn merge_loss(&mut self, loss: PermittedLoss) {
         let is_full = self.permitted.len() >= MAX_LISTED_LOSSES;
         let has_same_reason = |known: &PermittedLoss| {
-            (known.anomaly, known.cause, &known.reason) == (loss.anomaly, loss.cause, &loss.reason)
+            (known.anomaly, known.cause.kind(), &known.reason)
+                == (loss.anomaly, loss.cause.kind(), &loss.reason)
         };
         let is_same_entry =
             |known: &PermittedLoss| has_same_reason(known) && known.partition == loss.partition;

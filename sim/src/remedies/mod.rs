@@ -91,13 +91,15 @@ fn new_failure(original: &Outcome, rerun: &Outcome) -> Option<String> {
 
 /// Returns whether an anomaly of the rerun is one that the remedy of `old` is meant to prevent.
 fn has_same_cause(old: &PermittedLoss, new: &PermittedLoss) -> bool {
-    let words = |loss: &PermittedLoss| loss.reason.replace(|c: char| c.is_ascii_digit(), "");
     let is_covered = match old.remedy.changes().first() {
         // More copies must prevent every loss, and a timeout every expiry, whatever the reason.
-        Some(Change::MinIsr { .. } | Change::Replicas { .. }) => old.cause == CauseKind::CommittedSuffixLost,
-        Some(Change::Clients(name, _)) => new.exceeded_config == Some(*name),
+        Some(Change::MinIsr { .. } | Change::Replicas { .. }) => {
+            old.cause.kind() == CauseKind::CommittedSuffixLost
+        }
+        Some(Change::Clients(name, _)) => new.cause.exceeded_config() == Some(*name),
         _ => false,
     };
-    (old.anomaly, old.cause, &old.partition.topic) == (new.anomaly, new.cause, &new.partition.topic)
-        && (is_covered || words(old) == words(new) || old.remedy.changes_same_setting(&new.remedy))
+    (old.anomaly, old.cause.kind(), &old.partition.topic)
+        == (new.anomaly, new.cause.kind(), &new.partition.topic)
+        && (is_covered || old.cause.is_similar_to(&new.cause) || old.remedy.changes_same_setting(&new.remedy))
 }

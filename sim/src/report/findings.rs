@@ -132,12 +132,12 @@ fn permitted_loss(
     sort_by_key(&mut responsible, |cause| cause.event);
     m::PermittedAnomaly {
         anomaly: loss.anomaly,
-        cause: Some(loss.cause),
+        cause: Some(loss.cause.kind()),
         partition: loss.partition_label(),
         offsets: [Offset(loss.offsets.0), Offset(loss.offsets.1)],
         count: loss.records,
         reason: loss.reason.clone(),
-        outage: loss.outage,
+        outage: loss.cause.outage(),
         advice: loss.remedy.advice(),
         responsible,
     }

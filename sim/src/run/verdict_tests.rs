@@ -29,15 +29,14 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
     let (reason, responsible) = ("acks=1".to_owned(), Vec::new());
     let loss = PermittedLoss {
         anomaly: Anomaly::Lost,
-        cause: reports::model::CauseKind::WeakAck,
+        cause: checks::Cause::WeakAck(engine::history::Acks::Leader),
         partition: partition.clone(),
         offsets: (0, 2),
         records: 3,
         event,
         at,
         reason,
-        outage: None,
-        exceeded_config: None,
+
         group: None,
         remedy: checks::Remedy::Unknown,
         responsible,

@@ -111,7 +111,7 @@ fn losses(check: &str, key: &Key, check_results: &CheckResults) -> Vec<(Offset, 
     let violated = finding.violations.iter().filter(|one| one.partition.as_ref() == Some(partition));
     let permitted = finding.permitted.iter().filter(|loss| {
         loss.partition == *partition
-            && !matches!(loss.cause, CauseKind::Retention | CauseKind::DeletedByRequest)
+            && !matches!(loss.cause.kind(), CauseKind::Retention | CauseKind::DeletedByRequest)
     });
     violated.filter_map(|one| one.offsets).chain(permitted.map(|loss| loss.offsets)).collect()
 }

@@ -109,7 +109,8 @@ fn failed_remedy(kind: Kind, seed: u64, outcome: &Outcome) -> Result<Option<Prob
 
 /// Returns each anomaly that one of the wanted causes explains, with its reason, once.
 pub fn permitted(outcome: &Outcome, is_wanted: impl Fn(CauseKind) -> bool) -> Vec<String> {
-    let losses = outcome.losses().into_iter().map(|(_, loss)| loss).filter(|loss| is_wanted(loss.cause));
+    let losses =
+        outcome.losses().into_iter().map(|(_, loss)| loss).filter(|loss| is_wanted(loss.cause.kind()));
     let mut permitted: Vec<String> = losses.map(|one| format!("{}: {}", one.anomaly, one.reason)).collect();
     sort(&mut permitted);
     permitted.dedup();

@@ -75,7 +75,7 @@ impl Symptom {
     /// Returns the symptom with the same check and reason in another run. Hosts, partitions and counts may
     /// differ.
     pub fn find_in(&self, outcome: &Outcome) -> Option<Symptom> {
-        Symptom::all(outcome).into_iter().find(|other| other.reason() == self.reason())
+        Symptom::all(outcome).into_iter().find(|other| self.is_similar_to(other))
     }
 
     /// Returns whether another run has the same anomaly or violated check, for any reason. Records lost in
@@ -147,8 +147,15 @@ impl Symptom {
         CHECKS.iter().any(|row| row.name == self.check && row.kind == kind)
     }
 
-    fn reason(&self) -> (&str, Option<Anomaly>, Vec<&str>) {
-        (self.check, self.anomaly(), normalize(self.explain_query().summary))
+    /// Permitted anomalies are compared by their causes. A violation has no cause, only a message.
+    fn is_similar_to(&self, other: &Symptom) -> bool {
+        use SymptomKind::{Permitted, Violated};
+        self.check == other.check
+            && match (&self.seen, &other.seen) {
+                (Permitted(a), Permitted(b)) => a.anomaly == b.anomaly && a.cause.is_similar_to(&b.cause),
+                (Violated(a), Violated(b)) => normalize(&a.summary) == normalize(&b.summary),
+                _ => false,
+            }
     }
 }
 

@@ -25,7 +25,7 @@ fn shipped(name: &str) -> Parsed {
 fn assert_remedy(parsed: &Parsed, outage: Option<OutageCause>, remedy: Option<&str>) {
     let outcome = run(parsed);
     let losses = outcome.losses();
-    let mut found = losses.iter().map(|(_, loss)| (loss.outage, loss.remedy.prevented_by()));
+    let mut found = losses.iter().map(|(_, loss)| (loss.cause.outage(), loss.remedy.prevented_by()));
     let expected = (outage, remedy.map(str::to_owned));
     assert!(found.any(|one| one == expected), "expected {expected:?}, got {losses:#?}");
     let tests = remedies::test_all(parsed, &outcome);

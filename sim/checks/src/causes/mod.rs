@@ -12,6 +12,7 @@
 //! |---|---|
 //! | `cause.rs`, `table.rs`, `text.rs` | the causes, the anomalies that each may explain, and their text |
 //! | `catalogue.rs` | the description of each cause for users |
+//! | `similarity.rs` | whether the causes of two runs are the same behaviour |
 //! | `taint.rs` | instances of causes, and `explain` |
 //! | `planned.rs` | causes that follow from client settings alone |
 //! | `budget.rs`, `forks.rs` | which losses of committed records are allowed, and the discarded branches |
@@ -54,6 +55,7 @@ mod resets;
 mod retries;
 mod sends;
 mod sequences;
+mod similarity;
 mod streams;
 mod table;
 mod taint;

@@ -162,7 +162,7 @@ fn a_static_leader_does_not_assign_before_it_has_metadata() {
 fn a_transaction_that_is_unread_in_an_unavailable_partition_is_reported() {
     let (outcome, find) = run(&soak_plan(Kind::Deployments, 619));
     assert_eq!(find, None);
-    assert!(outcome.losses().iter().any(|(_, loss)| loss.outage.is_some()));
+    assert!(outcome.losses().iter().any(|(_, loss)| loss.cause.outage().is_some()));
 }
 
 #[test]
