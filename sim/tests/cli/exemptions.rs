@@ -51,6 +51,39 @@ fn restarted_member(keys: &str) -> String {
 }
 
 #[test]
+fn a_restarted_member_must_get_its_partitions_before_the_rebalance_timeout() {
+    let text = scenario("", &restarted_member("config.max.poll.interval.ms = 60000\nprocessing = '20s'"));
+    assert_has(&run(&text, 0), &["PASS"]);
+    assert_caught(&text, "C11", "partitions-reassigned");
+}
+
+#[test]
+fn a_restarted_member_may_wait_for_the_initial_rebalance_delay() {
+    let text = scenario("", &restarted_member("").replace("'12s'", "'80s'"))
+        .replace("[broker.config]", "[broker.config]\ngroup.initial.rebalance.delay.ms = 70000");
+    assert_has(&run(&text.replace("crash =", "shutdown ="), 0), &["PASS"]);
+    assert_caught(&(text + "[[phase]]\nname = 'run'\nfor = '5m'"), "C11", "partitions-reassigned");
+}
+
+#[test]
+fn a_group_without_running_members_does_not_hide_a_late_rebalance_of_another() {
+    let text =
+        dead_member(&(group("").replace("'g'", "'a'") + &fault("shutdown = 'members(a)'\nfor = '70s'")));
+    assert_has(&run(&text, 0), &["PASS"]);
+    assert_caught(&text, "C11", "partitions-reassigned");
+}
+
+#[test]
+fn a_late_rebalance_after_a_broker_fault_is_reported_as_not_checked() {
+    let tables =
+        restarted_member("config.max.poll.interval.ms = 60000") + &fault("pause = 'broker(0)'\nfor = '1s'");
+    for (defects, is_late) in [("[]", false), ("['C11']", true)] {
+        let out = run(&format!("defects = {defects}\n{}", scenario("", &tables)), 0);
+        assert_eq!(out.contains("partitions-reassigned skipped"), is_late, "{out}");
+    }
+}
+
+#[test]
 fn a_lost_quorum_explains_a_stalled_group_only_if_it_needs_a_controller() {
     let tables = restarted_member("") + &fault("crash = 'controllers'\nfor = 'forever'");
     let text = with_controllers(&scenario("", &tables), 1);

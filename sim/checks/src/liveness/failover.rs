@@ -107,7 +107,8 @@ impl Check for LeaderElected {
 /// two polls' work and [`PartitionsReassigned::SLACK`]. It counts from the last change of a machine or a
 /// partition, and only while the coordinator can write and no fault of the network, a disk or a clock is
 /// active. After a fault that is not a member's death a member may wait `max.poll.interval.ms` for a response
-/// that never comes, so the bound counts from the end of that time.
+/// that never comes, so the bound counts from the end of that time. If all running members are new, their first
+/// join replaces the polls. A late reassignment that another fault may have delayed counts as skipped.
 #[derive(Debug, Default)]
 pub struct PartitionsReassigned {
     /// The assignments of the running members.
@@ -118,7 +119,9 @@ pub struct PartitionsReassigned {
     active: VecSet<(String, u32)>,
     last_change: Instant,
     last_cluster_fault: Option<Instant>,
-    /// By group: the time since which only a network, disk or clock fault has suspended the bound.
+    /// By group: the last time at which a member started or stopped, or at which it could not rebalance.
+    restarted: VecMap<String, Instant>,
+    /// By group: the last time at which an active fault suspended the bound.
     suspended: VecMap<String, Instant>,
     /// The anomalies to report at the end, when it is known whether each group is blocked.
     late: VecMap<String, Anomaly>,
@@ -127,8 +130,8 @@ pub struct PartitionsReassigned {
 impl PartitionsReassigned {
     /// The extra time allowed for heartbeat intervals, backoffs and the rebalance itself.
     const SLACK: Duration = Duration::from_secs(20);
-    const SUSPENDED: &str = "a dead member's partition was not reassigned in time, but a network, disk or clock \
-                             fault may have delayed the rebalance";
+    const SUSPENDED: &str = "a dead member's partition was not reassigned in time, but another fault may have \
+                             delayed the rebalance";
 
     fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent, model: &Model) {
         let group = event.host.and_then(|host| Some((host, model.config().group_of(host)?)));
@@ -153,7 +156,37 @@ impl PartitionsReassigned {
             }
             _ => {}
         }
-        self.last_change = event.at;
+        match (group, event.host) {
+            (Some((_, group)), _) => _ = self.restarted.insert(group.to_owned(), event.at),
+            (None, Some(host)) if model.node_of(host).is_none() => {}
+            _ => self.last_change = event.at,
+        }
+    }
+
+    /// Returns whether no running member has had an assignment since it started.
+    fn has_only_new_members(&self, group: &GroupSpec) -> bool {
+        !group.members.iter().any(|member| self.assigned.contains_key(member))
+    }
+
+    fn bound(&self, group: &GroupSpec, model: &Model) -> Duration {
+        let config = model.config();
+        let rejoin = if self.has_only_new_members(group) {
+            let delays = config.settings.nodes.iter().map(|node| {
+                node.group_initial_rebalance_delay.max(node.group_streams_initial_rebalance_delay)
+            });
+            // A second member that joins during the initial delay extends it (KIP-134).
+            delays.max().unwrap_or_default() * 2 + model.startup_latency()
+        } else {
+            group.max_processing_time * 2
+        };
+        group.session_timeout.1 * 2 + rejoin + config.max_clock_loss + Self::SLACK
+    }
+
+    /// Returns whether a fault is active that can delay a rebalance.
+    fn is_suspended(&self, group: &GroupSpec, model: &Model) -> bool {
+        !self.active.is_empty()
+            || !model.config().has_steady_network
+            || self.has_only_new_members(group) && !model.are_all_brokers_available()
     }
 
     /// Returns whether a group has a member that can take over, and a coordinator that can let it.
@@ -161,7 +194,11 @@ impl PartitionsReassigned {
         // A member that writes does not poll while its output is unavailable.
         let writes = group.output_topic.is_some() || model.config().streams.contains_key(name);
         let is_paused = |member: &HostId| model.cluster().state(*member) == HostState::Paused;
-        group.members.iter().any(|member| self.assigned.contains_key(member))
+        let can_join = |member: &HostId| {
+            model.cluster().state(*member) == HostState::Up
+                && group.refusals.iter().all(|(refused, _)| refused != member)
+        };
+        (!self.has_only_new_members(group) || group.members.iter().any(can_join))
             && !group.members.iter().any(is_paused)
             && !model.awaits_coordinator_load(&group.members)
             && group.feature.is_none_or(|feature| model.cluster().is_feature_enabled(feature))
@@ -170,7 +207,6 @@ impl PartitionsReassigned {
     }
 
     fn check_deadlines(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        let suspended = std::mem::take(&mut self.suspended);
         for (name, orphans) in &self.orphans {
             let group = &model.config().groups[name];
             let exists = |partition: &&TopicPartition| {
@@ -180,26 +216,26 @@ impl PartitionsReassigned {
             let is_wanted =
                 |one: &&TopicPartition| group.partial_topics.iter().all(|topic| **topic != *one.topic);
             let Some(partition) = orphans.iter().filter(is_wanted).find(exists) else { continue };
-            let bound = (group.session_timeout.1 + group.max_processing_time) * 2
-                + model.config().max_clock_loss
-                + Self::SLACK;
             if !self.can_rebalance((name, group), model) {
-                self.last_change = event.at;
+                self.restarted.insert(name.clone(), event.at);
                 continue;
             }
-            if !self.active.is_empty() || !model.config().has_steady_network {
-                let since = suspended.get(name).copied().unwrap_or(event.at);
-                findings.skip(u64::from(event.at > since + bound), Self::SUSPENDED);
-                self.suspended.insert(name.clone(), since);
-                self.last_change = event.at;
+            if self.is_suspended(group, model) {
+                self.suspended.insert(name.clone(), event.at);
+            } else {
+                findings.count_comparison(1);
+            }
+            let bound = self.bound(group, model);
+            let since = self.last_change.max(self.restarted.get(name).copied().unwrap_or_default());
+            let recovered = self.last_cluster_fault.map(|fault| fault + group.rebalance_timeout);
+            let delayed_until = recovered.max(self.suspended.get(name).copied());
+            if event.at <= since + bound {
                 continue;
             }
-            findings.count_comparison(1);
-            let since = self
-                .last_cluster_fault
-                .map_or(self.last_change, |fault| self.last_change.max(fault + group.rebalance_timeout));
-            if event.at > since + bound && !self.late.contains_key(name) {
-                let waited = (event.at - self.last_change).as_millis();
+            if delayed_until.is_some_and(|until| event.at <= until + bound) {
+                findings.skip(1, Self::SUSPENDED);
+            } else if !self.late.contains_key(name) {
+                let waited = (event.at - since).as_millis();
                 let summary = format!(
                     "group {name}: at {}, {partition} had had no owner for {waited} ms since its member died, expected one within {} ms",
                     reports::time::seconds(event.at.0),

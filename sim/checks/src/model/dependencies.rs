@@ -96,6 +96,18 @@ impl Model {
             || self.topics_read_by(host).into_iter().any(is_behind_transaction)
     }
 
+    /// Returns whether every broker runs and serves, so that a new client can bootstrap from any of them.
+    pub fn are_all_brokers_available(&self) -> bool {
+        self.known_brokers().all(|(node, host)| {
+            self.is_serving(node) && self.cluster().state(host) == engine::trace::HostState::Up
+        })
+    }
+
+    /// Returns the network time that a new consumer may need until its first fetch.
+    pub fn startup_latency(&self) -> Duration {
+        self.config.round_trip * STARTUP_ROUND_TRIPS
+    }
+
     /// Returns whether a running consumer has had the time to receive the records that wait for it. Always
     /// `false` during a fault, while a broker is down, and for a client with a quota or a refused config.
     pub(super) fn is_poll_overdue(&self, host: HostId) -> bool {
@@ -105,7 +117,7 @@ impl Model {
         let client = self.client(host);
         let since = healed.max(client.started_at).max(client.polled_at);
         let ready = group.map_or(since, |group| self.rebalanced_by(host, group, since));
-        let slack = self.config.round_trip * STARTUP_ROUND_TRIPS + STARTUP_SLACK + self.config.max_clock_loss;
+        let slack = self.startup_latency() + STARTUP_SLACK + self.config.max_clock_loss;
         self.now.saturating_since(ready) > delay.saturating_add(slack)
             && self.has_intact_partitions(host)
             && self.known_brokers().all(|(node, _)| self.is_serving(node))
