@@ -62,6 +62,8 @@ pub enum AnomalyKind {
     Exited,
     /// A client or a partition makes no progress.
     Stalled,
+    /// A dead member's partition is not assigned to another member in time.
+    Unassigned,
     /// A partition, the metadata quorum or a process never recovers.
     Unavailable,
     /// A running follower lacks committed records and is not catching up.

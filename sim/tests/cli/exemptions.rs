@@ -84,6 +84,15 @@ fn a_late_rebalance_after_a_broker_fault_is_reported_as_not_checked() {
 }
 
 #[test]
+fn a_poison_record_does_not_explain_a_late_rebalance() {
+    let tables = group("config.session.timeout.ms = 6000\npoison = { at = '10s', on_failure = 'crash' }")
+        + "[[restart_policy]]\ntarget = 'members(g)'\n[[phase]]\nname = 'run'\nfor = '2m'";
+    let text = scenario("", &tables);
+    assert_has(&run(&text, 1), &["PERMITTED", "always fails to process"]);
+    assert_caught(&text, "C11", "partitions-reassigned");
+}
+
+#[test]
 fn a_lost_quorum_explains_a_stalled_group_only_if_it_needs_a_controller() {
     let tables = restarted_member("") + &fault("crash = 'controllers'\nfor = 'forever'");
     let text = with_controllers(&scenario("", &tables), 1);

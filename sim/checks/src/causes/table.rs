@@ -17,7 +17,8 @@ const ABORTED: Option<Harm> = Some(Harm::Aborted);
 const FAILED: Option<Harm> = Some(Harm::Failed);
 
 /// The kinds of anomaly that can result when a client stops making progress.
-const NO_PROGRESS: &[Entry] = &[(Stalled, None), (Unread, UNREAD), (OutputNotProduced, None)];
+const NO_PROGRESS: &[Entry] =
+    &[(Stalled, None), (Unassigned, None), (Unread, UNREAD), (OutputNotProduced, None)];
 
 /// The ways in which the state or the results of a stream application can be wrong.
 const WRONG_RESULTS: &[Entry] = &[
@@ -102,6 +103,14 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
             NO_PROGRESS,
         ],
         Cause::Blocked(BlockReason::ReplicationThrottle { .. }) => &[&[(Lagging, Some(Harm::Unreplicated))]],
+        // The group cannot get past the record, but it still rebalances.
+        Cause::Blocked(BlockReason::PoisonRecord { .. }) => &[&[
+            (Unresolved, FAILED),
+            (Exited, None),
+            (Stalled, None),
+            (Unread, UNREAD),
+            (OutputNotProduced, None),
+        ]],
         Cause::Blocked(_) => &[&[(Unresolved, FAILED), (Exited, None)], NO_PROGRESS],
         Cause::MetadataLost { .. } => &[&[(Lost, LOST), (Incomplete, None)]],
         Cause::DiskDamaged => &[&[(Damaged, Some(Harm::Damaged))]],

@@ -242,7 +242,7 @@ impl PartitionsReassigned {
                     bound.as_millis()
                 );
                 let anomaly =
-                    Anomaly::new(AnomalyKind::Stalled, blocked_by(name, model.log_of(partition)), summary)
+                    Anomaly::new(AnomalyKind::Unassigned, blocked_by(name, model.log_of(partition)), summary)
                         .in_group(name);
                 let deadline = ContributingEvent::event(event, format!("{partition} still has no owner"));
                 self.late.insert(
