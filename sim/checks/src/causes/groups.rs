@@ -370,7 +370,10 @@ impl Groups {
                 );
                 self.stuck.insert(key, taint);
             }
-            PositionReason::Committed => self.skip_retried(&key, log, offset, event, taints),
+            PositionReason::Committed => {
+                self.skip_retried(&key, log, offset, event, taints);
+                self.skip_in_progress(&key, log, offset, observed, taints);
+            }
             PositionReason::Sought if model.config().groups[&**group].commits_early() => {
                 self.retried.insert(key.clone(), offset..model.highest_read(group, log));
             }
@@ -398,6 +401,36 @@ impl Groups {
             reads(group, log).over(retried.start..retried.end.min(offset)),
             ContributingEvent::event(event, what),
         ));
+    }
+
+    /// Taints the records below the committed `offset` that a former owner is still processing when the group
+    /// continues there. If their processing fails, no member gets them again.
+    fn skip_in_progress(
+        &self,
+        (group, partition): &GroupPartition,
+        log: usize,
+        offset: Offset,
+        Observed { event, model, .. }: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let spec = &model.config().groups[&**group];
+        if spec.poison.is_empty() {
+            return;
+        }
+        for host in spec.members.iter().filter(|host| Some(**host) != event.host) {
+            let polls = self.members.get(host).into_iter().flat_map(|member| &member.in_progress);
+            for (_, from, to) in polls.filter(|(polled, from, _)| polled == partition && *from < offset) {
+                let what = format!(
+                    "group {group} continues {partition} at offset {offset} while {} still processes offset {from}",
+                    model.name(*host)
+                );
+                taints.add(Taint::caused_by(
+                    Cause::ClientSetting(ClientSetting::EarlyCommit),
+                    reads(group, log).over(*from..offset.min(*to)),
+                    ContributingEvent::event(event, what),
+                ));
+            }
+        }
     }
 
     /// Taints the uncommitted records that a member skips when `auto.offset.reset` moves it to `offset`.
