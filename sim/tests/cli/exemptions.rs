@@ -216,6 +216,14 @@ fn random_deployments_that_raised_false_alarms_pass() {
     }
 }
 
+#[test]
+fn a_lost_quorum_in_a_random_deployment_does_not_explain_an_early_expiry() {
+    for seed in [2_026_122_801_326, 2_026_122_802_036] {
+        let text = format!("defects = ['C09']\n{}", kafkasim::soak::file(Kind::Deployments, seed));
+        assert_has(&run(&text, 1), &["FAIL", "writes-succeed"]);
+    }
+}
+
 /// A stale leader commits a record after its successor has shut down. An unclean election then loses the record.
 #[test]
 fn a_record_can_be_committed_while_its_partition_has_no_leader() {
