@@ -5,38 +5,65 @@
 //! - `partitions-reassigned` (CG-3, CG-7): the partitions of a dead member go to a running one.
 
 use broker::collections::{VecMap, VecSet};
+use broker::group::OFFSETS_TOPIC;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use broker::trace::Observation;
+use broker::trace::{MetadataEvent, Observation};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
+use engine::trace::{EventData, HostState, TraceEvent, WorldEvent};
 
 use super::{partitions, running_host};
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
-use crate::model::LogModel;
-use crate::{Check, ContributingEvent, Findings, GroupSpec, Interest, Model, Step, Violation};
+use crate::model::{LogModel, is_instant};
+use crate::{Check, CheckerConfig, ContributingEvent, Findings, GroupSpec, Interest, Model, Step, Violation};
 
 /// A partition whose leader is down or missing, and that has a running eligible replica, gets a leader within
 /// `broker.session.timeout.ms`. With `unclean.leader.election.enable`, every replica is eligible. Source:
 /// CTL-3, CTL-5.
 ///
-/// The time counts from the last event that can restart a session: a change of the controller, of a node or
-/// of the network. The quorum is healthy if it commits a record that the controller wrote after the deadline.
+/// The time counts from the last event that can restart a session: a change of the controller or of a replica's
+/// broker, or a network, disk or clock fault of a node. A longer wait across such events counts as skipped. The
+/// quorum is healthy if it commits a record that the controller wrote after the deadline.
 #[derive(Debug, Default)]
 pub struct LeaderElected {
-    /// By log: the time since which it has needed a leader, and the controller's log end offset at the
-    /// deadline.
-    waiting: VecMap<usize, (Instant, Option<Offset>)>,
+    /// The partitions that need a leader, by log.
+    waiting: VecMap<usize, PendingElection>,
+    /// The network, disk and clock faults of nodes that have not been healed.
+    active: VecSet<(String, u32)>,
     reported: VecSet<usize>,
+    evaluated_at: Instant,
 }
 
-/// Returns a replica that the controller must elect, if the partition's leader is down or missing.
+#[derive(Debug, Clone, Copy, Default)]
+struct PendingElection {
+    /// The total time for which a replica has been eligible.
+    waited: Duration,
+    /// The start of the bound, or `None` if it starts at the next evaluation.
+    counted_from: Option<Instant>,
+    /// The controller's log end offset at the deadline.
+    written: Option<Offset>,
+}
+
+impl PendingElection {
+    fn restart(&mut self) {
+        (self.counted_from, self.written) = (None, None);
+    }
+}
+
+/// Returns whether a fault has targets, and all of them are clients.
+fn targets_only_clients(targets: &[HostId], model: &Model) -> bool {
+    !targets.is_empty() && targets.iter().all(|host| model.node_of(*host).is_none())
+}
+
+fn needs_leader(log: &LogModel, model: &Model) -> bool {
+    model.leader_of(log).is_none_or(|leader| model.cluster().state(leader) == HostState::Down)
+}
+
+/// Returns a replica that the controller must elect if the partition needs a leader.
 fn candidate(log: &LogModel, model: &Model) -> Option<NodeId> {
     let state = log.partition.as_ref()?;
-    if model.leader_of(log).is_some_and(|leader| model.cluster().state(leader) != HostState::Down) {
-        return None;
-    }
     let eligible = match () {
         () if model.elects_uncleanly_at_once(log) => &state.replicas,
         () if state.isr.is_empty() => &state.elr,
@@ -54,6 +81,23 @@ fn candidate(log: &LogModel, model: &Model) -> Option<NodeId> {
 impl LeaderElected {
     /// The extra time allowed for a heartbeat that is still in flight.
     const SLACK: Duration = Duration::from_secs(5);
+    const RESTARTED: &str =
+        "a partition got no leader in time, but another fault may have delayed the election";
+
+    /// Returns whether this event can delay the elections of all partitions.
+    fn delays_all_elections(&mut self, event: &TraceEvent, model: &Model) -> bool {
+        match &event.data {
+            EventData::World(WorldEvent::FaultFired { id, n, kind, targets, .. }) => {
+                let delays = !is_instant(kind) && !targets_only_clients(targets, model);
+                self.active.extend(delays.then(|| (id.clone(), *n)));
+                delays
+            }
+            EventData::World(WorldEvent::FaultHealed { id, n }) => self.active.remove(&(id.clone(), *n)),
+            EventData::World(_) => event.host == model.cluster().controller(),
+            // A controller became active or resigned.
+            _ => true,
+        }
+    }
 
     fn check_deadlines(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let Some((quorum, controller)) = model.metadata_log().map(|(_, log)| log).zip(event.host) else {
@@ -61,11 +105,21 @@ impl LeaderElected {
         };
         let bound = model.config().broker_session_timeout + model.nodes_clock_loss() + Self::SLACK;
         let before = std::mem::take(&mut self.waiting);
-        for (index, log) in partitions(model) {
-            let Some(node) = candidate(log, model) else { continue };
-            let (since, mut written) = before.get(&index).copied().unwrap_or((event.at, None));
+        let elapsed = event.at - std::mem::replace(&mut self.evaluated_at, event.at);
+        for (index, log) in partitions(model).filter(|(_, log)| needs_leader(log, model)) {
+            let election =
+                self.waiting.entry(index).or_insert(before.get(&index).copied().unwrap_or_default());
+            let Some(node) = candidate(log, model) else {
+                election.restart();
+                continue;
+            };
+            if before.contains_key(&index) {
+                election.waited += elapsed;
+            }
+            let since = *election.counted_from.get_or_insert(event.at);
             findings.count_comparison(1);
-            if written.is_some_and(|end| quorum.committed.end() > end) && self.reported.insert(index) {
+            if election.written.is_some_and(|end| quorum.committed.end() > end) && self.reported.insert(index)
+            {
                 let summary = format!(
                     "{} has had no running leader for {} ms although broker {node} is eligible, expected one within {} ms",
                     log.id.partition,
@@ -74,9 +128,11 @@ impl LeaderElected {
                 );
                 findings.violation(Violation::detected_at(event, model, Some(index), summary));
             } else if event.at - since > bound {
-                written = written.or(quorum.replica(controller).map(|replica| replica.chain.end()));
+                election.written =
+                    election.written.or(quorum.replica(controller).map(|replica| replica.chain.end()));
+            } else if election.waited > bound {
+                findings.skip(1, Self::RESTARTED);
             }
-            self.waiting.insert(index, (since, written));
         }
     }
 }
@@ -88,8 +144,11 @@ impl Check for LeaderElected {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
-        if event.host.is_none_or(|host| model.node_of(host).is_some()) {
-            self.waiting.clear();
+        let delays_all = self.delays_all_elections(event, model);
+        for (log, election) in self.waiting.iter_mut() {
+            if delays_all || event.host.is_some_and(|host| model.log(*log).replica(host).is_some()) {
+                election.restart();
+            }
         }
     }
 
@@ -104,27 +163,96 @@ impl Check for LeaderElected {
 /// CG-7.
 ///
 /// The bound is two sessions (a member that dies while it joins keeps its place until the rebalance is over),
-/// two polls' work and [`PartitionsReassigned::SLACK`]. It counts from the last change of a machine or a
-/// partition, and only while the coordinator can write and no fault of the network, a disk or a clock is
-/// active. After a fault that is not a member's death a member may wait `max.poll.interval.ms` for a response
+/// two polls' work and [`PartitionsReassigned::SLACK`]. It counts from the last change of a node, a member
+/// or the metadata that the group uses, and only while the coordinator can write and no network, disk or clock
+/// fault of a node or a member is active.
+///
+/// After a fault that is not a member's death a member may wait `max.poll.interval.ms` for a response
 /// that never comes, so the bound counts from the end of that time. If all running members are new, their first
 /// join replaces the polls. A late reassignment that another fault may have delayed counts as skipped.
 #[derive(Debug, Default)]
 pub struct PartitionsReassigned {
     /// The assignments of the running members.
     assigned: VecMap<HostId, Vec<TopicPartition>>,
-    /// By group: the partitions of dead members that no member has been assigned since.
-    orphans: VecMap<String, VecSet<TopicPartition>>,
-    /// Faults that last until they are healed.
+    groups: VecMap<String, GroupFailover>,
+    evaluated_at: Instant,
+}
+
+/// The state of [`PartitionsReassigned`] for one group.
+#[derive(Debug, Default)]
+struct GroupFailover {
+    /// The partitions of dead members that no member has been assigned since, each with the time of that death plus
+    /// the time for which the group could not rebalance.
+    orphans: VecMap<TopicPartition, Instant>,
+    /// The faults of nodes and members that last until they are healed.
     active: VecSet<(String, u32)>,
-    last_change: Instant,
     last_cluster_fault: Option<Instant>,
-    /// By group: the last time at which a member started or stopped, or at which it could not rebalance.
-    restarted: VecMap<String, Instant>,
-    /// By group: the last time at which an active fault suspended the bound.
-    suspended: VecMap<String, Instant>,
-    /// The anomalies to report at the end, when it is known whether each group is blocked.
-    late: VecMap<String, Anomaly>,
+    /// The last time at which a change or an active fault can have delayed a rebalance.
+    last_delay: Instant,
+    /// The anomaly to report at the end, when it is known whether the group is blocked.
+    late: Option<Anomaly>,
+}
+
+impl GroupFailover {
+    fn on_world_event(&mut self, group: &GroupSpec, event: &TraceEvent, data: &WorldEvent, model: &Model) {
+        let is_node = |host: &HostId| model.node_of(*host).is_some();
+        let is_member = |host: &HostId| group.members.contains(host);
+        match data {
+            WorldEvent::FaultFired { id, n, kind, targets, .. } => {
+                let has_member = targets.iter().any(is_member);
+                if model.is_lasting(id, kind) && (has_member || !targets_only_clients(targets, model)) {
+                    self.active.insert((id.clone(), *n));
+                    self.last_cluster_fault = Some(event.at);
+                } else if targets.iter().any(is_node) {
+                    self.last_cluster_fault = Some(event.at);
+                } else if has_member {
+                    self.last_delay = event.at;
+                }
+            }
+            WorldEvent::FaultHealed { id, n } if self.active.remove(&(id.clone(), *n)) => {
+                self.last_cluster_fault = Some(event.at)
+            }
+            _ if event.host.is_some_and(|host| is_node(&host) || is_member(&host)) => {
+                self.last_delay = event.at
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the partition that has needed an owner for the longest time, and since when.
+    fn oldest_orphan(&self, group: &GroupSpec, model: &Model) -> Option<(TopicPartition, Instant)> {
+        let needs_owner = |partition: &TopicPartition| {
+            // A topic that only some members subscribe to may have no running subscriber.
+            group.partial_topics.iter().all(|topic| **topic != *partition.topic)
+                && model.log_of(partition).is_some_and(|log| !model.log(log).is_deleted)
+        };
+        let orphans = self.orphans.iter().filter(|(partition, _)| needs_owner(partition));
+        orphans.min_by_key(|(_, since)| **since).map(|(partition, since)| (partition.clone(), *since))
+    }
+}
+
+/// Returns whether a group's members may write to a topic, directly or through a transaction coordinator.
+fn writes_to((name, group): (&str, &GroupSpec), topic: &str, model: &Model) -> bool {
+    match (model.config().streams.get(name), &group.output_topic) {
+        (Some(stream), _) => {
+            topic == TRANSACTION_STATE_TOPIC || stream.topology.topics.iter().any(|one| *one.name == *topic)
+        }
+        (None, Some(output)) => topic == TRANSACTION_STATE_TOPIC || topic == output,
+        (None, None) => false,
+    }
+}
+
+/// Returns whether a committed metadata record can delay a group's rebalance.
+fn delays_rebalance(record: &MetadataEvent, (name, group): (&str, &GroupSpec), model: &Model) -> bool {
+    let uses = |topic: &str| {
+        topic == OFFSETS_TOPIC || group.subscribes_to(topic) || writes_to((name, group), topic, model)
+    };
+    match record {
+        MetadataEvent::ConfigChanged { .. } | MetadataEvent::ProducerIdsAllocated { .. } => false,
+        MetadataEvent::TopicCreated { topic, .. } | MetadataEvent::TopicDeleted { topic, .. } => uses(topic),
+        MetadataEvent::PartitionChanged { log, .. } => uses(&log.partition.topic),
+        _ => true,
+    }
 }
 
 impl PartitionsReassigned {
@@ -134,32 +262,15 @@ impl PartitionsReassigned {
                              delayed the rebalance";
 
     fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent, model: &Model) {
-        let group = event.host.and_then(|host| Some((host, model.config().group_of(host)?)));
-        match (data, group) {
-            (WorldEvent::Stopped { kind: StopKind::End }, _) => return,
-            (WorldEvent::Stopped { .. }, Some((host, group))) => {
-                self.orphans
-                    .entry(group.to_owned())
-                    .or_default()
-                    .extend(self.assigned.remove(&host).into_iter().flatten());
+        for (name, state) in self.groups.iter_mut() {
+            let group = &model.config().groups[name];
+            state.on_world_event(group, event, data, model);
+            if let (WorldEvent::Stopped { .. }, Some(host)) = (data, event.host)
+                && group.members.contains(&host)
+            {
+                let partitions = self.assigned.remove(&host).into_iter().flatten();
+                state.orphans.extend(partitions.map(|partition| (partition, event.at)));
             }
-            (WorldEvent::FaultFired { id, n, kind, targets, .. }, _) => {
-                if model.is_lasting(id, kind) {
-                    self.active.insert((id.clone(), *n));
-                }
-                if model.is_lasting(id, kind) || targets.iter().any(|host| model.node_of(*host).is_some()) {
-                    self.last_cluster_fault = Some(event.at);
-                }
-            }
-            (WorldEvent::FaultHealed { id, n }, _) if self.active.remove(&(id.clone(), *n)) => {
-                self.last_cluster_fault = Some(event.at)
-            }
-            _ => {}
-        }
-        match (group, event.host) {
-            (Some((_, group)), _) => _ = self.restarted.insert(group.to_owned(), event.at),
-            (None, Some(host)) if model.node_of(host).is_none() => {}
-            _ => self.last_change = event.at,
         }
     }
 
@@ -183,8 +294,8 @@ impl PartitionsReassigned {
     }
 
     /// Returns whether a fault is active that can delay a rebalance.
-    fn is_suspended(&self, group: &GroupSpec, model: &Model) -> bool {
-        !self.active.is_empty()
+    fn is_suspended(&self, state: &GroupFailover, group: &GroupSpec, model: &Model) -> bool {
+        !state.active.is_empty()
             || !model.config().has_steady_network
             || self.has_only_new_members(group) && !model.are_all_brokers_available()
     }
@@ -192,7 +303,8 @@ impl PartitionsReassigned {
     /// Returns whether a group has a member that can take over, and a coordinator that can let it.
     fn can_rebalance(&self, (name, group): (&str, &GroupSpec), model: &Model) -> bool {
         // A member that writes does not poll while its output is unavailable.
-        let writes = group.output_topic.is_some() || model.config().streams.contains_key(name);
+        let mut outputs =
+            partitions(model).filter(|(_, log)| writes_to((name, group), &log.id.partition.topic, model));
         let is_paused = |member: &HostId| model.cluster().state(*member) == HostState::Paused;
         let can_join = |member: &HostId| {
             model.cluster().state(*member) == HostState::Up
@@ -203,56 +315,47 @@ impl PartitionsReassigned {
             && !model.awaits_coordinator_load(&group.members)
             && group.feature.is_none_or(|feature| model.cluster().is_feature_enabled(feature))
             && model.offsets_log(name).is_some_and(|log| model.is_writable(model.log(log)))
-            && (!writes || partitions(model).all(|(_, log)| model.is_writable(log)))
+            && outputs.all(|(_, log)| model.is_writable(log))
     }
 
-    fn check_deadlines(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        for (name, orphans) in &self.orphans {
-            let group = &model.config().groups[name];
-            let exists = |partition: &&TopicPartition| {
-                model.log_of(partition).is_some_and(|log| !model.log(log).is_deleted)
-            };
-            // A topic that only some members subscribe to may have no running subscriber.
-            let is_wanted =
-                |one: &&TopicPartition| group.partial_topics.iter().all(|topic| **topic != *one.topic);
-            let Some(partition) = orphans.iter().filter(is_wanted).find(exists) else { continue };
-            if !self.can_rebalance((name, group), model) {
-                self.restarted.insert(name.clone(), event.at);
-                continue;
-            }
-            if self.is_suspended(group, model) {
-                self.suspended.insert(name.clone(), event.at);
-            } else {
-                findings.count_comparison(1);
-            }
-            let bound = self.bound(group, model);
-            let since = self.last_change.max(self.restarted.get(name).copied().unwrap_or_default());
-            let recovered = self.last_cluster_fault.map(|fault| fault + group.rebalance_timeout);
-            let delayed_until = recovered.max(self.suspended.get(name).copied());
-            if event.at <= since + bound {
-                continue;
-            }
-            if delayed_until.is_some_and(|until| event.at <= until + bound) {
-                findings.skip(1, Self::SUSPENDED);
-            } else if !self.late.contains_key(name) {
-                let waited = (event.at - since).as_millis();
-                let summary = format!(
-                    "group {name}: at {}, {partition} had had no owner for {waited} ms since its member died, expected one within {} ms",
-                    reports::time::seconds(event.at.0),
-                    bound.as_millis()
-                );
-                let anomaly =
-                    Anomaly::new(AnomalyKind::Unassigned, blocked_by(name, model.log_of(partition)), summary)
-                        .in_group(name);
-                let deadline = ContributingEvent::event(event, format!("{partition} still has no owner"));
-                self.late.insert(
-                    name.clone(),
-                    anomaly
-                        .occurred_at(event.event)
-                        .in_log(model.log_of(partition))
-                        .with_evidence([deadline]),
-                );
-            }
+    fn check_deadline(
+        &self,
+        (name, state): (&str, &mut GroupFailover),
+        event: &TraceEvent,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let group = &model.config().groups[name];
+        let Some((partition, since)) = state.oldest_orphan(group, model) else { return };
+        if !self.can_rebalance((name, group), model) {
+            state.orphans.values_mut().for_each(|since| *since += event.at - self.evaluated_at.max(*since));
+            state.last_delay = event.at;
+            return;
+        }
+        if self.is_suspended(state, group, model) {
+            state.last_delay = event.at;
+        } else {
+            findings.count_comparison(1);
+        }
+        let bound = self.bound(group, model);
+        let recovered = state.last_cluster_fault.map(|fault| fault + group.rebalance_timeout);
+        if event.at <= since + bound {
+            return;
+        }
+        if event.at <= state.last_delay.max(recovered.unwrap_or_default()) + bound {
+            findings.skip(1, Self::SUSPENDED);
+        } else if state.late.is_none() {
+            let waited = (event.at - since).as_millis();
+            let summary = format!(
+                "group {name}: at {}, {partition} had had no owner for {waited} ms since its member died, expected one within {} ms",
+                reports::time::seconds(event.at.0),
+                bound.as_millis()
+            );
+            let log = model.log_of(&partition);
+            let anomaly =
+                Anomaly::new(AnomalyKind::Unassigned, blocked_by(name, log), summary).in_group(name);
+            let deadline = ContributingEvent::event(event, format!("{partition} still has no owner"));
+            state.late = Some(anomaly.occurred_at(event.event).in_log(log).with_evidence([deadline]));
         }
     }
 }
@@ -264,6 +367,11 @@ fn blocked_by(group: &str, log: Option<usize>) -> impl Iterator<Item = Scope> {
 }
 
 impl Check for PartitionsReassigned {
+    fn new(config: &CheckerConfig) -> Self {
+        let groups = config.groups.keys().map(|name| (name.clone(), GroupFailover::default())).collect();
+        PartitionsReassigned { groups, ..Self::default() }
+    }
+
     fn interest(&self) -> Interest {
         let changes = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::FAULT);
         Interest::TICK.and(Interest::METADATA).and(Interest::GROUP_CLIENT).and(changes)
@@ -273,28 +381,38 @@ impl Check for PartitionsReassigned {
         match (&event.data, event.host) {
             (EventData::World(data), _) => self.on_world_event(event, data, model),
             (EventData::Client(HistoryEvent::GroupAssigned { group, partitions, .. }), Some(host)) => {
-                self.orphans
-                    .get_mut(&**group)
-                    .into_iter()
-                    .for_each(|orphans| orphans.retain(|one| !partitions.contains(one)));
+                if let Some(state) = self.groups.get_mut(&**group) {
+                    state.orphans.retain(|one, _| !partitions.contains(one));
+                }
                 self.assigned.insert(host, partitions.clone());
             }
             (EventData::Client(HistoryEvent::GroupFenced { .. }), Some(host)) => {
                 _ = self.assigned.remove(&host)
             }
-            (EventData::Node(Observation::MetadataCommitted { .. }), _) if step.is_new_metadata => {
-                self.last_change = event.at
+            (EventData::Node(Observation::MetadataCommitted { record, .. }), _) if step.is_new_metadata => {
+                for (name, state) in self.groups.iter_mut() {
+                    if delays_rebalance(record, (name, &model.config().groups[name]), model) {
+                        state.last_delay = event.at;
+                    }
+                }
             }
             _ => {}
         }
     }
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        self.check_deadlines(event, model, findings);
+        let mut groups = std::mem::take(&mut self.groups);
+        for (name, state) in groups.iter_mut() {
+            self.check_deadline((name, state), event, model, findings);
+        }
+        (self.groups, self.evaluated_at) = (groups, event.at);
     }
 
     fn report_deferred(&mut self, findings: &mut Findings) {
-        std::mem::take(&mut self.late).into_values().for_each(|anomaly| findings.anomaly(anomaly));
+        self.groups
+            .values_mut()
+            .filter_map(|state| state.late.take())
+            .for_each(|anomaly| findings.anomaly(anomaly));
     }
 }
 
