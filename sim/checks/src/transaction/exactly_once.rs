@@ -10,7 +10,7 @@ use engine::trace::{EventData, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::group::ExpectedStarts;
-use crate::model::ACKED_BY_DELETED_TOPIC;
+use crate::model::{ACKED_BY_DELETED_TOPIC, LogModel};
 use crate::ranges::RangeSet;
 use crate::{Check, EndOfRun, Findings, GroupSpec, Interest, Model, Step, TopicDeletion};
 
@@ -126,13 +126,24 @@ impl ExactlyOnce {
         if !self.delivered.insert(value.0 as i64) || source.copied.insert(offset) {
             return;
         }
+        self.report_duplicate((run, offset), (partition, at), model, findings);
+    }
+
+    /// Reports that the output record at `at` is the second committed one for the input record at `offset`.
+    fn report_duplicate(
+        &self,
+        (run, offset): (OutputRun, Offset),
+        (partition, at): (&TopicPartition, Offset),
+        model: &Model,
+        findings: &mut Findings,
+    ) {
         let InputLog { group, log, .. } = &self.sources[run.source];
         let (from, output) = (&model.log(*log).id.partition, model.log_of(partition));
         let summary = format!(
             "offset {offset} of {from} was transformed twice by {group}, and both outputs are committed: \
              the second is at {partition}:{at}"
         );
-        let copies = self.delivered_outputs(run.source, offset);
+        let copies = self.committed_outputs(run.source, offset);
         let mut scopes = vec![Subject::Input(*log, group.as_str().into()).at(offset)];
         scopes.extend(copies.iter().map(|(value, _)| Subject::Records(None).at(value.0 as i64)));
         scopes.extend(output.map(|output| Subject::Transactions(output).at(at)));
@@ -159,13 +170,38 @@ impl ExactlyOnce {
         });
     }
 
-    /// Returns the delivered copies of an input record, each with the event at which it was made.
-    fn delivered_outputs(&self, source: usize, offset: Offset) -> Vec<(Value, u64)> {
+    /// Returns the delivered or committed copies of an input record, each with the event at which it was made.
+    fn committed_outputs(&self, source: usize, offset: Offset) -> Vec<(Value, u64)> {
         let runs = self.runs.iter().filter(|(_, run)| {
             run.source == source && (run.offset..run.offset + run.len as Offset).contains(&offset)
         });
         let copies = runs.map(|(start, run)| (Value(start.0 + (offset - run.offset) as u64), run.event));
-        copies.filter(|(value, _)| self.delivered.contains(value.0 as i64)).collect()
+        let is_committed = |value: &Value| self.pending.get(value).is_some_and(|copy| copy.is_committed);
+        copies.filter(|(value, _)| self.delivered.contains(value.0 as i64) || is_committed(value)).collect()
+    }
+
+    /// Checks a further copy of an input record that was deleted or compacted away before it was delivered.
+    fn check_undelivered_copy(
+        &self,
+        copy: PendingOutput,
+        input: (OutputRun, Offset),
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let output = model.log(copy.log);
+        if output.aborted_between(copy.offset, copy.offset + 1) > 0 {
+            return;
+        }
+        let is_intact = |log: &LogModel| log.forks.is_empty() && log.compacted.missed_markers.is_empty();
+        if copy.is_committed && !output.is_deleted && model.logs_of(&output.id.partition.topic).all(is_intact)
+        {
+            self.report_duplicate(input, (&output.id.partition, copy.offset), model, findings);
+        } else {
+            findings.skip(
+                1,
+                "a second output of an input record was never delivered, and may have been committed",
+            );
+        }
     }
 
     /// Reports the inputs whose copies were written and never delivered to `reader`.
@@ -175,6 +211,10 @@ impl ExactlyOnce {
         copies.retain(|(.., (run, _))| self.sources[run.source].group == group);
         copies.sort_by_key(|(_, copy, _)| !copy.is_committed);
         for (value, copy, (run, offset)) in copies {
+            if self.sources[run.source].copied.contains(offset) {
+                self.check_undelivered_copy(copy, (run, offset), model, findings);
+                continue;
+            }
             let InputLog { log, copied, .. } = &mut self.sources[run.source];
             let output = model.log(copy.log);
             // `compaction-keeps-latest` checks what the cleaner removes.
@@ -185,9 +225,7 @@ impl ExactlyOnce {
                 }
                 continue;
             }
-            if !copied.insert(offset) {
-                continue;
-            }
+            copied.insert(offset);
             // The input of an aborted transaction may be compacted away before it is read again.
             if !copy.is_committed && model.log(*log).compacted.next_retained(offset) > offset {
                 findings.skip(1, "the outcome of a transaction is unknown, and its input was compacted away");
@@ -378,6 +416,32 @@ mod tests {
         assert_eq!((result.result, result.violations.len()), (CheckResult::Violated, 1));
         assert!(result.violations[0].summary.starts_with("offset 1 of orders"), "{result:?}");
         assert_eq!(result.violations[0].offsets, Some((5, 5)));
+    }
+
+    #[test]
+    fn a_second_copy_is_reported_although_it_was_never_delivered() {
+        for (is_committed, expected, skipped) in [
+            (Some(true), CheckResult::Violated, 0),
+            (None, CheckResult::Held, 1),
+            (Some(false), CheckResult::Held, 0),
+        ] {
+            let mut trace = copied(transform_config());
+            trace
+                .create("copies", NEW, 6)
+                .poll_output(0, values(1..4))
+                .client(PRODUCER, HistoryEvent::TransactionBegun);
+            derive(&mut trace, 9, 1);
+            let acked = HistoryEvent::Acked {
+                partition: TopicPartition::new("copies", 0),
+                acks: Acks::All,
+                is_idempotent: true,
+                base_offset: Some(5),
+                values: values(9..10),
+            };
+            trace.client(PRODUCER, acked).client(PRODUCER, HistoryEvent::TransactionEnded { is_committed });
+            let result = trace.verdict(NAME);
+            assert_eq!((result.result, result.skipped.len()), (expected, skipped), "{is_committed:?}");
+        }
     }
 
     /// A cause that stops a group from reading does not permit a duplicate.
