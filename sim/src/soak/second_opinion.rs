@@ -89,6 +89,10 @@ fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Prob
             let is_reported = checks.iter().any(has_reported)
                 || key.is_some_and(|key| match anomaly {
                     Anomaly::Duplicate => is_copy_lost(found, key, check_results),
+                    // The record was truncated, and a retry has put it at the same offset again.
+                    Anomaly::GroupDoubleDelivery => {
+                        is_lost(found.detail["offset"].as_i64(), key, check_results)
+                    }
                     Anomaly::LostWrite | Anomaly::Unseen | Anomaly::TornTransaction
                         if is_left_unread(missing_offset(found, history), key, check_results) =>
                     {
@@ -120,9 +124,13 @@ fn losses(check: &str, key: &Key, check_results: &CheckResults) -> Vec<(Offset, 
 /// the record once each, and no log holds it twice.
 fn is_copy_lost(duplicate: &HistoryAnomaly, key: &Key, check_results: &CheckResults) -> bool {
     let Some(offsets) = duplicate.detail["offsets"].as_array() else { return false };
+    offsets.iter().filter(|offset| !is_lost(offset.as_i64(), key, check_results)).count() <= 1
+}
+
+/// Returns whether the record at an offset was reported as lost.
+fn is_lost(offset: Option<Offset>, key: &Key, check_results: &CheckResults) -> bool {
     let lost = [LOST, TRUNCATED].map(|check| losses(check, key, check_results)).concat();
-    let is_lost = |offset: &Offset| lost.iter().any(|(first, last)| (first..=last).contains(&offset));
-    offsets.iter().filter(|offset| !offset.as_i64().as_ref().is_some_and(is_lost)).count() <= 1
+    offset.is_some_and(|offset| lost.into_iter().any(|(first, last)| (first..=last).contains(&offset)))
 }
 
 /// Returns whether a new leader was reported to lack committed records below the log start offset. [`LOST`]

@@ -26,6 +26,8 @@ pub struct Process {
     /// Whether the client belongs to no group and reads its partitions from their start.
     reads_everything: bool,
     group: Option<(Arc<str>, i32)>,
+    /// The host whose `group.instance.id` this member also uses.
+    replaces: Option<usize>,
     /// The client's open transaction, as an index into [`Collector::writes`].
     transaction: Option<usize>,
     /// The topic id of the client's next poll, if it differs from the id that the client currently has for
@@ -98,6 +100,11 @@ impl Collector {
             process.is_read_committed = config.is_read_committed;
             process.reads_everything = is_standalone && config.skipping_reset_policy().is_none();
         }
+        for member in &plan.members {
+            let is_owner = |name: &String| member.instance_id.as_ref() == Some(name);
+            processes[member.host.0 as usize].replaces =
+                plan.hosts.iter().position(|host| is_owner(&host.name));
+        }
         Collector { current: (0..processes.len()).collect(), processes, ..Collector::default() }
     }
 
@@ -125,6 +132,17 @@ impl Collector {
         self.current[host.0 as usize] = self.processes.len();
         self.processes.push(Process { group: None, transaction: None, polled_topic: None, ..process });
         self.keys.on_client_restart(host);
+    }
+
+    /// Gives the static member that this process has replaced an older generation, by which a history identifies a
+    /// zombie. In Kafka the replacement starts no new generation (KIP-345).
+    fn mark_replaced_member(&mut self, number: usize) {
+        let Some(old) = self.processes[number].replaces.map(|host| self.current[host]) else { return };
+        if self.processes[old].group == self.processes[number].group
+            && let Some((_, generation)) = &mut self.processes[old].group
+        {
+            *generation -= 1;
+        }
     }
 
     fn broker(&mut self, observation: &Observation) {
@@ -164,6 +182,7 @@ impl Collector {
             HistoryEvent::FromOtherTopic { topic_id, .. } => process.polled_topic = Some(*topic_id),
             HistoryEvent::GroupAssigned { group, generation, .. } => {
                 process.group = Some((group.clone(), *generation));
+                self.mark_replaced_member(number);
             }
             HistoryEvent::TransactionBegun => {
                 self.processes[number].transaction = Some(self.invoke(number, true));

@@ -1,7 +1,7 @@
 use anomaly::Anomaly;
 use reports::model::CheckResult;
 
-use super::{CHECK, TRUNCATED, UNREAD, disagreement, expected_checks, record, run};
+use super::{CHECK, LOST, TRUNCATED, UNREAD, disagreement, expected_checks, record, run};
 use crate::checks::{CHECKS, Level};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
@@ -207,4 +207,20 @@ fn a_partition_with_unread_records_does_not_explain_the_loss_of_others() {
         let find = disagreement(&history, &outcome.check_results);
         assert_eq!(find.is_none(), is_explained, "{unread:?} {polled_to}: {find:?}");
     }
+}
+
+#[test]
+fn a_record_may_be_delivered_again_at_its_offset_only_if_its_loss_is_reported() {
+    let mut plan = soak_plan(Kind::Any, 713_194);
+    assert_eq!(run(&plan).1, None);
+    plan.checks.extend([LOST, TRUNCATED].map(|check| (check.to_owned(), Level::Off)));
+    assert!(run(&plan).1.is_some());
+}
+
+#[test]
+fn only_a_replaced_static_member_may_ignore_the_commits_of_its_generation() {
+    let (outcome, mut history) = record(&soak_plan(Kind::Deployments, 711_257));
+    assert_eq!(disagreement(&history, &outcome.check_results), None);
+    history.lines = history.lines.replace(r#""gen":0"#, r#""gen":1"#);
+    assert!(disagreement(&history, &outcome.check_results).is_some());
 }
