@@ -237,3 +237,10 @@ fn a_truncation_is_not_detectable_if_the_new_epoch_starts_in_a_replication_gap()
     let text = kafkasim::soak::file(Kind::Any, 540_209).replace("retention.ms = 2000", "retention.ms = -1");
     assert_has(&run(&format!("defects = ['S07']\n{text}"), 1), &["FAIL: billing-0", "truncation-noticed"]);
 }
+
+#[test]
+fn more_copies_of_one_topic_are_no_remedy_if_another_topic_of_the_stream_application_lost_records() {
+    for seed in [706_540, 707_379] {
+        assert_eq!(Trial::run(Kind::Any, seed).unwrap().problem, None, "{seed}");
+    }
+}

@@ -39,21 +39,35 @@ impl Remedies<'_> {
     /// Returns the remedy for the anomalies that a loss of committed records has caused in a topic or a group.
     /// More copies of a coordinator's topic are only a suggestion if the affected topic or the other
     /// coordinator's topic lost records too, because that loss alone can cause the same anomalies.
+    /// The same holds among the topics of a stream application.
     pub(super) fn of_loss_affecting(&self, reason: LossReason, affected: &str) -> Option<Remedy> {
         let remedy = self.of_loss(reason)?;
         let Some(Change::Replicas { topic, .. } | Change::MinIsr { topic, .. }) = remedy.changes().first()
         else {
             return Some(remedy);
         };
-        let is_indirect = topic != affected && COORDINATOR_TOPICS.contains(&topic.as_str());
-        let mut others = COORDINATOR_TOPICS.into_iter().chain([affected]).filter(|other| other != topic);
-        Some(match others.find(|other| is_indirect && self.losses_of(other).next().is_some()) {
-            Some(other) => Remedy::Suggestion(format!(
-                "{}, which alone may not be enough ({other} also lost records)",
-                remedy.prevented_by()?
-            )),
-            None => remedy,
-        })
+        let mut related = self.stream_topics_with(affected);
+        if !related.is_empty() || topic != affected && COORDINATOR_TOPICS.contains(&topic.as_str()) {
+            related.extend(COORDINATOR_TOPICS.into_iter().chain([affected]));
+        }
+        Some(
+            match related.into_iter().find(|other| other != topic && self.losses_of(other).next().is_some()) {
+                Some(other) => Remedy::Suggestion(format!(
+                    "{}, which alone may not be enough ({other} also lost records)",
+                    remedy.prevented_by()?
+                )),
+                None => remedy,
+            },
+        )
+    }
+
+    /// Returns all topics of the stream applications that use this topic.
+    fn stream_topics_with(&self, topic: &str) -> Vec<&str> {
+        let all = self.model.config().streams.values().map(|stream| &stream.topology.topics);
+        all.filter(|topics| topics.iter().any(|one| *one.name == *topic))
+            .flatten()
+            .map(|one| &*one.name)
+            .collect()
     }
 
     /// Returns the reason for each loss of committed records in a topic.
