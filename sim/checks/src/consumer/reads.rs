@@ -36,6 +36,8 @@ struct Position {
     since: u64,
     /// The event that set the position.
     set_at: u64,
+    /// Whether it is a committed offset that was beyond the end of the log when it was set.
+    was_beyond_end: bool,
 }
 
 /// Reports the committed records of `offsets` that a consumer's position has passed without delivering them.
@@ -85,6 +87,7 @@ impl ReadsMonotonic {
             next: *first,
             since: event.event,
             set_at: event.event,
+            was_beyond_end: false,
         });
         let Position { mut next, since, .. } = *position;
         for &(offset, _) in records {
@@ -102,7 +105,7 @@ impl ReadsMonotonic {
             }
             next = offset + 1;
         }
-        *position = Position { next, since: event.event, set_at: event.event };
+        *position = Position { next, since: event.event, set_at: event.event, was_beyond_end: false };
     }
 
     fn on_position_change(
@@ -115,9 +118,12 @@ impl ReadsMonotonic {
     ) {
         // A committed offset may have been read at any earlier time.
         let since = if reason == PositionReason::Committed { 0 } else { event.event };
-        let before = self
-            .positions
-            .insert((host, partition.clone()), Position { next: offset, since, set_at: event.event });
+        let was_beyond_end = reason == PositionReason::Committed
+            && model.log_of(partition).is_some_and(|log| offset > model.log(log).committed.end());
+        let before = self.positions.insert(
+            (host, partition.clone()),
+            Position { next: offset, since, set_at: event.event, was_beyond_end },
+        );
         let Some((index, log)) = model.log_of(partition).map(|index| (index, model.log(index))) else {
             return;
         };
@@ -133,7 +139,8 @@ impl ReadsMonotonic {
                 findings,
             );
         }
-        let Some(Position { next, since, set_at }) = before.filter(|_| reason == PositionReason::Reset)
+        let Some(Position { next, since, set_at, was_beyond_end }) =
+            before.filter(|_| reason == PositionReason::Reset)
         else {
             return;
         };
@@ -141,6 +148,7 @@ impl ReadsMonotonic {
         let injected = model.client(host).injected.get("OFFSET_OUT_OF_RANGE");
         // A position at the log end offset is valid: the consumer waits for more records.
         if injected.is_none_or(|(event, _)| *event < set_at)
+            && !was_beyond_end
             && (log.start..=log.committed.end()).contains(&next)
         {
             let summary = format!(
@@ -470,6 +478,19 @@ mod tests {
                 );
                 trace.commit(0, 0, 0, 4).poll(0, values(1..2)).poll(3, values(2..3));
                 assert_eq!(trace.outcome(NAME), wanted, "{is_read_committed}");
+            }
+        }
+
+        #[test]
+        fn a_committed_offset_beyond_the_log_end_may_be_reset_although_the_log_has_grown() {
+            for (due, wanted) in [(5, CheckResult::Violated), (6, CheckResult::Held)] {
+                let positioned =
+                    |offset, reason| HistoryEvent::Positioned { partition: partition(), offset, reason };
+                let mut trace = committed();
+                trace.client(CONSUMER, positioned(due, PositionReason::Committed));
+                trace.write(0, &[1, 2], batch(5, 3, 0, 4)).commit(0, 0, 5, 8);
+                trace.client(CONSUMER, positioned(0, PositionReason::Reset));
+                assert_eq!(trace.outcome(NAME), wanted, "{due}");
             }
         }
 
