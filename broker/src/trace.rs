@@ -529,4 +529,8 @@ pub enum Observation {
     LoadStarted { load: Load, bytes: u64, time: Duration },
     /// The broker has finished reading, or has given up because it no longer leads the partition.
     LoadEnded { load: Load, is_finished: bool },
+
+    // ---- expiry ----
+    /// The periodic check for `producer.id.expiration.ms` removed the state of at least one producer (KIP-854).
+    ProducersExpired { log: LogId },
 }

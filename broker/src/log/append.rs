@@ -78,7 +78,7 @@ impl PartitionLog {
         // Transaction verification passes a stale epoch on for the log to reject, so that state must not
         // expire in between.
         if !self.has_stale_transaction(&records) {
-            self.expire_producers(now);
+            self.expire_producers(now, out);
         }
         let mut headers = self.validate_for_leader(&records, origin, now)?;
         let record_count: i32 = headers.iter().map(|header| header.record_count).sum();
@@ -235,7 +235,7 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<AppendInfo, AppendError> {
-        self.expire_producers(now);
+        self.expire_producers(now, out);
         let base_offset = self.log_end_offset();
         let (mut chunk, mut failure) = (Vec::new(), None);
         let (mut begin, mut end, mut expected) = (0, 0, base_offset);
@@ -358,11 +358,13 @@ impl PartitionLog {
         })
     }
 
-    pub(super) fn expire_producers(&mut self, now: Instant) {
+    pub(super) fn expire_producers(&mut self, now: Instant, out: &mut Outbox) {
         if now.saturating_since(self.producers_checked) >= self.settings.producer_id_expiration_check {
             self.producers_checked = now;
             let expiration = self.settings.producer_id_expiration;
-            self.producers.expire(self.settings.wall_clock_ms(now), expiration, &self.transactions);
+            if self.producers.expire(self.settings.wall_clock_ms(now), expiration, &self.transactions) {
+                out.emit(Observation::ProducersExpired { log: self.id.clone() });
+            }
         }
     }
 }

@@ -196,14 +196,16 @@ impl ProducerStates {
     }
 
     /// Expires producers whose last batch is at least `expiration` old (`producer.id.expiration.ms`, IDM-3),
-    /// unless they have an open transaction.
-    pub fn expire(&mut self, now_unix_ms: i64, expiration: Duration, transactions: &Transactions) {
+    /// unless they have an open transaction. Returns whether any expired.
+    pub fn expire(&mut self, now_unix_ms: i64, expiration: Duration, transactions: &Transactions) -> bool {
         let expiration_ms = i64::try_from(expiration.as_millis()).unwrap_or(i64::MAX);
         let known = self.by_id.len();
         self.by_id.retain(|id, state| {
             now_unix_ms.saturating_sub(state.last_timestamp) < expiration_ms || transactions.is_open(*id)
         });
-        self.has_expired_producers |= self.by_id.len() < known;
+        let has_expired = self.by_id.len() < known;
+        self.has_expired_producers |= has_expired;
+        has_expired
     }
 }
 

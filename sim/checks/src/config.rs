@@ -615,7 +615,7 @@ impl CheckerConfig {
 
     /// Returns whether this reader uses `read_committed`, or `None` if it does not and no application depends
     /// on it.
-    fn isolation(&self, reader: HostId) -> Option<bool> {
+    pub(crate) fn isolation(&self, reader: HostId) -> Option<bool> {
         let consumer = self.consumers.iter().find(|consumer| consumer.host == reader);
         let group = || self.groups.values().find(|group| group.members.contains(&reader));
         match consumer {

@@ -156,6 +156,7 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         Observation::LogCopied { log, path } => (Debug, format!("{log} future log in {path} has caught up")),
         Observation::LogMoved { log, path } => (Info, format!("{log} moved to log directory {path}")),
         Observation::FoundCompacted { log, .. } => (Debug, format!("{log} was compacted earlier")),
+        Observation::ProducersExpired { log } => (Debug, format!("{log} producer state expired")),
         Observation::ProducerStates { log, log_end, states } => {
             (Debug, format!("{log} has the state of {} producers at offset {log_end}", states.len()))
         }

@@ -30,6 +30,7 @@ mod support;
 mod sweep;
 mod tables;
 mod triage;
+mod unrelated_faults;
 mod values;
 mod version_1;
 mod witness;

@@ -55,7 +55,7 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), LogError> {
-        self.expire_producers(now);
+        self.expire_producers(now, out);
         let (mut record_filter, mut records, mut dirty_bytes) =
             (RecordFilter::new(self, dirty_range, now), Vec::new(), 0);
         for segment in self.live_segments() {

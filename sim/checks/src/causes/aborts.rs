@@ -129,7 +129,8 @@ impl Transaction {
         failure: Option<&Cause>,
     ) -> Option<(AbortReason, &'static str)> {
         let Transaction { began, is_checkpointed, .. } = *self;
-        let clock_error = model.nodes_clock_gain().saturating_add(model.config().max_clock_skew);
+        let max_error = model.nodes_clock_gain().saturating_add(model.config().max_clock_skew);
+        let clock_error = model.transaction_clock_error(producer.host, max_error);
         let is_old = (event.at - began).saturating_add(clock_error) >= producer.transaction_timeout;
         match &event.data {
             EventData::Node(_) if is_old => Some((

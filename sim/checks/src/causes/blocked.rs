@@ -110,6 +110,10 @@ impl Causes {
         let mut all = Vec::from_iter(self.throttled(producer.host, PRODUCER_RATE, model));
         let Some(group) = model.config().group_of(producer.host) else { return all };
         all.extend(blocked_by_setting(&model.config().groups[group].blocking_setting, client()));
+        if self.sends.invalid_timestamps.contains(&producer.host) && producer.transactional_id.is_some() {
+            let cause = Cause::Blocked(BlockReason::InvalidTimestamps(producer.topic.as_str().into()));
+            all.push(Blocking::temporary(Taint::new(cause, client().whole(), 0)));
+        }
         // A re-created topic can have fewer partitions, and a producer without keys stays with its last one
         // (`BuiltInPartitioner`).
         let number = model.client(producer.host).last_partition;
@@ -279,7 +283,9 @@ pub(super) fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Mo
                 _ = blocked.reads.insert((group.to_string(), partition(log)))
             }
             Subject::Reads(log, Reader::ReadCommitted) => {
-                _ = blocked.open_transactions.insert(partition(log))
+                let hosts = model.clients().map(|(host, _)| host);
+                let unaffected = hosts.filter(|host| model.config().isolation(*host) == Some(false));
+                blocked.open_transactions.insert(partition(log), unaffected.collect());
             }
             _ => {}
         }

@@ -96,12 +96,13 @@ pub const CAUSES: &[CauseRow] = &[
         kind: SequenceReset,
         recorded_when: "An idempotent producer has to renumber batches, or a leader cannot recognise a \
             retry: after a rejection by a stale leader, more than five batches in flight to two \
-            leaders, or an earlier batch that failed, was lost, deleted or compacted.",
+            leaders, or an earlier batch that failed, was lost, deleted or compacted. Also when a \
+            producer's first batch is overtaken in a partition from which records were deleted.",
         scope: "The records that the producer had in flight to that partition.",
         closes: "Never.",
         explains: "Duplicates, reordering, conflicting offsets; wrong results of a stream application \
             that wrote them",
-        source: "KIP-360, KAFKA-14397",
+        source: "KIP-360, KAFKA-14397, KAFKA-14312",
     },
     CauseRow {
         kind: ClientSetting,
@@ -234,7 +235,8 @@ pub const CAUSES: &[CauseRow] = &[
     CauseRow {
         kind: Blocked,
         recorded_when: "A client is blocked by a setting, a feature level, a quota, a deleted output \
-            topic, a partition that librdkafka left paused, or an old assignment that a static group \
+            topic, rejected output timestamps, \
+            a partition that librdkafka left paused, or an old assignment that a static group \
             leader kept. Or a client exited after a transaction timeout, a change of its topics, an \
             injected error, a rejected config, a permitted sequence gap, or a restart before its old \
             session expired (UNRELEASED_INSTANCE_ID). Or a replication throttle keeps a follower from \

@@ -326,6 +326,8 @@ pub enum BlockReason {
     StaticAssignment,
     /// An operator deleted this topic, to which the application writes.
     OutputDeleted(Arc<str>),
+    /// A broker rejects the timestamps of what a transactional application writes to this topic (KIP-937).
+    InvalidTimestamps(Arc<str>),
     /// The application exited with this error.
     Exited(String),
     /// No running member of the group subscribes to the topic.

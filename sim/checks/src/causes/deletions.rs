@@ -8,6 +8,7 @@ use broker::collections::VecMap;
 use broker::ids::Offset;
 use broker::trace::{Observation, RecordKind};
 use engine::history::HistoryEvent;
+use engine::plan::HostId;
 use engine::trace::{EventData, WorldEvent};
 
 use super::cause::{Cause, DeletionTarget, Expiry, RetentionRule};
@@ -15,9 +16,7 @@ use super::planned::records_of;
 use super::{Observed, Taint, Taints};
 use crate::RecordsDeletion;
 use crate::anomaly::Subject;
-use crate::model::{
-    ContributingEvent, HashChain, LogModel, LogStartAdvance, Model, RecordStatus, TopicDeletion,
-};
+use crate::model::{ContributingEvent, LogModel, LogStartAdvance, Model, RecordStatus, TopicDeletion};
 
 /// One `DeleteRecords` of an operator.
 #[derive(Debug)]
@@ -146,11 +145,11 @@ impl Deletions {
                     .with_responsible([request.responsible.clone()]),
             );
         }
-        let Some((host, replica)) = event.host.and_then(|host| Some((host, log.replica(host)?))) else {
+        let Some(host) = event.host else {
             return;
         };
         for rule in [size_retention_limit, time_retention_limit] {
-            let Some((rule, end)) = rule(log, &replica.chain, next, model) else { continue };
+            let Some((rule, end)) = rule(log, host, next, model) else { continue };
             let description = format!("{} deletes offsets {from}..{to} of {}", model.name(host), log.id);
             taints.add(
                 taint(Cause::Retention(rule), next, end.min(to))
@@ -171,10 +170,11 @@ fn retention(log: &LogModel, model: &Model, value: fn(&broker::config::TopicConf
 /// Returns the offset up to which a replica can be deleted from `from` on and still hold `retention.bytes`.
 fn size_retention_limit(
     log: &LogModel,
-    chain: &HashChain,
+    host: HostId,
     from: Offset,
     model: &Model,
 ) -> Option<(RetentionRule, Offset)> {
+    let chain = &log.replica(host)?.chain;
     let retention_bytes = retention(log, model, |config| config.retention_bytes)?;
     let batches = || log.batches(chain, from..chain.end());
     let mut left: i64 = batches().map(|batch| i64::from(batch.bytes)).sum();
@@ -189,10 +189,11 @@ fn size_retention_limit(
 /// away.
 fn time_retention_limit(
     log: &LogModel,
-    chain: &HashChain,
+    host: HostId,
     from: Offset,
     model: &Model,
 ) -> Option<(RetentionRule, Offset)> {
+    let chain = &log.replica(host)?.chain;
     let ms = retention(log, model, |config| config.retention_ms)?;
     let writers = model.config().producers.iter().filter(|one| one.topic == *log.id.partition.topic);
     let spread = writers.map(|one| one.limits.timestamp_spread_ms()).max().unwrap_or(0);
@@ -201,7 +202,8 @@ fn time_retention_limit(
             log.compacted.retained_ranges(batch.base, batch.end()).map(|(from, to)| to - from).sum();
         // The cleaner may have removed the newest records of the batch.
         let slack = if kept < i64::from(batch.records) { spread } else { 0 };
-        kept == 0 || model.max_wall_clock_ms().saturating_sub(batch.max_timestamp).saturating_add(slack) > ms
+        kept == 0
+            || model.max_wall_clock_ms(host).saturating_sub(batch.max_timestamp).saturating_add(slack) > ms
     });
     let is_backdated = ms as u64 > model.now().as_micros() / 1_000;
     Some((RetentionRule::Age { ms, is_backdated }, old.last()?.end()))
@@ -253,7 +255,7 @@ fn expire_tombstones(index: usize, Observed { event, step, model }: Observed<'_>
         let first = taints.of(&subject).next().map(|first| first.derive(subject.clone().at(record.offset)));
         taints.add(first.unwrap_or_else(|| {
             let expiry =
-                Expiry::Tombstone { ms, is_clock_ahead: model.nodes_clock_gain().as_millis() as i64 > ms };
+                Expiry::Tombstone { ms, is_clock_ahead: model.clock_gain_of(host).as_millis() as i64 > ms };
             let description = format!("{} removes tombstones of {}", model.name(host), log.id);
             Taint::caused_by(
                 Cause::StateExpired(expiry),

@@ -137,7 +137,7 @@ impl Incarnation {
 
     fn end_transaction(&mut self, host: HostId, model: &Model) {
         let Some(began) = self.transaction_began.take() else { return };
-        let lasted = model.now() - began + model.nodes_clock_gain();
+        let lasted = model.now() - began + model.transaction_clock_error(host, model.nodes_clock_gain());
         let mut producers = model.config().producers.iter();
         self.has_timed_out |= producers.any(|one| one.host == host && lasted >= one.transaction_timeout);
     }

@@ -481,14 +481,13 @@ impl Groups {
             Cause::StateExpired(Expiry::Offsets { minutes: model.config().offsets_retention.as_secs() / 60 });
         let rejoin = ContributingEvent::event(
             event,
-            format!("group {group} has members again, and its offsets may have expired"),
+            format!("group {group} is active again, and its offsets may have expired"),
         );
         let earlier = 0..event.event as i64;
         let expired =
             Taint::caused_by(cause, Subject::Membership(group.clone()).over(earlier.clone()), rejoin);
-        for (key, _) in model
-            .commits_of(group)
-            .filter(|(key, _)| !self.offset_expiry.is_within_retention(key, event.at, model))
+        for (key, _) in
+            model.commits_of(group).filter(|(key, _)| !self.offset_expiry.is_within_retention(key, model))
         {
             let commits = Subject::Commits(group.clone(), Some(key.1.clone())).over(earlier.clone());
             let scopes = input_from(group, &key.1, 0, model).into_iter().chain([commits]);

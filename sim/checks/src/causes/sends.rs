@@ -1,7 +1,7 @@
 //! Failed sends. The checker finds the limit that was reached from the plan and its own clock; which setting
 //! the producer blames is not consulted.
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::config::TopicConfig;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
@@ -24,6 +24,8 @@ pub(super) struct Sends {
     /// By producer number and log: the send time and the failure time of the first batch that failed since
     /// the log's last commit.
     failing: VecMap<(u32, usize), (Instant, Instant)>,
+    /// The clients whose timestamps a broker has legitimately rejected since their last committed transaction.
+    pub invalid_timestamps: VecSet<HostId>,
 }
 
 impl Sends {
@@ -55,7 +57,8 @@ impl Sends {
                     Some(rejection) => rejection.limit(limits, model.past_topic_configs(&partition.topic)),
                     None if self
                         .stalled_for(first, partition, observed)
-                        .is_some_and(|time| time > limits.max_recovery_time) =>
+                        .is_some_and(|time| time > limits.max_recovery_time)
+                        && !was_overtaken(first, (host, partition), model, taints) =>
                     {
                         None
                     }
@@ -78,8 +81,13 @@ impl Sends {
                 let delay = delay(producer, None, since, (quotas, outages), model);
                 (error, client_side_limit(host, (*value, *bytes), error, delay, model)?)
             }
+            HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
+                self.invalid_timestamps.remove(&host);
+                return None;
+            }
             _ => return None,
         };
+        self.invalid_timestamps.extend(matches!(limit, Limit::Timestamp).then_some(host));
         let cause = Cause::SendFailed(SendFailure { error: error.clone(), limit });
         taints.add_for_current_event(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
         Some(cause)
@@ -113,6 +121,19 @@ impl Sends {
             .max(log.changed_at);
         is_possible.then(|| (event.at - since).saturating_sub(config.max_clock_loss))
     }
+}
+
+/// Returns whether a later record was acknowledged before this one because the leader did not know the producer's
+/// sequence numbers. The leader then rejects this record until it expires.
+fn was_overtaken(
+    record: Value,
+    (host, partition): (HostId, &TopicPartition),
+    model: &Model,
+    taints: &Taints,
+) -> bool {
+    let taint = taints.at(&Subject::Records(Some(partition.clone())), record.0 as i64);
+    taint.is_some_and(|taint| matches!(taint.cause, Cause::SequenceReset(_)))
+        && model.client(host).acked.get(partition).is_some_and(|acked| acked.value > record)
 }
 
 /// Returns whether a record of this producer can exceed a limit of its topic.

@@ -16,7 +16,7 @@ use super::cause::{Carryover, Cause, Expiry, ResetTrigger};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
-use crate::model::{Model, Replica};
+use crate::model::Model;
 
 /// A broker recognises a retry of this many of a producer's last batches. Source:
 /// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
@@ -40,12 +40,14 @@ struct Appended {
 impl Appended {
     /// Returns whether a replica may have expired the producer whose last batch this is. Brokers expire
     /// producers every `producer.id.expiration.check.interval.ms`, and when they rebuild a log's state.
-    fn may_have_expired(&self, replica: Option<&Replica>, model: &Model) -> bool {
-        let uptime = (model.now() - Instant::ZERO).saturating_add(model.config().max_clock_gain);
-        let mut nodes = model.config().settings.nodes.iter();
-        model.may_have_expired(self.max_timestamp)
-            && (nodes.any(|node| node.producer_id_expiration_check <= uptime)
-                || replica.is_some_and(|replica| replica.rebuilt_event > self.event))
+    fn may_have_expired(&self, log: usize, host: HostId, model: &Model) -> bool {
+        let mut intervals =
+            model.config().settings.nodes.iter().map(|node| node.producer_id_expiration_check);
+        let is_check_due = intervals.any(|interval| interval <= model.elapsed_on(host, Instant::ZERO));
+        model.may_have_expired(host, self.max_timestamp)
+            && model.log(log).replica(host).is_some_and(|replica| {
+                is_check_due && replica.expired_event > self.event || replica.rebuilt_event > self.event
+            })
     }
 }
 
@@ -86,8 +88,27 @@ fn active_writers<'a>(topic: &'a str, model: &'a Model) -> impl Iterator<Item = 
     writers.map(|producer| producer.host).filter(|host| model.client(*host).in_flight > 0)
 }
 
+fn producer_expired(model: &Model) -> Cause {
+    Cause::StateExpired(Expiry::Producer { ms: model.config().producer_id_expiration.as_millis() })
+}
+
 fn reset_after(cause: &Cause) -> Cause {
     Cause::SequenceReset(ResetTrigger::After(Box::new(cause.clone())))
+}
+
+/// Taints the records of producers that have no acknowledgement from a partition yet, if records were deleted from
+/// it. Its leader then accepts any first sequence number of an unknown producer, so a later batch can overtake the
+/// first one (KAFKA-14312).
+fn on_first_batch_overtaken(log: usize, leader: HostId, observed: Observed<'_>, taints: &mut Taints) {
+    let model = observed.model;
+    let start = model.log(log).replica(leader).map_or(0, |replica| replica.start);
+    let Some(deletion) = taints.at(&Subject::Log(log), start - 1).filter(|_| start > 0) else { return };
+    let (cause, partition) = (reset_after(&deletion.cause), &model.log(log).id.partition);
+    for host in active_writers(&partition.topic, model) {
+        if !model.client(host).acked.contains_key(partition) {
+            taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
+        }
+    }
 }
 
 impl Sequences {
@@ -156,19 +177,18 @@ impl Sequences {
         let (model, identity) =
             (observed.model, (batch.producer_id, batch.producer_epoch, batch.base_sequence));
         let recent = self.recent.entry((log, batch.producer_id)).or_default();
+        if recent.is_empty() && batch.base_sequence > 0 {
+            on_first_batch_overtaken(log, host, observed, taints);
+        }
         let is_in_log = |one: &&Appended| {
             let epoch = model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(one.offset));
             one.offset < batch.base_offset && epoch == Some(one.epoch)
         };
-        let has_old = recent.iter().any(|one| model.may_have_expired(one.max_timestamp));
+        let has_old = recent.iter().any(|one| model.may_have_expired(host, one.max_timestamp));
         if has_old
-            && recent
-                .iter()
-                .rev()
-                .find(is_in_log)
-                .is_none_or(|last| last.may_have_expired(model.log(log).replica(host), model))
+            && recent.iter().rev().find(is_in_log).is_none_or(|last| last.may_have_expired(log, host, model))
         {
-            on_producer_expired(log, batch, observed, taints);
+            on_producer_expired(log, host, batch, observed, taints);
         }
         // A leader that does not continue a sequence does not have it.
         while recent.back().is_some_and(|last| last.identity >= identity) {
@@ -206,9 +226,17 @@ impl Sequences {
             Some(earlier.cause.clone())
         } else if model.leader_of(model.log(log)) != model.host_of(by) {
             Some(Cause::SequenceReset(ResetTrigger::StaleLeader))
+        } else if self.has_expired(log, identity, model.host_of(by)?, model) {
+            Some(producer_expired(model))
         } else {
             self.is_evicted(log, identity).then_some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
         }
+    }
+
+    /// Returns whether a broker may have expired the producer after this batch, possibly while it was a follower.
+    fn has_expired(&self, log: usize, identity: BatchIdentity, broker: HostId, model: &Model) -> bool {
+        let mut recent = self.recent.get(&(log, identity.0)).into_iter().flatten();
+        recent.any(|one| one.identity == identity && one.may_have_expired(log, broker, model))
     }
 
     /// Returns whether a batch was appended and followed by as many as a broker remembers, the last of them
@@ -245,10 +273,15 @@ impl Sequences {
 
 /// Records that the leader may have expired this batch's producer, after which it accepts any sequence number
 /// (`ProducerStateManager.isProducerExpired`).
-fn on_producer_expired(log: usize, batch: &BatchSummary, observed: Observed<'_>, taints: &mut Taints) {
+fn on_producer_expired(
+    log: usize,
+    leader: HostId,
+    batch: &BatchSummary,
+    observed: Observed<'_>,
+    taints: &mut Taints,
+) {
     let model = observed.model;
-    let cause =
-        Cause::StateExpired(Expiry::Producer { ms: model.config().producer_id_expiration.as_millis() });
+    let cause = producer_expired(model);
     taints.add_for_current_event(Taint::new(
         cause.clone(),
         Subject::Sequences(log).at(batch.base_offset),
@@ -259,7 +292,7 @@ fn on_producer_expired(log: usize, batch: &BatchSummary, observed: Observed<'_>,
         let (log, acked) = (model.log(log), model.client(*host).acked.get(partition));
         let last = acked.and_then(|acked| log.batch_at(&log.committed, acked.offset));
         last.filter(|last| last.producer_id >= 0).is_some_and(|last| {
-            last.producer_id != batch.producer_id && !model.may_have_expired(last.max_timestamp)
+            last.producer_id != batch.producer_id && !model.may_have_expired(leader, last.max_timestamp)
         })
     };
     for host in active_writers(&partition.topic, model).filter(|host| !is_other(host)) {

@@ -104,7 +104,7 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
         ],
         Cause::Blocked(BlockReason::ReplicationThrottle { .. }) => &[&[(Lagging, Some(Harm::Unreplicated))]],
         // The group cannot get past the record, but it still rebalances.
-        Cause::Blocked(BlockReason::PoisonRecord { .. }) => &[&[
+        Cause::Blocked(BlockReason::PoisonRecord { .. } | BlockReason::InvalidTimestamps(_)) => &[&[
             (Unresolved, FAILED),
             (Exited, None),
             (Stalled, None),

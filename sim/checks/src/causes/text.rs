@@ -355,6 +355,9 @@ fn blocked(block: &BlockReason) -> CauseDescription {
         BlockReason::LeftPaused => text(STAYS_PAUSED.0, STAYS_PAUSED.1),
         BlockReason::StaticAssignment => plain(STALE_ASSIGNMENT),
         BlockReason::OutputDeleted(topic) => plain(format!("deletion of {topic} by request")),
+        BlockReason::InvalidTimestamps(topic) => {
+            plain(format!("writes to {topic} fail with INVALID_TIMESTAMP"))
+        }
         BlockReason::Exited(error) => plain(error),
     }
 }

@@ -5,6 +5,7 @@
 //! - `auto-commits-run`: a member with `enable.auto.commit` commits what it has read.
 
 use broker::collections::VecMap;
+use broker::group::OFFSETS_TOPIC;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::history::HistoryEvent;
@@ -71,7 +72,8 @@ impl Check for SessionsLegal {
                 let Some(group) = config.groups.get(&**name).filter(is_regular) else { return };
                 let elapsed = self.interrupted_for(name, group, model);
                 findings.count_comparison(1);
-                if elapsed + config.max_clock_gain + config.max_clock_loss < group.min_session_duration {
+                let gain = model.coordinator_clock_error(OFFSETS_TOPIC, name, config.max_clock_gain);
+                if elapsed + gain + config.max_clock_loss < group.min_session_duration {
                     let (setting, session) = &group.session_timeout;
                     let summary = format!(
                         "group {name}: a member's session expired at most {} ms after a fault could have \

@@ -69,6 +69,12 @@ impl GroupsConverge {
         Some(self.progress.entry((group, partition.clone())).or_default())
     }
 
+    fn reset_progress(&mut self, host: HostId, partition: &TopicPartition, model: &Model) {
+        self.progress_of(host, partition, model)
+            .into_iter()
+            .for_each(|progress| progress.read = (0, model.now()));
+    }
+
     fn committed(&mut self, host: HostId, partition: &TopicPartition, offset: Offset, model: &Model) {
         let progress = self.progress_of(host, partition, model);
         progress.into_iter().for_each(|progress| progress.committed = progress.committed.max(offset));
@@ -91,6 +97,16 @@ impl GroupsConverge {
         }
         owners.values_mut().for_each(|count| *count = (*count).max(1));
         owners
+    }
+
+    /// Restarts the clock of a member that has waited for a send since its last poll. It learns only at its next
+    /// poll that it has lost its partitions (KIP-62).
+    fn on_send_failed(&mut self, host: HostId, step: &Step, model: &Model) {
+        if step.sent_at >= Some(model.client(host).polled_at)
+            && let Some((since, _)) = self.assignments.get_mut(&host)
+        {
+            *since = model.now().max(*since);
+        }
     }
 
     /// Returns the time by which the group must know of a partition. Members fetch metadata when they start,
@@ -135,6 +151,13 @@ impl GroupsConverge {
     }
 }
 
+/// Returns whether a member may still wait for the response to a JoinGroup request that a fault has lost. The
+/// settle phase waits for such a member only if there are records to read.
+fn may_await_lost_join(group: &crate::GroupSpec, model: &Model) -> bool {
+    group.has_classic_members
+        && model.disturbed_for(group.rebalance_timeout + GRACE_PERIOD, &group.members).is_some()
+}
+
 /// Returns whether the partition has a leader and enough in-sync replicas for `acks=all`.
 fn accepts_writes(state: &PartitionSnapshot) -> bool {
     let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
@@ -149,6 +172,7 @@ impl Check for GroupsConverge {
             .and(Interest::STOPPED)
             .and(Interest::POLLED)
             .and(Interest::POSITIONED)
+            .and(Interest::FAILED)
             .and(Interest::METADATA)
             .and(Interest::OTHER_NODE)
     }
@@ -174,6 +198,7 @@ impl Check for GroupsConverge {
         let assigned = match &event.data {
             EventData::Client(HistoryEvent::GroupAssigned { partitions, .. }) => partitions.clone(),
             EventData::Client(HistoryEvent::GroupRevoked { .. }) => Vec::new(),
+            EventData::Client(HistoryEvent::Failed { .. }) => return self.on_send_failed(host, step, model),
             EventData::World(WorldEvent::Started { .. }) => {
                 if let Some(group) = model.config().group_of(host) {
                     self.started_at.entry(group.to_owned()).or_insert(event.at);
@@ -195,8 +220,7 @@ impl Check for GroupsConverge {
                 return;
             }
             EventData::Client(HistoryEvent::Positioned { partition, .. }) => {
-                let progress = self.progress_of(host, partition, model);
-                progress.into_iter().for_each(|progress| progress.read = (0, event.at));
+                self.reset_progress(host, partition, model);
                 return;
             }
             EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
@@ -206,8 +230,11 @@ impl Check for GroupsConverge {
                 return;
             }
             EventData::Client(HistoryEvent::OffsetsFetched { offsets, .. }) => {
-                let known = offsets.iter().filter_map(|(partition, offset)| Some((partition, (*offset)?)));
-                known.for_each(|(partition, offset)| self.committed(host, partition, offset, model));
+                offsets.iter().for_each(|(partition, offset)| match offset {
+                    Some(offset) => self.committed(host, partition, *offset, model),
+                    // The member has given up its position, and gets a new one only from the partition's leader.
+                    None => self.reset_progress(host, partition, model),
+                });
                 return;
             }
             _ => return,
@@ -217,8 +244,7 @@ impl Check for GroupsConverge {
         // A new owner has read nothing of the partition yet, and never will if it has no eligible leader.
         let is_new = |one: &&TopicPartition| !before.iter().flatten().any(|known| known == *one);
         for partition in assigned.iter().filter(is_new) {
-            let progress = self.progress_of(host, partition, model);
-            progress.into_iter().for_each(|progress| progress.read = (0, event.at));
+            self.reset_progress(host, partition, model);
         }
     }
 
@@ -247,6 +273,14 @@ impl Check for GroupsConverge {
             for (index, log) in partitions(model).filter(|(_, log)| is_subscribed(&log.id.partition.topic)) {
                 let partition = &log.id.partition;
                 let owners = readers.get(partition).copied().unwrap_or(0);
+                if owners == 0
+                    && log.committed.end() == 0
+                    && end.at - since >= GRACE_PERIOD
+                    && may_await_lost_join(spec, model)
+                {
+                    findings.skip(1, "a partition is empty, and the run ended before a lost JoinGroup request would time out");
+                    continue;
+                }
                 let description = format!(
                     "{partition} is assigned to {owners} running members of group {group}, expected 1"
                 );
@@ -386,6 +420,15 @@ mod tests {
                 trace.wait(age_ms).send(values(3..4));
                 let end = EndOfRun { at: trace.at(), ..settle };
                 assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms} {is_done}");
+            }
+        }
+
+        #[test]
+        fn a_member_that_has_given_up_its_position_has_nothing_to_commit() {
+            for (fetched, wanted) in [(None, CheckResult::Held), (Some(1), CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.owns(1, vec![partition()]).poll(0, values(0..3)).offset_fetched(Instant::ZERO, fetched);
+                assert_eq!(trace.verdict_after(60_000, "groups-converge").result, wanted, "{fetched:?}");
             }
         }
 

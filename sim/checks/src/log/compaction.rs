@@ -285,7 +285,7 @@ impl Check for CompactionLag {
                 continue;
             };
             findings.count_comparison(1);
-            let age_ms = model.max_wall_clock_ms().saturating_sub(batch.max_timestamp);
+            let age_ms = model.max_wall_clock_ms(host).saturating_sub(batch.max_timestamp);
             if age_ms < lag_ms {
                 let description = format!(
                     "is removed at an age of {age_ms} ms, expected at least min.compaction.lag.ms={lag_ms}"

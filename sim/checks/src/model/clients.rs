@@ -39,7 +39,7 @@ pub struct Client {
     /// The event and time at which this incarnation last received each error from a fault.
     pub injected: VecMap<String, (u64, Instant)>,
     /// The time of the last poll that returned records.
-    pub(super) polled_at: Instant,
+    pub polled_at: Instant,
     /// The time at which the client last started.
     pub(super) started_at: Instant,
     /// The time at which the client last stopped.
@@ -221,8 +221,8 @@ impl Model {
 
     /// Returns `transactional.id.expiration.ms` if a client has committed no transaction for that long.
     pub fn transactional_id_expired(&self, host: HostId) -> Option<Duration> {
-        let idle =
-            (self.now() - self.client(host).transactional_id_used).saturating_add(self.nodes_clock_gain());
+        let gain = self.transaction_clock_error(host, self.nodes_clock_gain());
+        let idle = (self.now() - self.client(host).transactional_id_used).saturating_add(gain);
         let limits = self.config.settings.nodes.iter().map(|node| node.transactional_id_expiration);
         limits.min().filter(|limit| *limit <= idle)
     }

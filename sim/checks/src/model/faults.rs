@@ -2,6 +2,7 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::plan::HostId;
 use engine::trace::{TraceEvent, WorldEvent};
 
@@ -60,10 +61,7 @@ impl Model {
                     .clocks
                     .extend(targets.iter().map(|host| ((*host, id.clone()), (clock, event.at))));
                 for host in targets.iter().filter(|host| self.cluster.node_of(**host).is_some()) {
-                    let gain: Duration = self
-                        .faults
-                        .clock_faults_of(*host)
-                        .fold(Duration::ZERO, |sum, (one, _)| sum.saturating_add(one.gain));
+                    let gain = self.clock_gain_of(*host);
                     let loss = self.faults.clock_faults_of(*host).map(|(one, _)| one.loss).sum();
                     self.faults.node_clock_drift =
                         (self.faults.node_clock_drift.0.max(gain), self.faults.node_clock_drift.1.max(loss));
@@ -98,7 +96,32 @@ impl Model {
         gains.fold(self.now - since, |sum, (clock, _)| sum.saturating_add(clock.gain))
     }
 
-    /// Returns how far the faults so far can have put the clock of a node ahead.
+    /// Returns how far the faults so far can have put the clock of this host ahead.
+    pub fn clock_gain_of(&self, host: HostId) -> Duration {
+        self.faults.clock_faults_of(host).fold(Duration::ZERO, |sum, (one, _)| sum.saturating_add(one.gain))
+    }
+
+    /// Returns `error` if a clock fault has affected a current or former coordinator of this group or transactional
+    /// id, and otherwise zero. `topic` is the coordinator's internal topic.
+    pub fn coordinator_clock_error(&self, topic: &str, id: &str, error: Duration) -> Duration {
+        let was_coordinator = |node| {
+            let log = self.coordinator_log(topic, id);
+            log.is_some_and(|log| self.log(log).leaders.values().any(|leader| *leader == node))
+        };
+        let mut affected = self.faults.clocks.keys().filter_map(|(host, _)| self.node_of(*host));
+        if affected.any(was_coordinator) { error } else { Duration::ZERO }
+    }
+
+    /// Returns the [clock error](Self::coordinator_clock_error) of a client's transaction coordinator.
+    pub fn transaction_clock_error(&self, client: HostId, error: Duration) -> Duration {
+        let producers = self.config.producers.iter().filter(|one| one.host == client);
+        let ids = producers.filter_map(|one| one.transactional_id.as_deref());
+        ids.map(|id| self.coordinator_clock_error(TRANSACTION_STATE_TOPIC, id, error))
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// Returns how far the faults so far can have put the clock of any node ahead.
     pub fn nodes_clock_gain(&self) -> Duration {
         self.faults.node_clock_drift.0
     }

@@ -283,15 +283,15 @@ impl Model {
         self.now
     }
 
-    /// Returns the highest wall-clock time that any node can have now, given the clock faults, in
+    /// Returns the highest wall-clock time that this host can have now, given the clock faults, in
     /// milliseconds since 1970.
-    pub fn max_wall_clock_ms(&self) -> i64 {
-        self.now.as_unix_ms().saturating_add(self.nodes_clock_gain().as_millis() as i64)
+    pub fn max_wall_clock_ms(&self, host: HostId) -> i64 {
+        self.now.as_unix_ms().saturating_add(self.clock_gain_of(host).as_millis() as i64)
     }
 
-    /// Returns whether a broker may have expired a producer whose last batch has this timestamp (KIP-854).
-    pub fn may_have_expired(&self, max_timestamp: i64) -> bool {
-        self.max_wall_clock_ms().saturating_sub(max_timestamp)
+    /// Returns whether this broker may have expired a producer whose last batch has this timestamp (KIP-854).
+    pub fn may_have_expired(&self, broker: HostId, max_timestamp: i64) -> bool {
+        self.max_wall_clock_ms(broker).saturating_sub(max_timestamp)
             >= self.config.producer_id_expiration.as_millis() as i64
     }
 
@@ -516,6 +516,10 @@ impl Model {
                     );
                     self.record_evidence(event, Some(index), description);
                 }
+            }
+            Observation::ProducersExpired { log } => {
+                let index = self.index(log);
+                self.logs[index].replica_mut(host).expired_event = event.event;
             }
             Observation::Flushed { log, up_to } => {
                 let index = self.index(log);

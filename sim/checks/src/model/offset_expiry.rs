@@ -4,9 +4,11 @@
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
+use broker::group::OFFSETS_TOPIC;
 use broker::ids::TopicPartition;
 use broker::time::Instant;
 use broker::trace::Observation;
+use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent, WorldEvent};
 
@@ -31,7 +33,8 @@ struct GroupPresence {
 }
 
 impl OffsetExpiryTracker {
-    /// Processes one event. Returns a group that has a member again after its offsets may have expired.
+    /// Processes one event. Returns a group that has a member again, or that finds no offset, after its offsets may have
+    /// expired.
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) -> Option<Arc<str>> {
         let host = event.host?;
         let (group, since) = match &event.data {
@@ -48,25 +51,36 @@ impl OffsetExpiryTracker {
                 group.clone(),
                 self.0.entry(group.clone()).or_default().on_coordinator_event(data, event.at)?,
             ),
+            // A member can fetch offsets before it learns that it was removed.
+            EventData::Client(HistoryEvent::OffsetsFetched { group, offsets, .. })
+                if offsets.iter().any(|(_, offset)| offset.is_none()) =>
+            {
+                (group.clone(), self.0.get(group)?.empty_since?)
+            }
             _ => return None,
         };
-        exceeds_retention(since, event.at, model).then_some(group)
+        exceeds_retention(&group, since, model).then_some(group)
     }
 
     /// Returns whether this offset was committed too recently to have expired, regardless of membership.
-    pub fn is_within_retention(
-        &self,
-        (group, partition): &GroupPartition,
-        now: Instant,
-        model: &Model,
-    ) -> bool {
-        let committed_at = self.0.get(group).and_then(|group| group.committed_at.get(partition));
-        committed_at.is_some_and(|at| !exceeds_retention(*at, now, model))
+    pub fn is_within_retention(&self, (group, partition): &GroupPartition, model: &Model) -> bool {
+        let committed_at = self.0.get(group).and_then(|one| one.committed_at.get(partition));
+        committed_at.is_some_and(|at| !exceeds_retention(group, *at, model))
     }
 }
 
-fn exceeds_retention(since: Instant, now: Instant, model: &Model) -> bool {
-    now - since + model.nodes_clock_gain() >= model.config().offsets_retention
+/// Returns whether the retention time can have passed since an instant by the clocks of the group's coordinators.
+fn exceeds_retention(group: &str, since: Instant, model: &Model) -> bool {
+    let unchanged = model.offsets_log(group).map(|log| model.log(log)).filter(|log| log.changed_at < since);
+    let elapsed = match unchanged.and_then(|log| model.leader_of(log)) {
+        Some(coordinator) => model.elapsed_on(coordinator, since),
+        // The two times may be from different clocks.
+        None => {
+            model.now() - since
+                + model.coordinator_clock_error(OFFSETS_TOPIC, group, model.nodes_clock_gain())
+        }
+    };
+    elapsed >= model.config().offsets_retention
 }
 
 impl GroupPresence {

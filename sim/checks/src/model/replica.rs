@@ -54,6 +54,8 @@ pub struct Replica {
     pub known_isr_size: usize,
     /// The event at which the log was last opened or truncated, which rebuilds its producer state.
     pub rebuilt_event: u64,
+    /// The event at which the periodic check last removed expired producers.
+    pub expired_event: u64,
 }
 
 impl Replica {

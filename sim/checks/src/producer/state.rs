@@ -41,9 +41,9 @@ impl ProducerBatches {
     }
 
     /// Returns whether a producer whose last batch this is may have expired.
-    fn may_have_expired(&self, last: &ProducerSummary, model: &Model) -> bool {
+    fn may_have_expired(&self, host: HostId, last: &ProducerSummary, model: &Model) -> bool {
         let found = self.entries.binary_search_by_key(&last.last_offset, |entry| entry.state.last_offset);
-        found.is_ok_and(|index| model.may_have_expired(self.entries[index].max_timestamp))
+        found.is_ok_and(|index| model.may_have_expired(host, self.entries[index].max_timestamp))
     }
 }
 
@@ -118,6 +118,7 @@ fn fold(written: &ProducerBatches, log_end: Offset) -> VecMap<ProducerId, Option
 }
 
 fn find_difference(
+    host: HostId,
     written: &ProducerBatches,
     log_end: Offset,
     reported: &[ProducerSummary],
@@ -140,7 +141,7 @@ fn find_difference(
     let missing = folded.into_values().flatten().find(|expected| {
         expected.last_offset >= written.start
             && !is_reported(expected.producer_id)
-            && !written.may_have_expired(expected, model)
+            && !written.may_have_expired(host, expected, model)
     })?;
     Some(format!("has no producer state for {}", describe(&missing)))
 }
@@ -202,7 +203,7 @@ impl Check for ProducerStateIsFold {
                 let mut lasts = fold(written, Offset::MAX).into_values().flatten().peekable();
                 findings.evaluations += u64::from(lasts.peek().is_some());
                 if let Some(last) =
-                    lasts.find(|last| is_removed(last) && !written.may_have_expired(last, model))
+                    lasts.find(|last| is_removed(last) && !written.may_have_expired(host, last, model))
                 {
                     let summary = format!(
                         "{} compacts away {}, which is the producer's last batch ({})",
@@ -226,7 +227,7 @@ impl Check for ProducerStateIsFold {
                 });
             }
             Observation::ProducerStates { log_end, states, .. } => {
-                let problem = find_difference(written, *log_end, states, model);
+                let problem = find_difference(host, written, *log_end, states, model);
                 findings.evaluations += u64::from(!states.is_empty() || problem.is_some());
                 findings.examined += states.len() as u64;
                 if let Some(description) = problem {

@@ -10,6 +10,7 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent};
 
+use super::timeouts::measurement_error;
 use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 
 /// Under one coordinator, a transaction goes through its states in order, its producer epoch never decreases,
@@ -52,11 +53,9 @@ fn is_valid_transition(before: TransactionState, state: TransactionState) -> boo
 
 /// Returns the shortest time after which a broker, whatever happens to its clock, may expire an idle
 /// transactional id.
-fn shortest_expiration(config: &CheckerConfig) -> Duration {
-    let configured = config.settings.nodes.iter().map(|node| node.transactional_id_expiration).min();
-    let errors =
-        [config.max_clock_gain, config.max_clock_loss, config.max_clock_skew, Duration::from_millis(1)];
-    errors.into_iter().fold(configured.unwrap_or_default(), Duration::saturating_sub)
+fn shortest_expiration(transactional_id: &str, model: &Model) -> Duration {
+    let configured = model.config().settings.nodes.iter().map(|node| node.transactional_id_expiration).min();
+    configured.unwrap_or_default().saturating_sub(measurement_error(transactional_id, model))
 }
 
 /// Returns whether a change aborts an open transaction in an epoch that its producer did not request.
@@ -79,7 +78,12 @@ fn is_fencing_abort(
 }
 
 /// Returns why a state change that is being committed to `__transaction_state` is illegal, if it is.
-fn check_transition(before: &Reported, after: &Reported, model: &Model) -> Option<String> {
+fn check_transition(
+    transactional_id: &str,
+    before: &Reported,
+    after: &Reported,
+    model: &Model,
+) -> Option<String> {
     let ((id, epoch), (next_id, next_epoch)) = (before.producer, after.producer);
     if !is_valid_transition(before.state, after.state) {
         return Some(format!(
@@ -97,7 +101,7 @@ fn check_transition(before: &Reported, after: &Reported, model: &Model) -> Optio
         ));
     }
     let idle = model.now() - before.written_after.filter(|_| after.state == TransactionState::Dead)?;
-    (idle < shortest_expiration(model.config())).then(|| {
+    (idle < shortest_expiration(transactional_id, model)).then(|| {
         format!(
             "expired at most {} ms after its last change, earlier than transactional.id.expiration.ms \
              allows",
@@ -140,7 +144,7 @@ impl Check for TransactionStates {
                     findings.count_comparison(1);
                     after.is_fencing_epoch = before.is_fencing_epoch && before.producer == after.producer
                         || is_fencing_abort(before, &after, transactional_id, model.config());
-                    if let Some(problem) = check_transition(before, &after, model) {
+                    if let Some(problem) = check_transition(transactional_id, before, &after, model) {
                         let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, transactional_id);
                         let summary = format!("transactional id {transactional_id} {problem}");
                         findings.violation(Violation::detected_at(event, model, log, summary));

@@ -11,7 +11,7 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent};
 
-use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
+use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 /// A coordinator times out a transaction no earlier than the producer's `transaction.timeout.ms` after it
 /// began. While the cluster is [fault-free](Model::fault_free_since), it does so at its next scan. Source:
@@ -49,14 +49,19 @@ const SLACK: Duration = Duration::from_secs(10);
 
 /// Returns the `transaction.timeout.ms` of a producer in the plan, and by how much clock faults can change
 /// its measurement.
-fn timeout(transactional_id: &str, config: &CheckerConfig) -> Option<(Duration, Duration)> {
-    let producer =
-        config.producers.iter().find(|one| one.transactional_id.as_deref() == Some(transactional_id))?;
-    let errors = [config.max_clock_gain, config.max_clock_loss, config.max_clock_skew];
-    Some((
-        producer.transaction_timeout,
-        errors.into_iter().fold(Duration::from_millis(1), Duration::saturating_add),
-    ))
+fn timeout(transactional_id: &str, model: &Model) -> Option<(Duration, Duration)> {
+    let mut producers = model.config().producers.iter();
+    let producer = producers.find(|one| one.transactional_id.as_deref() == Some(transactional_id))?;
+    Some((producer.transaction_timeout, measurement_error(transactional_id, model)))
+}
+
+/// Returns by how much clock faults and rounding can change a time that a transaction coordinator measures.
+pub(super) fn measurement_error(transactional_id: &str, model: &Model) -> Duration {
+    let config = model.config();
+    let max_error =
+        config.max_clock_gain.saturating_add(config.max_clock_loss).saturating_add(config.max_clock_skew);
+    let error = model.coordinator_clock_error(TRANSACTION_STATE_TOPIC, transactional_id, max_error);
+    error.saturating_add(Duration::from_millis(1))
 }
 
 fn violation(event: &TraceEvent, transactional_id: &str, description: &str, model: &Model) -> Violation {
@@ -86,7 +91,7 @@ impl TransactionTimeouts {
     fn timed_out(&self, event: &TraceEvent, key: (HostId, Arc<str>), model: &Model, findings: &mut Findings) {
         let after =
             self.reported.get(&key).filter(|reported| reported.is_open).and_then(|reported| reported.after);
-        let Some((after, (timeout, error))) = after.zip(timeout(&key.1, model.config())) else { return };
+        let Some((after, (timeout, error))) = after.zip(timeout(&key.1, model)) else { return };
         findings.count_comparison(1);
         if (event.at - after).saturating_add(error) < timeout {
             let description = format!(
@@ -143,7 +148,7 @@ impl Check for TransactionTimeouts {
             let log =
                 log.filter(|log| log.newest_epoch == reported.coordinator_epoch && model.is_writable(log));
             let (Some(log), Some(fault_free_since), Some((timeout, error))) =
-                (log, model.fault_free_since(&[]), timeout(id, config))
+                (log, model.fault_free_since(&[]), timeout(id, model))
             else {
                 continue;
             };

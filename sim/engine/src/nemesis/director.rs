@@ -90,6 +90,8 @@ pub struct Director {
     is_ended: bool,
     is_settled: bool,
     is_unsettled_by_cause: bool,
+    /// The last time near the end of the settle phase at which only blocked clients had not finished.
+    healthy_at: Option<Instant>,
     hit_time_limit: bool,
     ended_while_progressing: bool,
     pending_events: Vec<WorldEvent>,
@@ -138,6 +140,7 @@ impl Director {
             is_ended: false,
             is_settled: false,
             is_unsettled_by_cause: false,
+            healthy_at: None,
             hit_time_limit: false,
             ended_while_progressing: false,
             pending_events: Vec::new(),
@@ -365,24 +368,34 @@ impl Director {
                 (is_over && self.awaits_producers_until.is_none(), true)
             }
         };
+        let is_settle = phase.kind == PhaseKind::Settle;
+        // A blocked client that keeps retrying can have a write in flight at any instant.
+        let is_last_second = || now + Duration::from_secs(1) >= self.settle_deadline(record.start);
+        if is_settle
+            && (is_over || view.has_blocked_clients() && is_last_second())
+            && self.is_healthy_except_blocked(view)
+        {
+            self.healthy_at = Some(now);
+        }
         if !is_over {
             return;
         }
-        // At its timeout a cluster counts as healthy if clients are blocked only for permitted reasons.
-        let is_healthy = || {
-            let is_busy = self.is_operator_busy()
-                && !view.has_partition_without_eligible_leader()
-                && !view.has_node_out_of_service();
-            view.drained_except_blocked() && view.all_isr_full() && !is_busy
-        };
-        let is_settle = phase.kind == PhaseKind::Settle;
+        let was_healthy = self.healthy_at.is_some_and(|at| now - at <= Duration::from_secs(1));
         (self.is_settled, self.is_unsettled_by_cause) =
-            (is_settle && is_met, is_settle && !is_met && is_healthy());
+            (is_settle && is_met, is_settle && !is_met && was_healthy);
         self.ended_while_progressing = is_settle && view.data_work.is_loading();
         if let Some(record) = self.phases.last_mut() {
             record.is_met = is_met || self.is_unsettled_by_cause;
         }
         self.enter_phase(self.phases.len(), view, now, control);
+    }
+
+    /// Returns whether the cluster is healthy, apart from clients that are blocked for permitted reasons.
+    fn is_healthy_except_blocked(&self, view: &ClusterView) -> bool {
+        let is_busy = self.is_operator_busy()
+            && !view.has_partition_without_eligible_leader()
+            && !view.has_node_out_of_service();
+        view.drained_except_blocked() && view.all_isr_full() && !is_busy
     }
 
     /// Returns when the last scripted fault ended, or the phase start if that is later; `None` while one is

@@ -1,6 +1,6 @@
 //! The clients, groups and partitions that the end of a run does not wait for.
 
-use broker::collections::VecSet;
+use broker::collections::{VecMap, VecSet};
 use broker::ids::TopicPartition;
 
 use crate::plan::HostId;
@@ -15,8 +15,9 @@ pub struct Blocked {
     pub groups: VecSet<String>,
     /// Partitions that a group cannot read.
     pub reads: VecSet<(String, TopicPartition)>,
-    /// Partitions in which a transaction stays open.
-    pub open_transactions: VecSet<TopicPartition>,
+    /// Partitions in which a transaction stays open, each with the `read_uncommitted` consumers, which can read
+    /// beyond it.
+    pub open_transactions: VecMap<TopicPartition, Vec<HostId>>,
     /// Partitions whose high watermark cannot advance, because hosts stay out of service.
     pub unwritable: VecSet<TopicPartition>,
     /// Those of the unwritable partitions that cannot be read to their end either.

@@ -65,6 +65,10 @@ impl<'a> Remedies<'a> {
             Cause::DeletedByRequest(_)
             | Cause::Repartitioned(_)
             | Cause::Blocked(BlockReason::OutputDeleted(_)) => Some(Remedy::Unavoidable),
+            Cause::Blocked(BlockReason::InvalidTimestamps(output)) => {
+                let failure = SendFailure { error: "INVALID_TIMESTAMP".to_owned(), limit: Limit::Timestamp };
+                Some(self.of_cause(&Cause::SendFailed(failure), output))
+            }
             Cause::CommittedSuffixLost(reason) => self.of_loss_affecting(*reason, topic),
             Cause::WeakAck(_) => Some(self.of_weak_ack(topic)),
             Cause::MetadataLost { controllers: 1, .. } => self.of_lost_metadata(),

@@ -94,9 +94,14 @@ impl ClusterView {
         }
     }
 
+    /// Returns whether any client is blocked at present.
+    pub(in crate::nemesis) fn has_blocked_clients(&self) -> bool {
+        !self.blocked[1].clients.is_empty()
+    }
+
     fn is_drained(&self, blocked: &Blocked) -> bool {
         let is_read = |(reader, partition): &(HostId, TopicPartition)| {
-            let end = self.readable_end(partition, blocked);
+            let end = self.readable_end([*reader], partition, blocked);
             end.is_some_and(|end| self.is_read_to(end, self.caught_up_offset(*reader, partition), partition))
                 || blocked.clients.contains(reader)
                 || blocked.unreadable.contains(partition)
@@ -160,9 +165,15 @@ impl ClusterView {
         next >= end && next <= self.high_watermark(partition, None).unwrap_or(Offset::MAX)
     }
 
-    /// Returns how far a partition can be read, if it has a leader.
-    fn readable_end(&self, partition: &TopicPartition, blocked: &Blocked) -> Option<Offset> {
-        match blocked.open_transactions.contains(partition) {
+    /// Returns how far all these consumers can read a partition, if it has a leader.
+    fn readable_end(
+        &self,
+        readers: impl IntoIterator<Item = HostId>,
+        partition: &TopicPartition,
+        blocked: &Blocked,
+    ) -> Option<Offset> {
+        let unaffected = blocked.open_transactions.get(partition);
+        match unaffected.is_some_and(|hosts| readers.into_iter().any(|reader| !hosts.contains(&reader))) {
             true => self.last_stable_offset(partition, None),
             false => self.high_watermark(partition, None),
         }
@@ -178,7 +189,9 @@ impl ClusterView {
         {
             return true;
         }
-        let Some(end) = self.readable_end(partition, blocked) else { return false };
+        let Some(end) = self.readable_end(group.members.iter().copied(), partition, blocked) else {
+            return false;
+        };
         let readers = self.caught_up.get(partition).into_iter().flatten();
         let mut read = readers.filter(|(reader, _)| group.members.contains(reader));
         end == 0 || read.any(|(_, next)| self.is_read_to(end, *next, partition))
