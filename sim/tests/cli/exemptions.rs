@@ -244,3 +244,12 @@ fn more_copies_of_one_topic_are_no_remedy_if_another_topic_of_the_stream_applica
         assert_eq!(Trial::run(Kind::Any, seed).unwrap().problem, None, "{seed}");
     }
 }
+
+/// librdkafka commits a whole poll, and the member then exits at a poison record in its middle.
+#[test]
+fn an_early_commit_explains_the_rest_of_a_poll_but_no_skipped_records() {
+    let text = kafkasim::soak::file(Kind::Deployments, 2_026_122_900_507);
+    run(&text, 0);
+    let text = text.replace("enable.auto.commit = true", "enable.auto.commit = true, max.poll.records = 5");
+    assert_has(&run(&format!("defects = ['C05']\n{text}"), 1), &["FAIL", "group-reads-all"]);
+}

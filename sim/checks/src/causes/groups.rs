@@ -10,6 +10,7 @@ use broker::trace::Observation;
 use engine::history::{HistoryEvent, PositionReason, StaleAssignments};
 use engine::plan::HostId;
 use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use scenarios::model::OnFailure;
 
 use super::cause::{BlockReason, Carryover, Cause, ClientSetting, DeletionTarget, Expiry, StaleRole};
 use super::{Observed, Taint, Taints, resets};
@@ -181,11 +182,8 @@ impl Groups {
                 let Some(((first, _), (last, _))) = records.first().zip(records.last()) else { return };
                 self.polled(host, (partition.clone(), *first, last + 1), observed, taints);
             }
-            HistoryEvent::Processed { partition, offsets: (from, _) } => {
-                let in_progress = self.members.get_mut(&host).map(|member| &mut member.in_progress);
-                in_progress
-                    .into_iter()
-                    .for_each(|all| all.retain(|(other, first, _)| (other, first) != (partition, from)));
+            HistoryEvent::Processed { partition, offsets } => {
+                self.processed(host, partition, *offsets, model)
             }
             HistoryEvent::Positioned { partition, offset, reason } => {
                 group().into_iter().for_each(|group| {
@@ -263,6 +261,25 @@ impl Groups {
         if commits_early {
             member.in_progress.push(polled);
         }
+    }
+
+    /// Ends the processing of a poll. If a poison record makes the member exit, the rest stays in progress.
+    fn processed(
+        &mut self,
+        host: HostId,
+        partition: &TopicPartition,
+        (from, last): (Offset, Offset),
+        model: &Model,
+    ) {
+        let Some(member) = self.members.get_mut(&host) else { return };
+        let poison = || model.config().groups.values().flat_map(|group| &group.poison);
+        member.in_progress.retain_mut(|(other, first, end)| {
+            if (&*other, *first) != (partition, from) {
+                return true;
+            }
+            *first = last + 1;
+            first < end && poison().any(|one| one.host == host && one.reaction == OnFailure::Crash)
+        });
     }
 
     /// Taints the records that a stopped member was still processing, because automatic commits may have
