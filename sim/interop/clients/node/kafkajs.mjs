@@ -206,9 +206,10 @@ const member = topic => async each => {
 
 async function storm(operator) {
   const topic = await created(operator, 'kafkajs-storm', 3)
-  await write(STORM, [{ value: 'kafkajs is here' }])
+  // kafkajs does not retry InitProducerId after a disconnect, so the producer connects before the faults can begin.
   const producer = kafka.producer({ idempotent: true })
   await producer.connect()
+  await write(STORM, [{ value: 'kafkajs is here' }])
   const partitions = async () => (await operator.fetchTopicMetadata({ topics: [STORM] })).topics[0].partitions.length
   await weather(partitions, messages => producer.send({ topic, messages }), member(topic))
   await producer.disconnect()
