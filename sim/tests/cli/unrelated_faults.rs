@@ -170,3 +170,21 @@ fn an_offset_fetch_of_a_removed_member_does_not_explain_expired_offsets_of_an_ac
     assert_has(&run(&text, 1), &["PERMITTED"]);
     assert_caught(&text, "G04", "committed-offsets-durable");
 }
+
+#[test]
+fn an_empty_partition_needs_an_owner_once_a_lost_join_has_timed_out() {
+    let text = |seconds: u32| {
+        let tables = group("config.session.timeout.ms = 6000\nconfig.max.poll.interval.ms = 100000")
+            .replace("['t']", "['other']")
+            + &fault("crash = 'client(g-0)'\nfor = '50s'")
+            + &fault("pause = 'coordinator(group:g)'\nfor = '1s'")
+            + "[[phase]]\nname = 'run'\nfor = '65s'\n"
+            + &format!(
+                "[[phase]]\nname = 'settle'\nuntil = 'drained && time() >= {seconds}s'\nwithin = '2m'"
+            );
+        cluster("assignment = [[0]]", &tables)
+    };
+    assert_skipped(&text(110), "C11", "groups-converge");
+    run(&text(140), 0);
+    assert_caught(&text(140), "C11", "groups-converge");
+}

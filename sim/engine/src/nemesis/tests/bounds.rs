@@ -183,6 +183,42 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
     assert!(fixture.world.is_ended && fixture.director.is_settled());
 }
 
+/// Returns whether a blocked client explains a run that is healthy only this many seconds before its end.
+fn is_explained_if_healthy_before_the_end(seconds: u64) -> bool {
+    let unhealthy = || {
+        let mut fixture = Fixture::planned(Vec::new(), |plan| {
+            let PhaseEnd::Until { condition, .. } = &mut plan.phases.last_mut().unwrap().end else {
+                panic!()
+            };
+            // The phase never ends early.
+            *condition = Condition::And(vec![condition.clone(), Condition::Or(Vec::new())]);
+        });
+        let mut blocked = crate::trace::Blocked::default();
+        blocked.clients.insert(HostId(4));
+        fixture.view.set_blocked([Default::default(), blocked]);
+        fixture.has_controller();
+        fixture.lead(0, 0, &[0, 1]);
+        fixture
+    };
+    let mut reference = unhealthy();
+    reference.wait(1000);
+    let end = reference.director.phases().last().unwrap().end.unwrap();
+    let mut fixture = unhealthy();
+    fixture.wait(end.0 / SECOND - seconds);
+    fixture.lead(0, 0, &[0, 1, 2]);
+    fixture.take_over();
+    fixture.lead(0, 0, &[0, 1]);
+    fixture.wait(seconds);
+    assert!(fixture.world.is_ended);
+    fixture.director.is_unsettled_by_cause()
+}
+
+#[test]
+fn a_cluster_with_a_blocked_client_must_be_healthy_in_the_last_second() {
+    assert!(is_explained_if_healthy_before_the_end(1));
+    assert!(!is_explained_if_healthy_before_the_end(2));
+}
+
 #[test]
 fn reads_of_a_former_member_do_not_count_for_settling() {
     let member = HostId(5);
