@@ -533,4 +533,7 @@ pub enum Observation {
     // ---- expiry ----
     /// The periodic check for `producer.id.expiration.ms` removed the state of at least one producer (KIP-854).
     ProducersExpired { log: LogId },
+    /// The coordinator cannot write a batch of this size with the group's metadata or offsets, because it exceeds
+    /// `max.message.bytes` of `__consumer_offsets`.
+    GroupBatchTooLarge { group: Arc<str>, bytes: usize },
 }

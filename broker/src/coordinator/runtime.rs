@@ -50,6 +50,9 @@ pub trait Shard: Clone {
 
     /// Applies the marker that commits or aborts a producer's transaction.
     fn end_transaction(&mut self, _producer: ProducerId, _is_commit: bool) {}
+
+    /// Reports that the log rejected a batch of this size, which begins with this record, as too large.
+    fn report_too_large(_first: &Self::Record, _bytes: usize, _out: &mut Outbox) {}
 }
 
 /// A coordinator's access to the logs of its internal topic. The broker's replicas implement it, and tests
@@ -184,10 +187,17 @@ impl<S: Shard, W> CoordinatorRuntime<S, W> {
             return Err((ErrorCode::NotCoordinator, operation));
         };
         let batch = batch.into();
-        if !batch.records.is_empty() {
-            match log.append(partition, batch.to_batch::<S>(now), out) {
+        if let Some(first) = batch.records.first() {
+            let encoded = batch.to_batch::<S>(now);
+            let bytes = encoded.len();
+            match log.append(partition, encoded, out) {
                 Ok(end) => shard.apply_written(end, batch.into_entry()),
-                Err(error) => return Err((error, operation)),
+                Err(error) => {
+                    if error == ErrorCode::MessageTooLarge {
+                        S::report_too_large(first, bytes, out);
+                    }
+                    return Err((error, operation));
+                }
             }
         }
         shard.wait(operation, now + timeout);

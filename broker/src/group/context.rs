@@ -43,8 +43,7 @@ pub(super) fn group_duration_config(group: &str, name: &str, image: &MetadataIma
     crate::config::ms(name, group_config(group, name, image)?).ok()
 }
 
-/// Maps the error of a failed write to the error returned to clients, which makes them rediscover the
-/// coordinator or retry (`handleOperationException`).
+/// Maps the error of a failed write to the error returned to clients (`handleOperationException`).
 pub(super) fn client_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::NotEnoughReplicas
@@ -52,6 +51,7 @@ pub(super) fn client_error(error: ErrorCode) -> ErrorCode {
         | ErrorCode::RequestTimedOut
         | ErrorCode::UnknownTopicOrPartition => ErrorCode::CoordinatorNotAvailable,
         ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError => ErrorCode::NotCoordinator,
+        ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => ErrorCode::UnknownServerError,
         other => other,
     }
 }

@@ -13,6 +13,8 @@ use crate::coordinator::{Shard, ShardLoadError};
 use crate::defects::DefectSet;
 use crate::ids::ProducerId;
 use crate::records;
+use crate::rpc::Outbox;
+use crate::trace::Observation;
 
 /// The offsets of one group, by topic and partition.
 pub type GroupOffsets = VecMap<(Arc<str>, i32), CommittedOffset>;
@@ -59,6 +61,14 @@ impl Shard for GroupShard {
 
     fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, ShardLoadError> {
         Ok(records::decode(key, value)?)
+    }
+
+    fn report_too_large(first: &GroupRecord, bytes: usize, out: &mut Outbox) {
+        let (GroupRecord::Offset { group, .. }
+        | GroupRecord::Group { group, .. }
+        | GroupRecord::Consumer { group, .. }
+        | GroupRecord::Streams { group, .. }) = first;
+        out.emit(Observation::GroupBatchTooLarge { group: group.clone(), bytes });
     }
 
     fn replay(&mut self, record: &GroupRecord) {

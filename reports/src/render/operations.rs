@@ -118,6 +118,9 @@ fn advice(exit: &ProcessExit, report: &Report) -> Option<String> {
             "an earlier process still held its group.instance.id: try closing that consumer first, or restarting after \
              group.consumer.session.timeout.ms"
         }
+        "UNKNOWN_SERVER_ERROR" => {
+            "a coordinator returns it for a batch above max.message.bytes of its internal topic: check message.max.bytes"
+        }
         "INCONSISTENT_GROUP_PROTOCOL" => {
             "it has no protocol in common with the other members: to change partition.assignment.strategy, try \
              listing both assignors in a first rolling update"

@@ -435,11 +435,10 @@ fn inconclusive_reasons(report: &Report, style: &Style) -> String {
     let missed = report.goals.iter().filter(|goal| !goal.reached);
     let missed = missed.map(|_| "run longer, or lower the goals in [expect]");
     let cut_short = match report.end_reason {
-        EndReason::Settled | EndReason::Panic | EndReason::StopRequested => None,
+        EndReason::Settled | EndReason::Panic | EndReason::StopRequested | EndReason::Fatal => None,
         EndReason::TimeLimit => Some("raise time_limit, or find out what keeps the cluster from settling"),
         EndReason::EventBudget => Some("look for a livelock, or shorten the run"),
         EndReason::WallWatchdog => Some("try again on an idle machine"),
-        EndReason::Fatal => Some("see the warnings"),
     };
     let cut = report.operations.cut_short.first().filter(|_| !report.expected.accepts_unfired);
     let cut = cut.map(|_| "give the run a longer [[phase]], or set [expect] unfired = \"accepted\"");

@@ -240,6 +240,9 @@ fn node(data: &Observation) -> (TraceLevel, String) {
                 "group {group} accepts a heartbeat from {member} with epoch {epoch}, not its current epoch"
             ),
         ),
+        Observation::GroupBatchTooLarge { group, bytes } => {
+            (Info, format!("group {group}: a batch of {bytes} bytes is too large for __consumer_offsets"))
+        }
         Observation::ProduceRejected { log, rejection } => {
             (Debug, format!("{log} rejects a batch: {}", rejection.error_name()))
         }

@@ -177,7 +177,9 @@ fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Opti
         host::EndReason::Quiet => (EndReason::Fatal, Some("the event queue is empty".to_owned())),
         host::EndReason::EventBudget => (EndReason::EventBudget, None),
         host::EndReason::WallWatchdog => (EndReason::WallWatchdog, None),
-        host::EndReason::Failed { message } => (EndReason::Fatal, Some(message.clone())),
+        host::EndReason::Failed { message } | host::EndReason::LimitExceeded { message } => {
+            (EndReason::Fatal, Some(message.clone()))
+        }
     }
 }
 
@@ -195,7 +197,9 @@ pub(super) fn build_outcome(
     let settle = phases.iter().find(|phase| phase.kind == PhaseKind::Settle);
     let is_settled = recorder.nemesis.is_settled();
     let unsettled = recorder.nemesis.unsettled(&recorder.view);
-    let is_cut_short = recorder.nemesis.ended_while_progressing() || end_reason == EndReason::StopRequested;
+    let is_cut_short = recorder.nemesis.ended_while_progressing()
+        || end_reason == EndReason::StopRequested
+        || matches!(end.reason, host::EndReason::LimitExceeded { .. });
     let is_quorum_lost = recorder.view.is_quorum_lost();
     let check_results = recorder.checker.finish(&FinalState {
         is_settled,
@@ -228,7 +232,7 @@ pub(super) fn build_outcome(
         phases: &phases,
         panics: &recorder.stats.panics,
         end_reason,
-        unsettled: unsettled.first().map(String::as_str),
+        unsettled: failure.as_ref().or(unsettled.first()).map(String::as_str),
         is_internal_error: matches!(end.reason, host::EndReason::Failed { .. }),
     });
     let outcome = Outcome {

@@ -23,7 +23,7 @@ pub fn scenario(producer: &str, tables: &str) -> String {
     )
 }
 
-fn with_broker(text: &str, configs: &str) -> String {
+pub fn with_broker(text: &str, configs: &str) -> String {
     text.replace("[broker.config]", &format!("[broker.config]\n{configs}"))
 }
 

@@ -20,6 +20,7 @@ mod promises;
 mod real;
 mod rollouts;
 mod serve;
+mod size_limits;
 mod slow_clients;
 mod spellings;
 mod stalls;

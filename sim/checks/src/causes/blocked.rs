@@ -196,6 +196,7 @@ impl Causes {
     ) -> Vec<Blocking> {
         let group = || Subject::Group(name.clone());
         let mut all = Vec::from_iter(blocked_by_setting(&spec.blocking_setting, group()));
+        all.extend(self.oversized.taint(name, group(), model.now(), model).map(Blocking::temporary));
         let slow = model.slow_poll(spec).filter(|slow| slow.repeats);
         all.extend(slow.and_then(|slow| delayed_by_setting(&slow.setting, group())));
         if let Some(feature) = spec

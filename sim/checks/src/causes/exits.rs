@@ -11,6 +11,7 @@ use streams::topology::Topology;
 
 use super::aborts::expired_id;
 use super::cause::{BlockReason, Cause, SendFailure, StaleRole};
+use super::oversized::OversizedBatches;
 use super::planned::records_of;
 use super::refused_members::{OldSession, UNRELEASED_INSTANCE_ID};
 use super::sends::{RECORD_TOO_LARGE, exceeded_size_limit};
@@ -50,7 +51,13 @@ pub(super) struct Exits(VecMap<HostId, Incarnation>);
 
 impl Exits {
     /// Processes a client or world event. If the event is a failed send, `failure` is its cause.
-    pub(super) fn observe(&mut self, observed: Observed<'_>, failure: Option<Cause>, taints: &mut Taints) {
+    pub(super) fn observe(
+        &mut self,
+        observed: Observed<'_>,
+        failure: Option<Cause>,
+        oversized: &OversizedBatches,
+        taints: &mut Taints,
+    ) {
         let Observed { event, model, .. } = observed;
         let Some(host) = event.host else { return };
         if matches!(event.data, EventData::World(_) | EventData::Client(HistoryEvent::GroupAssigned { .. })) {
@@ -104,6 +111,11 @@ impl Exits {
             {
                 let own = self.0.entry(host).or_default();
                 own.fatal_response(host, reason, observed)
+                    .or_else(|| {
+                        let group = model.config().group_of(host);
+                        let group = group.filter(|_| reason.error() == Some("UNKNOWN_SERVER_ERROR"))?;
+                        oversized.taint(group, Subject::Client(host), own.received_since(event.at), model)
+                    })
                     .or_else(|| own.exit_taint(host, reason, observed, taints))
             }
             _ => return,
@@ -142,6 +154,11 @@ impl Incarnation {
         self.has_timed_out |= producers.any(|one| one.host == host && lasted >= one.transaction_timeout);
     }
 
+    /// Returns the earliest arrival of a response that the client reads now. Only a pause delays reading.
+    fn received_since(&self, now: Instant) -> Instant {
+        if self.resumed_at == Some(now) { self.paused_at } else { now }
+    }
+
     /// Returns the cause to record if the client exits with an error code that it could legitimately receive.
     fn fatal_response(
         &self,
@@ -150,11 +167,11 @@ impl Incarnation {
         Observed { event, model, .. }: Observed<'_>,
     ) -> Option<Taint> {
         let error = reason.error()?;
-        // A client exits as soon as it reads the response, which a pause delays.
-        let received_since = if self.resumed_at == Some(event.at) { self.paused_at } else { event.at };
         let mut refusals = model.config().groups.values().flat_map(|group| &group.refusals);
         let why = match error {
-            _ if model.client(host).was_injected(error, received_since) => "injected by a fault",
+            _ if model.client(host).was_injected(error, self.received_since(event.at)) => {
+                "injected by a fault"
+            }
             _ if refusals.any(|one| one.0 == host && one.1 == error) => {
                 "the coordinator refuses the member's configs"
             }

@@ -24,6 +24,7 @@
 //! | `sends.rs`, `exits.rs` | failed sends, and clients that exit with an error |
 //! | `aborts.rs`, `poison.rs` | aborted transactions of producers, and records that cannot be processed |
 //! | `deployments.rs` | groups whose members differ |
+//! | `oversized.rs` | groups whose records are too large for `__consumer_offsets` |
 //! | `refused_members.rs` | static members whose previous session is still open |
 //! | `outages.rs`, `remedies/` | the root causes of outages, and the remedy for each cause |
 //! | `throttles.rs` | followers that a replication throttle keeps out of the ISR |
@@ -45,6 +46,7 @@ mod exits;
 mod forks;
 mod groups;
 mod outages;
+mod oversized;
 mod permanent;
 mod planned;
 mod poison;
@@ -100,6 +102,7 @@ pub struct Causes {
     quotas: quotas::Quotas,
     throttles: throttles::Throttles,
     exits: exits::Exits,
+    oversized: oversized::OversizedBatches,
     aborts: aborts::Aborts,
     deployments: deployments::Deployments,
     poison: poison::PoisonRecords,
@@ -159,6 +162,7 @@ impl Causes {
         retries::observe(observed, taints);
         self.deletions.observe(observed, taints);
         self.groups.observe(observed, taints);
+        self.oversized.observe(observed);
         self.streams.observe(observed, branch, &self.forks, taints);
         let failure = self.sends.observe(observed, &self.quotas, &self.outages, taints);
         self.sequences.observe(observed, branch, failure.as_ref(), taints);
@@ -167,7 +171,7 @@ impl Causes {
             self.poison.observe(observed, taints);
             self.deployments.observe(event);
             self.quotas.observe(observed);
-            self.exits.observe(observed, failure, taints);
+            self.exits.observe(observed, failure, &self.oversized, taints);
         }
     }
 

@@ -688,6 +688,7 @@ impl Model {
             | Observation::GroupTarget { .. }
             | Observation::GroupMembers { .. }
             | Observation::GroupEmpty { .. }
+            | Observation::GroupBatchTooLarge { .. }
             | Observation::HeartbeatInOtherEpoch { .. }
             | Observation::OffsetForgotten { .. }
             | Observation::TransactionChanged { .. }

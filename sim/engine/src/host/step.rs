@@ -12,7 +12,7 @@ use crate::trace::{EventData, StopKind};
 use crate::world::core::EndReason;
 use crate::world::panics::catch_panic;
 use crate::world::plugin::Sim;
-use crate::world::{Boot, Control, HostState, Outputs};
+use crate::world::{Boot, Control, HostState, Outputs, StartError};
 
 /// Runs a machine's next turn: its boot, or one input. Returns `false` if there was nothing to do.
 pub(super) fn step_machine(sim: &mut Sim, host: u32) -> bool {
@@ -57,6 +57,10 @@ fn boot(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
         Ok(Ok(mut machine)) => {
             machine.set_wall_clock_lag(slot.clock.wall_clock_lag);
             slot.machine = Some(machine);
+            None
+        }
+        Ok(Err(error @ StartError::TooManyRestarts { .. })) => {
+            core.end(EndReason::LimitExceeded { message: error.to_string() });
             None
         }
         Ok(Err(error)) => Some(StopKind::Halt { reason: boot_failure(&error) }),

@@ -36,6 +36,8 @@ pub enum EndReason {
     EventBudget,
     /// [`WorldSpec::wall_watchdog`] elapsed in real time.
     WallWatchdog,
+    /// The run exceeded a limit of the simulator.
+    LimitExceeded { message: String },
     /// The simulator itself failed.
     Failed { message: String },
 }

@@ -62,7 +62,9 @@ pub enum StartError {
     #[error(transparent)]
     Node(#[from] broker::node::BootError),
     /// A producer has restarted so often that its records would no longer get unique ids.
-    #[error("{client}: no producer number left for boot {incarnation}")]
+    #[error(
+        "{client} starts more than {incarnation} times, which is the simulator's limit for a client that produces; restart it less often"
+    )]
     TooManyRestarts { client: String, incarnation: u32 },
     /// The host only stands for external clients.
     #[error("the host of external clients has no program")]
