@@ -10,13 +10,17 @@ const MAX_SURVIVES: usize = 2;
 const MAX_AT_RISK: usize = 4;
 
 /// Renders every guarantee, grouped by subject. Each risk is followed by its effect and its remedy.
-pub fn guarantees(guarantees: &[Guarantee], style: &Style) -> String {
+pub fn guarantees(all: &[Guarantee], style: &Style) -> String {
     let section = |guarantees: &[Guarantee]| {
         let mut out = format!("{}\n", style.paint(Tone::Strong, &printable(&subject(&guarantees[0]))));
-        let kept: Vec<FailureMode> =
-            guarantees.iter().filter(|one| one.holds).map(|one| one.failure_mode).collect();
+        let held = guarantees.iter().filter(|one| one.holds).map(|one| one.failure_mode);
+        let (shared, kept): (Vec<_>, Vec<_>) = held.partition(|mode| breaks_cluster(all, *mode));
         if !kept.is_empty() {
             out += &style.wrapped("  survives: ", Tone::Good, &listed(&kept));
+        }
+        if !shared.is_empty() {
+            let risk = format!("{} (the controller quorum, see `cluster`)", listed(&shared));
+            out += &style.wrapped("  at risk: ", Tone::Warning, &risk);
         }
         for guarantee in guarantees.iter().filter(|one| !one.holds) {
             let risk = format!("{} ({})", guarantee.failure_mode, setting(guarantee));
@@ -28,7 +32,14 @@ pub fn guarantees(guarantees: &[Guarantee], style: &Style) -> String {
         }
         out
     };
-    by_subject(guarantees).map(section).collect::<Vec<_>>().join("\n")
+    by_subject(all).map(section).collect::<Vec<_>>().join("\n")
+}
+
+/// Returns whether a failure breaks the controller quorum. No topic or group survives it then.
+fn breaks_cluster(guarantees: &[Guarantee], mode: FailureMode) -> bool {
+    guarantees.iter().any(|one| {
+        one.failure_mode == mode && !one.holds && one.details().subject == GuaranteeSubject::Cluster
+    })
 }
 
 /// Returns the guarantee lines of a run: what each subject survives, then its risks with the setting
@@ -52,15 +63,9 @@ pub(super) fn summary(guarantees: &[Guarantee], has_details: bool) -> Vec<String
 }
 
 fn survives(guarantees: &[Guarantee], has_details: bool) -> Vec<String> {
-    // Topics and groups do not survive a failure that the controller quorum does not survive.
-    let breaks_cluster = |mode| {
-        guarantees.iter().any(|one| {
-            one.failure_mode == mode && !one.holds && one.details().subject == GuaranteeSubject::Cluster
-        })
-    };
     let rows =
         by_subject(guarantees).filter(|own| has_details || is_about_topic(&own[0])).filter_map(|own| {
-            let kept = own.iter().filter(|one| one.holds && !breaks_cluster(one.failure_mode));
+            let kept = own.iter().filter(|one| one.holds && !breaks_cluster(guarantees, one.failure_mode));
             let kept: Vec<FailureMode> = kept.map(|one| one.failure_mode).collect();
             (!kept.is_empty()).then(|| (listed(&kept), subject(&own[0])))
         });

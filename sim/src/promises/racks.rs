@@ -57,7 +57,8 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         modes: &[RackLoss],
         effect: "may be lost, because all in-sync replicas can be in one rack",
         setting: |log| {
-            let remedy = match log.most_in_rack < log.replicas {
+            // The other racks must still be able to satisfy the higher minimum.
+            let remedy = match log.most_in_rack * 2 < log.replicas {
                 true => Change::MinIsr(log.replication_keys.min_isr, log.most_in_rack + 1),
                 false => Change::ThreeRacks(log.replication_keys),
             };

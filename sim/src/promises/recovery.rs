@@ -6,11 +6,10 @@ use reports::model::FailureMode::{
     self, BrokerCrash, BrokerPowerLoss, ClusterPowerLoss, DiskLoss, MultipleBrokerCrashes, NodeOutage,
     RackLoss, RackOutage,
 };
-use scenarios::model::RestartPolicy;
 
 use super::rules::{Rule, Setting, with_remedy};
 use super::settings::Log;
-use crate::plan::{HostId, Plan, PlannedProducer, PlannedTopic};
+use crate::plan::{Plan, PlannedProducer, PlannedTopic};
 
 /// The size of a batch of one record without its value, rounded up: the headers and a short key.
 const OVERHEAD_BYTES: u64 = 100;
@@ -52,21 +51,16 @@ pub(super) const LOGS: &[Rule<Log>] = &[
     },
     Rule {
         modes: &[MultipleBrokerCrashes, ClusterPowerLoss],
-        effect: "of a checkpoint may be lost if the brokers or the producer stay down for the transaction timeout",
+        effect: "of a checkpoint may be lost if the brokers or the producer stay down for the transaction timeout (a higher one only covers outages of up to its length)",
         setting: |log| log.writer.raisable_transaction_timeout.clone(),
         causes: &[ClientSetting],
         source: "KIP-939",
     },
 ];
 
-/// Returns the restart policy that applies to a host.
-pub(super) fn policy_of(plan: &Plan, host: HostId) -> Option<&RestartPolicy> {
-    plan.restart_policies.iter().rfind(|policy| plan.static_members(&policy.target).contains(&host))
-}
-
 /// Returns the setting that keeps a crashed broker down: no restart, or a probe that ends its log recovery.
 pub(super) fn failing_restart(plan: &Plan) -> Option<Setting> {
-    let policies = Vec::from_iter(plan.brokers().into_iter().filter_map(|host| policy_of(plan, host)));
+    let policies = Vec::from_iter(plan.brokers().into_iter().filter_map(|host| plan.restart_policy(host)));
     if policies.iter().any(|policy| !policy.restart) {
         return Some(with_remedy("restart=false", "restart=true"));
     }

@@ -366,6 +366,16 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
     },
     Rule {
         modes: &[Rebalance],
+        effect: "may be deleted unread if the group is down or behind for longer than their retention",
+        setting: |group| {
+            let retention = group.retention.filter(|retention| *retention < group.max_downtime)?;
+            Some(with_remedy(format!("retention.ms={}", retention.as_millis()), "retention.ms=604800000"))
+        },
+        causes: &[],
+        source: "retention.ms",
+    },
+    Rule {
+        modes: &[Rebalance],
         effect: "of aborted transactions are consumed",
         setting: |group| {
             let is_dirty = group.reads_transactions && !group.config.is_read_committed;

@@ -208,6 +208,8 @@ pub(super) struct Group {
     pub reads_transactions: bool,
     /// `offsets.retention.minutes`.
     pub offsets_retention: Duration,
+    /// The shortest `retention.ms` of the subscribed topics that delete records by age.
+    pub retention: Option<Duration>,
     /// The longest downtime to consider: the scenario's time limit, capped at Kafka's default offset
     /// retention.
     pub max_downtime: Duration,
@@ -232,7 +234,7 @@ impl Group {
             slow_poll: slow_poll(member).filter(|slow| slow.repeats),
             is_static: member.is_static,
             is_java: member.client.is_java(),
-            stays_down: recovery::policy_of(plan, member.host).is_some_and(|policy| !policy.restart),
+            stays_down: plan.restart_policy(member.host).is_some_and(|policy| !policy.restart),
             stops_at_poison: member
                 .processing
                 .as_ref()
@@ -244,9 +246,18 @@ impl Group {
             is_transactional: member.transactional_id().is_some(),
             reads_transactions: member.topics.iter().any(|topic| outputs.contains(&topic.as_str())),
             offsets_retention: plan.first_broker_config().offsets_retention,
+            retention: shortest_retention(plan, &member.topics),
             max_downtime: time_limit.min(BrokerConfig::default().offsets_retention),
         }
     }
+}
+
+fn shortest_retention(plan: &Plan, topics: &[String]) -> Option<Duration> {
+    let topics = plan.topics.iter().filter(|topic| topics.contains(&topic.name));
+    let configs =
+        topics.filter_map(|topic| TopicConfig::resolve(plan.first_broker_config(), &topic.config).ok());
+    let deleting = configs.filter(|config| config.cleanup_policy.deletes);
+    deleting.filter_map(|config| config.retention_ms.try_into().ok()).min().map(Duration::from_millis)
 }
 
 /// The settings of the controller quorum.

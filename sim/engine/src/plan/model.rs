@@ -451,6 +451,11 @@ impl Plan {
         }
     }
 
+    /// Returns the restart policy that applies to a host.
+    pub fn restart_policy(&self, host: HostId) -> Option<&scenarios::model::RestartPolicy> {
+        self.restart_policies.iter().rfind(|policy| self.static_members(&policy.target).contains(&host))
+    }
+
     /// Returns the injected defects. Unknown names are skipped; [`Plan::build`] rejects them.
     pub fn defect_set(&self) -> DefectSet {
         DefectSet::of(self.defects.iter().filter_map(|name| Defect::find(name)))
