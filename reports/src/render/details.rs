@@ -26,8 +26,9 @@ fn permitted_anomalies(report: &Report, style: &Style) -> String {
     let mut out = String::new();
     for loss in &report.permitted_anomalies {
         let [first, last] = loss.offsets;
+        let offsets = if last.0 < 0 { String::new() } else { format!(" offsets {first}..={last}") };
         let text = format!(
-            "{} offsets {first}..={last}: {} {}, permitted by {}",
+            "{}{offsets}: {} {}, permitted by {}",
             loss.partition,
             counted(loss.count, "record"),
             loss.anomaly,

@@ -18,7 +18,7 @@ table! {
         /// How long a process must run for the delay to return to `backoff`.
         reset_after: Micros = positive_duration() as Duration, "10m", Micros::from_secs(600);
         /// The time after which a process that a fault has shut down is killed (`terminationGracePeriodSeconds`).
-        grace_period: Option<Micros> = positive_duration() as Duration, "no limit";
+        grace_period: Option<Micros> = duration() as Duration, "no limit";
         /// A liveness probe that kills the process.
         probe: Option<Probe> = table(&PROBE) as Table(&PROBE.spec), "none";
     }

@@ -170,6 +170,15 @@ impl Walk<'_> {
     }
 
     pub(crate) fn rate(&mut self, node: &Node) -> Option<Rate> {
+        let rate = self.any_rate(node)?;
+        if rate.millionths_per_day == 0 {
+            self.bad_value(node.span, "a rate must be greater than 0");
+            return None;
+        }
+        Some(rate)
+    }
+
+    fn any_rate(&mut self, node: &Node) -> Option<Rate> {
         match &node.value {
             Val::Str(text) => match scalar::rate(text) {
                 Ok(rate) => Some(rate),

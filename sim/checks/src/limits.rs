@@ -57,6 +57,13 @@ impl Check for WithinLimits {
     }
 }
 
+impl Measurements {
+    /// Returns the longest outage or stall that `max_unavailable` limits, in microseconds.
+    pub fn longest_outage_us(&self) -> u64 {
+        outages(self).into_iter().map(|(us, ..)| us).max().unwrap_or(0)
+    }
+}
+
 fn outages(measured: &Measurements) -> Vec<Measured> {
     let mut all = Vec::new();
     for (partition, availability) in &measured.availability {

@@ -53,10 +53,23 @@ impl FailingRun {
             (None, Some(other)) => {
                 format!("the selected check did not fail in this run, but {} did", other.check)
             }
-            (None, None) => "this run has no violation and no permitted anomaly".to_owned(),
+            (None, None) => format!(
+                "this run has no violation and no permitted anomaly{}",
+                limit_hint(&outcome, action).unwrap_or_default()
+            ),
         };
         Ok(Err(format!("INCONCLUSIVE: nothing to {action}: {why}\n")))
     }
+}
+
+/// Returns a line with the option that turns the longest outage or stall into a violation, if there was one.
+fn limit_hint(outcome: &Outcome, action: &str) -> Option<String> {
+    let longest_us = outcome.check_results.measurements.longest_outage_us();
+    let half = Some(longest_us / 2_000_000).filter(|seconds| *seconds > 0)?;
+    let longest = reports::time::seconds(longest_us);
+    Some(format!(
+        "\n  to {action} the outage of {longest}, give the scenario a limit: --set expect.max_unavailable={half}s"
+    ))
 }
 
 /// Returns the scenario and the seed of the run, and its report if the source is a report.

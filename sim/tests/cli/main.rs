@@ -25,6 +25,7 @@ mod slow_clients;
 mod spellings;
 mod stalls;
 mod streams;
+mod suggestions;
 mod suite;
 mod summary;
 mod support;

@@ -40,6 +40,9 @@ fn a_member_that_outlasts_its_grace_period_is_killed() {
         "consumed more than once",
     ];
     assert_has(&run(&text("3s"), 0), &parts);
+    assert_has(&run(&text("0s"), 0), &["SIGKILL after the grace period at 12.000s"]);
+    let paused = text("3s") + "\n[[fault]]\nat = '11s'\npause = 'members(g)'\nfor = '20s'";
+    assert_has(&run(&paused, 0), &["SIGKILL after the grace period at 15.000s"]);
     let isolated = text("3s") + "\n" + &fault("partition.isolate = 'members(g)'\nfor = '5s'");
     assert_has(&run(&isolated, 0), &["it was shutting down during the fault: all links cut"]);
     assert_has(&run(&text("30s"), 0), &["PASS: nothing was lost, duplicated"]);

@@ -209,6 +209,12 @@ impl Outages {
         }
     }
 
+    /// Returns whether nodes stay out of service, and all of them because their disks are full.
+    pub fn are_lost_nodes_full(&self, model: &Model) -> bool {
+        let mut lost = model.out_of_service().filter(|(host, _)| model.node_of(*host).is_some()).peekable();
+        lost.peek().is_some() && lost.all(|(host, _)| self.full_disks.contains(&host))
+    }
+
     /// Returns the most brokers that were out of service or out of sync at once.
     pub fn most_brokers_out(&self) -> usize {
         self.outage_sets.iter().map(Vec::len).max().unwrap_or(0)

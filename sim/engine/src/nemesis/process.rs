@@ -5,6 +5,7 @@ use scenarios::model::{CrashMode, RollingMode, Target};
 use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
 use super::rolling::RollingParams;
+use crate::world::HostState;
 
 /// Crashes the targets that are running or paused.
 pub(super) fn crash(injection: &mut Injection<'_>, target: &Target, mode: CrashMode) -> InjectionOutcome {
@@ -49,7 +50,8 @@ pub(super) fn restart(injection: &mut Injection<'_>, target: &Target) -> Injecti
     InjectionOutcome::Applied { targets: up, what, undo: Vec::new(), isolated: Vec::new() }
 }
 
-/// Requests a controlled shutdown of the running targets. Paused machines are skipped.
+/// Requests a controlled shutdown of the running targets. A paused machine is skipped, unless it has a grace
+/// period.
 pub(super) fn shutdown(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
     let victims = injection.resolve(target);
     if victims.is_empty() {
@@ -58,8 +60,13 @@ pub(super) fn shutdown(injection: &mut Injection<'_>, target: &Target) -> Inject
     if !injection.is_allowed(&victims) {
         return InjectionOutcome::Skipped;
     }
-    let is_up = |host: &_| injection.control.state(*host).is_running();
-    let stopping: Vec<_> = victims.into_iter().filter(is_up).collect();
+    let can_stop = |host: &_| match injection.control.state(*host) {
+        HostState::Paused => {
+            injection.plan.restart_policy(*host).is_some_and(|policy| policy.grace_period.is_some())
+        }
+        other => other.is_running(),
+    };
+    let stopping: Vec<_> = victims.into_iter().filter(can_stop).collect();
     if stopping.is_empty() {
         return InjectionOutcome::NoEffect;
     }

@@ -36,6 +36,9 @@ pub(super) fn alternatives(scenario: &Scenario, plan: &Plan, check: &str) -> Vec
     }
     for (n, group) in scenario.groups.iter().enumerate() {
         all.of_group(&format!("group.{n}"), &group.config);
+        if group.is_static {
+            all.add("without group.instance.id", format!("group.{n}.static"), false);
+        }
     }
     for (n, transform) in scenario.transforms.iter().enumerate() {
         all.of_group(&format!("transform.{n}"), &transform.config);
@@ -90,6 +93,14 @@ impl ConfigChanges {
         for (n, policy) in plan.restart_policies.iter().enumerate() {
             if !policy.restart {
                 self.add("with restart = true", format!("restart_policy.{n}.restart"), true);
+            }
+            if let Some(grace) = policy.grace_period.filter(|grace| grace.0 > 0) {
+                let grace = quoted(grace.saturating_mul(10));
+                self.add(
+                    format!("with grace_period = {grace}"),
+                    format!("restart_policy.{n}.grace_period"),
+                    grace,
+                );
             }
             if policy.probe.is_some() {
                 let delay = quoted(policy.startup_limit().saturating_mul(10));

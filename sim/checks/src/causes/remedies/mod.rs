@@ -20,8 +20,8 @@ use streams::reference::DifferenceCause;
 
 use super::Causes;
 use super::cause::{
-    AbortReason, BlockReason, Carryover, Cause, ClientSetting, Expiry, Limit, QueryRule, ResetTrigger,
-    RetentionRule, SendFailure, StaleRole,
+    AbortReason, BlockReason, Carryover, Cause, ClientSetting, Expiry, HostLoss, Limit, QueryRule,
+    ResetTrigger, RetentionRule, SendFailure, StaleRole,
 };
 use super::quotas::CONSUMER_RATE;
 use crate::{Change, Measurements, Model, NotIdempotent, Remedy, SendLimits};
@@ -84,6 +84,13 @@ impl<'a> Remedies<'a> {
             Cause::ClientSetting(ClientSetting::NotIdempotent { .. }) => Some(self.idempotence()),
             Cause::ClientSetting(ClientSetting::Aborted(AbortReason::Timeout { ms, is_checkpointed })) => {
                 self.of_removed_producer(topic, *is_checkpointed).or_else(|| self.longer_transactions(*ms))
+            }
+            Cause::Blocked(BlockReason::OutOfService(HostLoss::Outage(_)))
+                if self.causes.outages.are_lost_nodes_full(self.model) =>
+            {
+                Some(Remedy::Suggestion(
+                    "adding space to the full disks and restarting their nodes".to_owned(),
+                ))
             }
             Cause::Blocked(BlockReason::OutOfService(_)) => {
                 // The topic's own settings do not help if its readers wait for another topic.
@@ -220,6 +227,7 @@ impl<'a> Remedies<'a> {
                 "a consumer that reads the records in time: a higher {name} needs larger disks"
             ));
         }
+        let trade_off = trade_off.or_else(|| Some("the log needs more disk space".to_owned()));
         Remedy::Changes { changes: vec![topics(name, -1)], trade_off }
     }
 

@@ -335,7 +335,7 @@ impl Reader {
             to_us: to.0,
             is_resolved: key.1,
             reason: self.describe(wait, &partition.topic, time, model),
-            suggestion: wait.reason().and_then(|reason| reason.suggestion(self, model)),
+            suggestion: self.suggestion(wait, &partition.topic, model),
         };
         self.stalls.insert(key, (stall, wait.reason().cloned()));
     }
@@ -364,6 +364,17 @@ impl Reader {
             _ => (main.describe(self, topic, time, model), main),
         };
         Some(text + &self.awaited_session(last, wait, model).unwrap_or_default())
+    }
+
+    /// Returns the change that shortens a wait.
+    fn suggestion(&self, wait: &Wait, topic: &str, model: &Model) -> Option<String> {
+        let reason = wait.reason()?;
+        reason.suggestion(self, topic, model).or_else(|| {
+            self.awaited_session(reason, wait, model)?;
+            let spec = self.spec(model)?;
+            let ids = if spec.is_static { ", or the same group.instance.id for a replacement" } else { "" };
+            Some(format!("a lower {}{ids}", spec.session_timeout.0))
+        })
     }
 
     /// Returns a clause about the session timeout, if a partition was unassigned until a session expired just now.

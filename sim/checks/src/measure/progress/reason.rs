@@ -201,7 +201,7 @@ impl Reason {
     }
 
     /// Returns the change that shortens a wait for this reason, if a setting decides its length.
-    pub fn suggestion(&self, reader: &Reader, model: &Model) -> Option<String> {
+    pub fn suggestion(&self, reader: &Reader, topic: &str, model: &Model) -> Option<String> {
         Some(match self {
             Reason::OwnerDown(_) => {
                 let spec = reader.spec(model)?;
@@ -214,6 +214,13 @@ impl Reason {
                 format!("a lower {}{other}", spec.session_timeout.0)
             }
             Reason::Undiscovered | Reason::LaggingFollower(_) => "a lower metadata.max.age.ms".to_owned(),
+            Reason::Processing if !reader.is_transactional && describe_skew(topic, model).is_some() => {
+                "keys that spread more evenly, or faster processing".to_owned()
+            }
+            // With exactly-once, a crash discards the local state.
+            Reason::Restoring if reader.is_transactional => {
+                "a standby replica on another instance".to_owned()
+            }
             Reason::Restoring => {
                 "a standby replica on another instance, or a persistent state directory".to_owned()
             }

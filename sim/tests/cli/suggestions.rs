@@ -1,0 +1,80 @@
+//! What `run`, `promises` and `explain` advise for common incidents.
+
+use crate::applications::{fault, group, scenario};
+use crate::summary::{assert_has, run};
+use crate::support::{directory, kafkasim};
+
+/// Returns all output of a command on a scenario, on one line.
+fn output(command: &str, text: &str, options: &[&str]) -> String {
+    let ended = kafkasim(directory(&[("a.toml", text)]).path(), &[&[command, "a.toml"], options].concat());
+    (ended.out + &ended.err).split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn two_racks() -> String {
+    scenario("", "")
+        .replace(
+            "cluster.brokers = 1",
+            "cluster = { brokers = 4, controllers = 3, racks = { a = [0, 1], b = [2, 3] } }",
+        )
+        .replace("name = 't'", "name = 't', replication_factor = 4, config.min.insync.replicas = 2")
+}
+
+#[test]
+fn no_topic_survives_the_loss_of_the_quorum() {
+    let parts = ["a node outage, a producer retry", "at risk: a rack outage (the controller quorum"];
+    assert_has(&output("promises", &two_racks(), &[]), &parts);
+}
+
+#[test]
+fn the_remedy_for_a_rack_loss_survives_a_rack_outage() {
+    let out = output("promises", &two_racks(), &[]);
+    assert!(out.contains("=3 across 3 racks") && !out.contains("min.insync.replicas=3"), "{out}");
+}
+
+#[test]
+fn a_short_retention_puts_a_group_at_risk() {
+    for (configs, is_at_risk) in
+        [("retention.ms = 60000", true), ("retention.ms = 604800000", false), ("retention.ms = -1", false)]
+    {
+        let text = scenario("", &group("")).replace("name = 't'", &format!("name = 't', config.{configs}"));
+        let out = output("promises", &text, &[]);
+        assert_eq!(out.contains("may be deleted unread"), is_at_risk, "{out}");
+    }
+}
+
+#[test]
+fn an_outage_after_full_disks_needs_disk_space() {
+    const ADVICE: &str = "try adding space to the full disks";
+    let text = |action: &str| scenario("value_bytes = 30000", &fault(&format!("{action}\nfor = 'forever'")));
+    let full = output("run", &text("disk = { target = 'brokers', mode = 'full', bytes = 1000000 }"), &["-v"]);
+    assert!(full.contains(ADVICE) && !full.contains("-1..=-1"), "{full}");
+    assert!(!run(&text("crash = 'brokers'"), 1).contains(ADVICE));
+}
+
+#[test]
+fn a_static_member_that_is_replaced_under_a_new_id_is_explained() {
+    let update = fault("rolling_restart = { target = 'members(g)', replace_with = 'v' }");
+    let tables = group("static = true") + &group("name = 'v'\nstatic = true") + &update;
+    let text = scenario("", &tables);
+    assert_has(&run(&text, 0), &["the same group.instance.id for a replacement"]);
+    let hint = output("explain", &text, &[]);
+    let (_, limit) = hint.rsplit_once("--set ").expect("the output names a limit");
+    let out = output("explain", &text, &["--set", limit, "--runs", "6"]);
+    assert_has(&out, &["0 of 6 fail without group.instance.id"]);
+}
+
+#[test]
+fn a_hot_key_needs_other_keys() {
+    let text =
+        scenario("records = 120\nkeys = { dist = 'uniform', n = 1 }", &group("processing_per_record = '1s'"));
+    assert_has(&run(&text.replace("name = 't'", "name = 't', partitions = 2"), 0), &["try keys that spread"]);
+    assert!(!run(&text, 0).contains("try keys that spread"));
+}
+
+#[test]
+fn a_rate_of_zero_is_refused() {
+    assert_has(
+        &output("run", &scenario("", "").replace("2/s", "0/s"), &[]),
+        &["a rate must be greater than 0"],
+    );
+}
