@@ -186,10 +186,13 @@ fn report_missing(
 
 /// Returns the broker whose log counts at the end of the run: the leader. If the leader has restarted and not
 /// registered again, it no longer leads despite the metadata, and the ISR member that would be elected counts
-/// instead.
+/// instead. An offline partition waits for an eligible leader replica (KIP-966), so its last leader counts only
+/// if it is one, or if there is none.
 fn final_leader(log: &LogModel, model: &Model) -> Option<NodeId> {
     let state = log.partition.as_ref();
-    let leader = state.and_then(|state| state.leader).or(log.last_leader);
+    let elr = state.map_or(&[][..], |state| &state.elr);
+    let awaited = log.last_leader.filter(|last| elr.contains(last)).or(elr.first().copied());
+    let leader = state.and_then(|state| state.leader).or(awaited).or(log.last_leader);
     let isr = state.into_iter().flat_map(|state| state.isr.iter().copied());
     let mut candidates = leader.into_iter().chain(isr);
     candidates.find(|node| model.is_serving(*node)).or(leader)
@@ -543,6 +546,20 @@ mod tests {
             };
             assert_eq!(came_back(&[0, 1, 2]).outcome(NAME), CheckResult::Held);
             let mut trace = came_back(&[0, 1, 2]);
+            trace.truncate(1, 4, 2);
+            assert_eq!(trace.verdict(NAME).count, 2, "the next leader must have it");
+        }
+
+        #[test]
+        fn an_offline_partition_keeps_what_its_eligible_leader_replica_has() {
+            let offline = || {
+                let mut trace = acked();
+                trace.crash(0, CrashMode::Power).elect(None, 1, &[]).open(0, 1, &[]);
+                trace.register_partition(|state| state.elr = vec![NodeId(1)]);
+                trace
+            };
+            assert_eq!(offline().outcome(NAME), CheckResult::Held);
+            let mut trace = offline();
             trace.truncate(1, 4, 2);
             assert_eq!(trace.verdict(NAME).count, 2, "the next leader must have it");
         }
