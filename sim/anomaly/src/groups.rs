@@ -52,7 +52,9 @@ pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
         for &(key, offset) in op.offsets.iter().filter(|_| op.is_ok()) {
             let progress = all.entry((group, key)).or_default();
             if op.function == Function::Seek {
-                progress.seeks.insert(op.process, (progress.reached.map_or(0, |reached| reached.0), number));
+                // A commit can be beyond all reads, after aborted records and transaction markers.
+                let highest = progress.reached.max(progress.commits.last().copied());
+                progress.seeks.insert(op.process, (highest.map_or(0, |(offset, _)| offset), number));
                 progress.reached = progress.reached.max(Some((offset, number)));
             } else {
                 progress.check_regression(order, key, (offset, number), findings);

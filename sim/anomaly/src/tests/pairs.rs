@@ -50,6 +50,7 @@ const PAIRS: &[(Anomaly, Severity, usize, &str)] = &[
     (CommitBeyondRead, Error, 3, "ABC; 1 ok g1 x0=a x1=b <|x2=c>; 1 ok commit g1 @x4"),
     (CommitRegression, Error, 2, "ABC; 1 ok g1 x0=a x1=b; 1 ok commit g1 @x2; 1 ok commit g<1|2> @x1"),
     (CommitRegression, Error, 2, "ABC; 1 ok seek g1 @x0; 1 ok x0=a x1=b; 1 ok commit @x2; <|1 ok seek @x1;> 1 ok commit @x1"),
+    (CommitRegression, Error, 2, "ABC; 1 ok seek g1 @x3; 1 ok commit @x5; <|1 ok seek @x3;> 1 ok commit @x3"),
     (GroupDoubleDelivery, Error, 3, "ABC; 1 ok g2 x0=a; 1 ok commit g2 @x1; 2 ok g<3|1> x0=a"),
     (GroupDoubleDelivery, Info, 2, "ABC; 1 ok subscribe x; 2 ok <subscribe|assign> x; 1 ok x0=a; 2 ok x0=a"),
     (G1c, Error, 2, "0 invoke; 1 ok +y0=b x0=a; 0 ok +x0=a <|; 0 ok> y0=b"),
