@@ -56,6 +56,15 @@ fn an_idle_instance_and_one_that_waits_for_a_flush_survive() {
 }
 
 #[test]
+fn a_commit_that_fails_with_an_application_error_ends_the_instance() {
+    let error =
+        fault("error = { request = 'OffsetCommit', code = 'OFFSET_METADATA_TOO_LARGE' }\nfor = '10s'");
+    let restart = "[[restart_policy]]\ntarget = 'clients'\nrestart = true\nbackoff = '1s'\n";
+    let output = run(&application(COPY, &format!("{error}\n{restart}")), 0);
+    assert_has(&output, &["s-0 exited with OFFSET_METADATA_TOO_LARGE"]);
+}
+
+#[test]
 fn processing_resets_the_timer() {
     let drop = fault("drop = { message = 'OffsetCommit request' }\nfor = '70s'");
     let text = application(COPY, &drop);

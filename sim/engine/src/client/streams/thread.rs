@@ -27,6 +27,16 @@ use crate::host::{Boot, Machine, Outputs};
 /// Differs from Kafka: Kafka Streams joins at once. Here, brokers may not know the scenario's topics yet.
 const TOPICS_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The errors of an offset commit that say nothing about membership, and so end the thread
+/// (`TaskExecutor.commitOffsetsOrTransaction`).
+const FATAL_COMMIT_ERRORS: [&str; 5] = [
+    "GROUP_AUTHORIZATION_FAILED",
+    "INVALID_COMMIT_OFFSET_SIZE",
+    "OFFSET_METADATA_TOO_LARGE",
+    "TOPIC_AUTHORIZATION_FAILED",
+    "UNKNOWN_SERVER_ERROR",
+];
+
 #[derive(Debug, Clone, PartialEq)]
 enum Stage {
     /// Waiting for its topics to exist, at most until this time.
@@ -190,10 +200,13 @@ impl StreamThread {
             {
                 // A checkpoint after a failed commit would skip what the task's next owner has written.
                 // Differs from Kafka: `TaskManager` does write one if the last commit of a shutdown fails.
-                let is_refused =
-                    self.consumer.take_commit_failure().is_some_and(|error| error == "REBALANCE_IN_PROGRESS");
-                if !self.consumer.is_lost() && !is_refused {
-                    self.tasks.committed();
+                match self.consumer.take_commit_failure() {
+                    Some(error) if FATAL_COMMIT_ERRORS.contains(&error.as_str()) => {
+                        self.shutdown_reason = Some(ExitReason::fatal(error));
+                        self.handle_lost_tasks(disk, out);
+                    }
+                    None if !self.consumer.is_lost() => self.tasks.committed(),
+                    _ => {}
                 }
                 (self.stage, self.commit_at) =
                     (Stage::Working, self.now + self.application.config.commit_interval);
