@@ -30,6 +30,14 @@ fn a_stuck_transform_has_consumed_none_of_its_uncommitted_input() {
 }
 
 #[test]
+fn a_transaction_that_ends_before_the_coordinators_next_check_commits() {
+    let output = run(&transform("processing = '7500ms'"), 0);
+    assert_has(&output, &["WARNING: the coordinator aborted", "0 at the end"]);
+    // Each attempt meets the check again if it takes as long as the interval between two checks.
+    assert_has(&run(&transform("processing = '10s'"), 1), &["PERMITTED", "never consumed in t/0"]);
+}
+
+#[test]
 fn a_slow_transaction_does_not_explain_skipped_records() {
     let text = transform("slow_record = { at = '15s', takes = '20s' }\nconfig.max.poll.records = 2");
     assert_caught(&text, "C05", "group-reads-all");

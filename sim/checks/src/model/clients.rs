@@ -12,6 +12,10 @@ use engine::trace::{StopKind, TraceEvent, WorldEvent};
 use super::{EventView, Model, Step};
 use crate::GroupSpec;
 
+/// The number of consecutive slow transactions without a commit after which a member counts as stuck. Source:
+/// ours.
+const STUCK_ATTEMPTS: u32 = 3;
+
 /// The state of one client.
 #[derive(Debug, Clone, Default)]
 pub struct Client {
@@ -58,6 +62,8 @@ pub struct Client {
     /// When the client, or its last committed transaction, started. The coordinator last updated the state of the
     /// `transactional.id` no earlier than this.
     transactional_id_used: Instant,
+    /// The number of transactions that the client has begun since its last commit.
+    transaction_attempts: u32,
     /// The records in flight to each partition, oldest first, with the times at which they were sent.
     pending: VecMap<TopicPartition, VecDeque<(Value, Instant)>>,
     /// For each partition, the first and last record of each retry of a batch that may still be in flight.
@@ -219,8 +225,18 @@ impl Model {
     /// Returns a member whose last poll exceeded `max.poll.interval.ms` or `transaction.timeout.ms`, as it
     /// will when the records are delivered again.
     pub fn repeated_slow_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
-        let mut all = group.slow_polls.iter().chain(&group.slow_transactions);
+        let transactions = group.slow_transactions.iter().filter(|slow| self.is_always_aborted(slow));
+        let mut all = group.slow_polls.iter().chain(transactions);
         all.find(|slow| slow.repeats && self.client(slow.host).processing_time >= slow.limit)
+    }
+
+    /// Returns whether a member's slow transactions are not expected to commit. The coordinator looks for
+    /// expired transactions periodically, so one that ends before the next check commits despite its timeout.
+    fn is_always_aborted(&self, slow: &SlowPoll) -> bool {
+        let client = self.client(slow.host);
+        let interval = self.config.settings.nodes.iter().map(|node| node.transaction_abort_interval).min();
+        client.processing_time >= slow.limit + interval.unwrap_or_default()
+            || client.transaction_attempts > STUCK_ATTEMPTS
     }
 
     /// Returns whether a member is processing a poll beyond `max.poll.interval.ms`, and for no longer than the plan
@@ -298,8 +314,12 @@ impl Model {
             HistoryEvent::GroupAssigned { partitions, .. } => {
                 client.unassign(|log| partitions.contains(&self.logs[log].id.partition));
             }
-            HistoryEvent::TransactionBegun => client.transaction_began = event.at,
+            HistoryEvent::TransactionBegun => {
+                client.transaction_began = event.at;
+                client.transaction_attempts += 1;
+            }
             HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
+                client.transaction_attempts = 0;
                 (client.transactional_id_used, client.processing_time) =
                     (client.transaction_began, Duration::ZERO)
             }

@@ -112,13 +112,20 @@ pub fn slow_transaction(member: &PlannedMember, broker: &BrokerConfig) -> Option
         reason: format!("processing one poll took longer than transaction.timeout.ms={}", limit.as_millis()),
         fix: longer_timeout("transaction.timeout.ms", broker.transaction_max_timeout_ms, member),
     };
-    always_exceeds(member, limit).then_some(SlowPoll {
+    (always_exceeds(member, limit) || every_transaction_exceeds(member, limit)).then_some(SlowPoll {
         host: member.host,
         limit,
         awaits_session: false,
         repeats: true,
         setting,
     })
+}
+
+/// Returns whether every transaction lasts longer than this. A transaction is open from the first output record
+/// of a poll to the last, so polls of a single record never do.
+fn every_transaction_exceeds(member: &PlannedMember, limit: Duration) -> bool {
+    let least = member.processing.as_ref().map_or(0, |work| usual_range(&work.time).0);
+    Duration::from_micros(least) > limit && member.config.typed().consumer.max_poll_records != 1
 }
 
 /// Returns whether some records make a poll take this long, also when they are delivered again.
@@ -173,14 +180,12 @@ pub(super) fn invalid_transaction_timeout(
     })
 }
 
-/// Detects processing that outlasts the transaction timeout. The transaction is open from the first output
-/// record to the last, so the coordinator aborts it and the same records are read again indefinitely. Polls
-/// of a single record still succeed.
+/// Detects processing that outlasts the transaction timeout and the coordinator's next check for it, so that the
+/// same records are read again indefinitely.
 fn transaction_timeout_too_short(member: &PlannedMember, broker: &BrokerConfig) -> Option<Misconfiguration> {
     let (least, _) = usual_range(&member.processing.as_ref()?.time);
     let timeout = member.config.typed().producer.transaction_timeout;
-    let is_alone = member.config.typed().consumer.max_poll_records == 1;
-    (Duration::from_micros(least) > timeout && !is_alone).then(|| {
+    every_transaction_exceeds(member, timeout + broker.transaction_abort_interval).then(|| {
         let (limit, work) = (timeout.as_millis(), format_seconds(least));
         let reason =
             format!("transaction.timeout.ms={limit} is less than the processing time per poll ({work}s)");
