@@ -205,8 +205,10 @@ impl StreamThread {
                         self.shutdown_reason = Some(ExitReason::fatal(error));
                         self.handle_lost_tasks(disk, out);
                     }
-                    None if !self.consumer.is_lost() => self.tasks.committed(),
-                    _ => {}
+                    // The offsets of a deleted topic are given up; those of any other failure are sent again.
+                    Some(error) if !error.starts_with("UNKNOWN_TOPIC") => {}
+                    _ if self.consumer.is_lost() => {}
+                    _ => self.tasks.committed(),
                 }
                 (self.stage, self.commit_at) =
                     (Stage::Working, self.now + self.application.config.commit_interval);
