@@ -65,6 +65,8 @@ pub struct NodeConfig {
     pub advertised: Option<Address>,
     /// The id and controller listener address of each voter (`controller.quorum.voters`).
     pub voters: VecMap<NodeId, Address>,
+    /// The client ports of the ZooKeeper servers (`zookeeper.connect`). Empty in KRaft mode.
+    pub zookeeper: Vec<Address>,
     /// The `broker.rack`.
     pub rack: Option<String>,
     /// The initial feature levels by name (`kafka-storage format --feature`). Features not listed start at

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub use uuid::Uuid;
 
 /// A `node.id`. Brokers and controllers share one id space (KIP-500).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub i32);
 
 impl fmt::Display for NodeId {

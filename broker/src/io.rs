@@ -54,6 +54,10 @@ pub enum Listener {
     Replication,
     /// The controller listener, used by voters, observers and brokers.
     Controller,
+    /// A ZooKeeper server's client port.
+    ZooKeeper,
+    /// A ZooKeeper server's port for the other servers. It also carries leader elections.
+    ZooKeeperPeer,
 }
 
 impl Listener {
@@ -63,12 +67,15 @@ impl Listener {
             Listener::Client => 9092,
             Listener::Replication => 9091,
             Listener::Controller => 9093,
+            Listener::ZooKeeper => 2181,
+            Listener::ZooKeeperPeer => 2888,
         }
     }
 
-    /// Returns the listener that uses this port by convention (9091 to 9093), if any.
+    /// Returns the listener that uses this port by convention, if any.
     pub fn from_port(port: u16) -> Option<Listener> {
-        [Listener::Client, Listener::Replication, Listener::Controller].into_iter().find(|l| l.port() == port)
+        use Listener::*;
+        [Client, Replication, Controller, ZooKeeper, ZooKeeperPeer].into_iter().find(|l| l.port() == port)
     }
 }
 

@@ -21,6 +21,8 @@
 //! | [`records`] | schemas and encoding of metadata, group and transaction records |
 //! | [`metadata`] | metadata records and the metadata image built from them |
 //! | [`controller`] | the quorum controller: broker registration, topics, leader election |
+//! | [`zookeeper`] | ZooKeeper's protocol and client |
+//! | [`zk`] | ZooKeeper mode: registration, the ZooKeeper controller and its requests |
 //! | [`coordinator`] | a replicated state machine per partition of an internal topic |
 //! | [`group`] | the group coordinator: membership and committed offsets |
 //! | [`transaction`] | the transaction coordinator: fencing, transaction state, markers |
@@ -80,3 +82,5 @@ pub mod time;
 pub mod trace;
 pub mod transaction;
 pub mod wire;
+pub mod zk;
+pub mod zookeeper;

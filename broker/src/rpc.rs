@@ -49,6 +49,8 @@ pub enum Caller {
     TransactionMarkers,
     /// Assignments of replicas to log directories (`AssignmentsManager`).
     DirAssignments,
+    /// The ZooKeeper controller's requests to brokers (`ControllerChannelManager`).
+    ControllerChannel,
 }
 
 /// A request to another node.

@@ -28,6 +28,7 @@ pub fn node_config(node_id: NodeId) -> NodeConfig {
         host: format!("broker-{node_id}").into(),
         advertised: None,
         voters: VecMap::new(),
+        zookeeper: Vec::new(),
         rack: None,
         features: VecMap::new(),
         broker: BrokerConfig::default(),

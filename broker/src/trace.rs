@@ -541,4 +541,10 @@ pub enum Observation {
     GroupUpgradeFailed { group: Arc<str> },
     /// The coordinator accepted a DeleteGroups request, and is removing the group and its offsets (KIP-229).
     GroupDeleted { group: Arc<str> },
+
+    // ---- ZooKeeper mode ----
+    /// An event of a ZooKeeper server or client.
+    ZooKeeper(crate::zookeeper::ZooKeeperEvent),
+    /// An event of a broker or the controller in ZooKeeper mode.
+    ZkMode(crate::zk::ZkModeEvent),
 }

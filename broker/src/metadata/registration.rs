@@ -15,6 +15,7 @@ pub fn listener_name(listener: Listener) -> &'static str {
         Listener::Client => "CLIENT",
         Listener::Replication => "REPLICATION",
         Listener::Controller => "CONTROLLER",
+        Listener::ZooKeeper | Listener::ZooKeeperPeer => "ZOOKEEPER",
     }
 }
 

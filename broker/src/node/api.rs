@@ -46,8 +46,12 @@ pub(super) fn api_versions(
     version: i16,
     image: Option<&MetadataImage>,
 ) -> ApiVersionsResponse {
-    let offered =
-        wire::SUPPORTED.iter().filter(|&&key| wire::handled_by(listener, key).is_some()).map(|&key| {
+    let offered = wire::SUPPORTED
+        .iter()
+        .filter(|&&key| {
+            wire::handled_by(listener, key).is_some_and(|by| by != wire::Component::ZooKeeperMode)
+        })
+        .map(|&key| {
             let (min, max) = wire::versions(key);
             // Produce v0 is advertised although unsupported: otherwise librdkafka assumes that the broker
             // does not support compression (KAFKA-18659).

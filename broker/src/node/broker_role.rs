@@ -231,7 +231,7 @@ impl BrokerRole {
             Caller::Forward => self.forwarder.handle_result(id, result, out),
             Caller::TransactionVerifications => self.on_verification_result(id, result, now, disk, out),
             Caller::TransactionMarkers => self.transactions.handle_result(id, from, result, now),
-            Caller::Raft => {}
+            Caller::Raft | Caller::ControllerChannel => {}
         }
         self.poll(now, out);
         false

@@ -453,6 +453,7 @@ impl ReplicaManager {
             Caller::AlterPartition => self.on_alter_partition_response(id, result, scope),
             Caller::DirAssignments => self.assignments.on_response(scope.now),
             Caller::Raft
+            | Caller::ControllerChannel
             | Caller::Lifecycle
             | Caller::Forward
             | Caller::TransactionMarkers

@@ -83,18 +83,19 @@ pub(super) fn put_table(message: &impl Field, out: &mut Vec<u8>) {
     out.extend_from_slice(&bytes.finish());
 }
 
-/// Declares two `record!` structs as the request and response of the API with this key, in version 0.
+/// Declares two `record!` structs as the request and response of the API with this key, in one
+/// flexible version.
 macro_rules! api_of_tables {
-    ($key:literal: $request:ident => $response:ident) => {
+    ($key:literal version $version:literal: $request:ident => $response:ident) => {
         impl $crate::wire::body::HasApiKey for $request {
             const KEY: i16 = $key;
         }
-        api_of_tables!($request after header 2);
-        api_of_tables!($response after header 1);
+        api_of_tables!($request version $version after header 2);
+        api_of_tables!($response version $version after header 1);
     };
-    ($message:ident after header $header:literal) => {
+    ($message:ident version $version:literal after header $header:literal) => {
         impl $crate::wire::body::Body for $message {
-            const SUPPORTED_VERSIONS: (i16, i16) = (0, 0);
+            const SUPPORTED_VERSIONS: (i16, i16) = ($version, $version);
 
             fn header(_: i16) -> i16 {
                 $header

@@ -11,6 +11,7 @@
 //! | [`error_response()`] | the response that rejects a whole request |
 //! | `versioned.rs` | embedded messages: the consumer protocol's subscriptions and assignments |
 //! | [`streams`] | the messages of streams groups, which that crate lacks |
+//! | [`control`] | the controller's requests in ZooKeeper mode, which that crate lacks too |
 //! | `body.rs` | a common interface for encoding and decoding all messages |
 //! | `bounded.rs` | protection against large allocations from false lengths |
 //! | `apis!` | the table of APIs: their messages, listeners and handling components |
@@ -19,6 +20,7 @@
 
 mod body;
 mod bounded;
+pub mod control;
 mod error_response;
 mod frame;
 mod operations;
@@ -38,6 +40,10 @@ pub use versioned::{decode_versioned, encode_versioned};
 
 use crate::io::Listener;
 use body::{Body, HasApiKey};
+use control::{
+    ControlledShutdownRequest, ControlledShutdownResponse, LeaderAndIsrRequest, LeaderAndIsrResponse,
+    StopReplicaRequest, StopReplicaResponse, UpdateMetadataRequest, UpdateMetadataResponse,
+};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::Encodable;
 use streams::{
@@ -69,6 +75,8 @@ pub enum Component {
     Quorum,
     /// The active controller.
     Controller,
+    /// A broker in ZooKeeper mode. KRaft nodes do not offer these APIs.
+    ZooKeeperMode,
 }
 
 /// Declares every API: its messages, and the component that handles it on each listener. An API is not
@@ -220,4 +228,8 @@ apis! {
     CreateAcls: CreateAclsRequest => CreateAclsResponse, [Client => Broker];
     DeleteAcls: DeleteAclsRequest => DeleteAclsResponse, [Client => Broker];
     DescribeUserScramCredentials: DescribeUserScramCredentialsRequest => DescribeUserScramCredentialsResponse, [Client => Broker];
+    LeaderAndIsr: LeaderAndIsrRequest => LeaderAndIsrResponse, [Controller => ZooKeeperMode];
+    StopReplica: StopReplicaRequest => StopReplicaResponse, [Controller => ZooKeeperMode];
+    UpdateMetadata: UpdateMetadataRequest => UpdateMetadataResponse, [Controller => ZooKeeperMode];
+    ControlledShutdown: ControlledShutdownRequest => ControlledShutdownResponse, [Controller => ZooKeeperMode];
 }

@@ -7,8 +7,8 @@ use super::body::api_of_tables;
 use crate::collections::VecSet;
 use crate::records::record;
 
-api_of_tables!(88: StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse);
-api_of_tables!(89: StreamsGroupDescribeRequest => StreamsGroupDescribeResponse);
+api_of_tables!(88 version 0: StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse);
+api_of_tables!(89 version 0: StreamsGroupDescribeRequest => StreamsGroupDescribeResponse);
 
 /// A task id: a subtopology id and a partition index.
 pub type Task = (Arc<str>, i32);

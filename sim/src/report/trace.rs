@@ -295,6 +295,8 @@ fn node(data: &Observation) -> (TraceLevel, String) {
                 ),
             )
         }
+        Observation::ZooKeeper(event) => (Info, event.to_string()),
+        Observation::ZkMode(event) => (Info, event.to_string()),
         Observation::GroupDeleted { group } => (Info, format!("deletes group {group} and its offsets")),
         Observation::OffsetForgotten { group, partition } => {
             (Debug, format!("group {group} offset of {partition} removed: the topic was deleted"))

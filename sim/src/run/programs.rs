@@ -90,6 +90,7 @@ pub fn node_program(
             host: Arc::from(planned.name.as_str()),
             advertised,
             voters: voters(plan),
+            zookeeper: Vec::new(),
             rack: planned.rack.clone(),
             features: plan.features.clone().into_iter().collect(),
             broker,

@@ -67,6 +67,7 @@ impl FuzzTarget {
         }
         let target = match self.listener {
             // Vote requests may have moved the leadership. Any voter must handle any frame.
+            Listener::ZooKeeper | Listener::ZooKeeperPeer => unreachable!("not a listener of Kafka"),
             Listener::Controller => self.fixture.cluster.active_controller().unwrap_or(NodeId(0)),
             Listener::Client | Listener::Replication => self.fixture.leader,
         };

@@ -58,6 +58,7 @@ impl Fixture {
     /// Returns the node to which samples for this listener are sent.
     pub fn target(&self, listener: Listener) -> NodeId {
         match listener {
+            Listener::ZooKeeper | Listener::ZooKeeperPeer => unreachable!("not a listener of Kafka"),
             Listener::Controller => self.cluster.active_controller().expect("an active controller"),
             Listener::Client | Listener::Replication => self.leader,
         }
@@ -210,6 +211,7 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
         Listener::Replication => {
             vec![Fetch, ListOffsets, OffsetForLeaderEpoch, AddPartitionsToTxn, WriteTxnMarkers, ApiVersions]
         }
+        Listener::ZooKeeper | Listener::ZooKeeperPeer => Vec::new(),
         Listener::Controller => vec![
             Vote,
             BeginQuorumEpoch,
@@ -254,6 +256,10 @@ pub fn sample(fixture: &Fixture, listener: Listener, api_key: ApiKey, version: i
     match api_key {
         ApiKey::Produce => produce_request(fixture.topic_id, version, -1, batch()),
         ApiKey::Fetch if listener == Listener::Controller => quorum_fetch(version),
+        ApiKey::LeaderAndIsr => wire::control::LeaderAndIsrRequest::default().into(),
+        ApiKey::StopReplica => wire::control::StopReplicaRequest::default().into(),
+        ApiKey::UpdateMetadata => wire::control::UpdateMetadataRequest::default().into(),
+        ApiKey::ControlledShutdown => wire::control::ControlledShutdownRequest::default().into(),
         ApiKey::Fetch => fetch(fixture, listener, version),
         ApiKey::ListOffsets => list_offsets(listener, version),
         ApiKey::Metadata => {

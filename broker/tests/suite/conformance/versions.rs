@@ -14,6 +14,10 @@ use crate::harness::net::{self, init_producer_id};
 /// Returns the first error code in a response.
 pub fn error_of(response: &Response) -> i16 {
     match response {
+        Response::LeaderAndIsr(r) => r.error_code,
+        Response::StopReplica(r) => r.error_code,
+        Response::UpdateMetadata(r) => r.error_code,
+        Response::ControlledShutdown(r) => r.error_code,
         Response::Produce(r) => r.responses[0].partition_responses[0].error_code,
         Response::Fetch(r) if r.responses.is_empty() => r.error_code,
         Response::Fetch(r) => r.responses[0].partitions[0].error_code,
@@ -161,7 +165,9 @@ fn every_api_version_gets_a_response_on_every_listener_that_offers_it() {
             seen.insert(api_key as i16);
         }
     }
-    let supported: BTreeSet<i16> = wire::SUPPORTED.iter().map(|key| *key as i16).collect();
+    let is_kraft =
+        |key: &&ApiKey| wire::handled_by(Listener::Controller, **key) != Some(wire::Component::ZooKeeperMode);
+    let supported: BTreeSet<i16> = wire::SUPPORTED.iter().filter(is_kraft).map(|key| *key as i16).collect();
     assert_eq!(seen, supported, "every API is offered somewhere");
     fixture.assert_healthy();
 }

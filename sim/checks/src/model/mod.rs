@@ -719,6 +719,8 @@ impl Model {
             | Observation::GroupMembers { .. }
             | Observation::GroupEmpty { .. }
             | Observation::GroupDeleted { .. }
+            | Observation::ZooKeeper(_)
+            | Observation::ZkMode(_)
             | Observation::GroupBatchTooLarge { .. }
             | Observation::GroupUpgradeFailed { .. }
             | Observation::HeartbeatInOtherEpoch { .. }

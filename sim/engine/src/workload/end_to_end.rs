@@ -40,6 +40,7 @@ impl Program for NodeProgram {
             voters: (1..=NODES)
                 .map(|id| (NodeId(id), Address::new(host(id), Listener::Controller.port())))
                 .collect(),
+            zookeeper: Vec::new(),
             rack: None,
             features: Default::default(),
             broker: BrokerConfig { session_timeout: Duration::from_secs(3), ..BrokerConfig::default() },

@@ -1,0 +1,13 @@
+//! Apache ZooKeeper's client side: its protocol and a client. It knows nothing about Kafka, which uses it
+//! through [`crate::zk`]. The server is the crate `kafkasim-zookeeper`. Source: ZooKeeper 3.8.4.
+//!
+//! | file | responsibility |
+//! |---|---|
+//! | `protocol.rs` | requests, responses, errors and watch notifications |
+//! | `events.rs` | the events that servers and clients emit for checkers and traces |
+
+mod events;
+mod protocol;
+
+pub use events::{ServerRole, ZooKeeperEvent};
+pub use protocol::*;
