@@ -83,6 +83,16 @@ pub struct NodeConfig {
     pub defects: DefectSet,
 }
 
+impl NodeConfig {
+    /// Returns the Kafka release that this node behaves like.
+    pub fn release(&self) -> crate::release::Release {
+        match self.is_broker && !self.zookeeper.is_empty() {
+            true => crate::release::Release::ZooKeeper,
+            false => crate::release::Release::KRaft,
+        }
+    }
+}
+
 /// Declares a struct of typed settings and a table that describes them, with one row per config. Broker,
 /// topic and client configs are all declared with it.
 ///
@@ -284,6 +294,14 @@ settings! {
         heartbeat_interval: Duration = ms("broker.heartbeat.interval.ms", "2000", "ms", POSITIVE),
         /// Time without a heartbeat after which the controller fences a broker.
         session_timeout: Duration = ms("broker.session.timeout.ms", "9000", "ms", POSITIVE, CONTROLLERS),
+        /// Time without contact after which ZooKeeper expires a broker's session.
+        zookeeper_session_timeout: Duration = ms("zookeeper.session.timeout.ms", "18000", "ms", POSITIVE),
+        /// Number of attempts at a controlled shutdown in ZooKeeper mode.
+        controlled_shutdown_max_retries: i32 = int("controlled.shutdown.max.retries", "3", "count", INT),
+        /// Backoff between two attempts at a controlled shutdown in ZooKeeper mode.
+        controlled_shutdown_retry_backoff: Duration = ms("controlled.shutdown.retry.backoff.ms", "5000", "ms", LONG),
+        /// Share of a broker's preferred partitions that others may lead in ZooKeeper mode before leadership moves back.
+        leader_imbalance_percentage: i32 = int("leader.imbalance.per.broker.percentage", "10", "percent", INT),
         /// How long a candidate waits for votes.
         quorum_election_timeout: Duration = ms("controller.quorum.election.timeout.ms", "1000", "ms", POSITIVE, CONTROLLERS),
         /// How long a voter waits for the leader before it runs for election.

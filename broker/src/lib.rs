@@ -26,6 +26,7 @@
 //! | [`coordinator`] | a replicated state machine per partition of an internal topic |
 //! | [`group`] | the group coordinator: membership and committed offsets |
 //! | [`transaction`] | the transaction coordinator: fencing, transaction state, markers |
+//! | [`release`] | the differences between Kafka 4.4 and 3.9 |
 //! | [`quota`] | produce and fetch quotas |
 //! | [`node`] | routes each input to a component and collects its output |
 //! | [`config`], [`defects`], [`ids`], [`time`], [`rpc`], [`mod@assert`] | shared utilities that depend on no other module |
@@ -75,6 +76,7 @@ pub mod node;
 pub mod quota;
 pub mod raft;
 pub mod records;
+pub mod release;
 pub mod replica;
 pub mod rpc;
 pub mod testing;

@@ -6,13 +6,16 @@
 //! | `task.rs` | runs code that Kafka runs on a thread which blocks on ZooKeeper |
 //! | `handle.rs` | [`Zk`]: the requests that such code makes (`KafkaZkClient`) |
 //! | `znodes.rs` | the paths and contents of Kafka's znodes |
+//! | `entity.rs` | the owners of configs and quotas, and their paths |
 //! | `events.rs` | the events of brokers and the controller, for checkers and traces |
 
+mod entity;
 mod events;
 mod handle;
 mod task;
 pub mod znodes;
 
+pub use entity::Entity;
 pub use events::ZkModeEvent;
 pub use handle::{Zk, ZkResult};
 pub use task::{Shared, Task};
