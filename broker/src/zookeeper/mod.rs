@@ -4,10 +4,16 @@
 //! | file | responsibility |
 //! |---|---|
 //! | `protocol.rs` | requests, responses, errors and watch notifications |
+//! | `jute.rs`, `wire.rs` | their encoding |
+//! | `client.rs` | the client: connection, pings, request queue and watches |
 //! | `events.rs` | the events that servers and clients emit for checkers and traces |
 
+mod client;
 mod events;
+pub mod jute;
 mod protocol;
+pub mod wire;
 
+pub use client::{Client, ClientEvent};
 pub use events::{ServerRole, ZooKeeperEvent};
 pub use protocol::*;

@@ -8,6 +8,8 @@ use bytes::Bytes;
 pub type Zxid = i64;
 /// The id of a session. It is never 0.
 pub type SessionId = i64;
+/// The id of a request within its session.
+pub type Xid = i32;
 /// The number of times that a znode's data has been set.
 pub type Version = i32;
 
