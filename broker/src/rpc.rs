@@ -101,6 +101,8 @@ pub enum Outgoing {
     Disconnect { to: ReplyTo },
     /// Send a request to another node.
     Call(Call),
+    /// Close a caller's connection to another node. Its calls in flight get no result.
+    CloseChannel { caller: Caller, to: NodeId },
     /// Emit an event to observers.
     Event(Observation),
     /// Halt the node after a fatal error (disk failure, inconsistent quorum).

@@ -99,7 +99,7 @@ fn alter_one(
 }
 
 /// Returns the proposed ISR members, each with the broker epoch that the leader sent (-1 if it sent none).
-fn proposed_isr(version: i16, requested: &PartitionData) -> Vec<(NodeId, BrokerEpoch)> {
+pub(crate) fn proposed_isr(version: i16, requested: &PartitionData) -> Vec<(NodeId, BrokerEpoch)> {
     if version >= WITH_BROKER_EPOCHS {
         requested.new_isr_with_epochs.iter().map(|b| (NodeId(b.broker_id.0), b.broker_epoch)).collect()
     } else {

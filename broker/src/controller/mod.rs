@@ -33,13 +33,13 @@
 //! | `not_controller` | the NOT_CONTROLLER response of each API |
 //! | `config_rules.rs` | validation of dynamic configs for each resource type |
 
-mod alter_partition;
+pub(crate) mod alter_partition;
 mod brokers;
 mod client_quotas;
 mod config_rules;
 mod configs;
 mod deferred;
-mod elect_leaders;
+pub(crate) mod elect_leaders;
 mod elections;
 mod elr;
 mod events;
@@ -52,7 +52,7 @@ mod placement;
 mod preferred;
 mod producer_ids;
 mod quorum_controller;
-mod reassignment;
+pub(crate) mod reassignment;
 mod sessions;
 mod term;
 mod topic_rules;

@@ -30,13 +30,13 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
 /// A partition's replicas, and which of them a reassignment is adding or removing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Assignment {
+pub(crate) struct Assignment {
     /// All replicas, with the preferred leader first.
-    pub(super) replicas: Vec<NodeId>,
+    pub(crate) replicas: Vec<NodeId>,
     /// The replicas that a reassignment is adding.
-    pub(super) adding: Vec<NodeId>,
+    pub(crate) adding: Vec<NodeId>,
     /// The replicas that a reassignment is removing.
-    pub(super) removing: Vec<NodeId>,
+    pub(crate) removing: Vec<NodeId>,
 }
 
 impl Assignment {
@@ -50,8 +50,13 @@ impl Assignment {
     }
 
     /// Returns an assignment with no reassignment in progress.
-    pub(super) fn stable(replicas: Vec<NodeId>) -> Self {
+    pub(crate) fn stable(replicas: Vec<NodeId>) -> Self {
         Assignment { replicas, adding: Vec::new(), removing: Vec::new() }
+    }
+
+    /// Returns whether a reassignment is in progress.
+    pub(crate) fn is_reassigning(&self) -> bool {
+        !self.adding.is_empty() || !self.removing.is_empty()
     }
 
     /// Returns the intermediate assignment of a reassignment to `target`: the target replicas, then those
@@ -95,7 +100,7 @@ impl Assignment {
 /// replica that is out of sync does not delay completion. Source:
 /// `PartitionReassignmentReplicas.maybeCompleteReassignment`.
 pub(super) fn try_complete(assignment: &Assignment, isr: &[NodeId]) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
-    if assignment.adding.is_empty() && assignment.removing.is_empty() {
+    if !assignment.is_reassigning() {
         return None;
     }
     let staying = |list: &[NodeId]| -> Vec<NodeId> {
@@ -252,7 +257,7 @@ pub(super) fn list_reassignments(
                 only.is_none_or(|only| only.contains(number))
                     && !(p.adding.is_empty() && p.removing.is_empty())
             })
-            .map(|(number, p)| ongoing(*number, p))
+            .map(|(number, p)| ongoing(*number, &Assignment::of(p)))
             .collect();
         let name = TopicName(StrBytes::from_string(topic.name.to_string()));
         let result = OngoingTopicReassignment::default().with_name(name).with_partitions(partitions);
@@ -271,13 +276,14 @@ pub(super) fn list_reassignments(
     ControllerResult { records: Vec::new(), response: response.into() }
 }
 
-fn ongoing(number: i32, partition: &PartitionRegistration) -> OngoingPartitionReassignment {
+/// Describes a partition's reassignment for ListPartitionReassignments.
+pub(crate) fn ongoing(number: i32, assignment: &Assignment) -> OngoingPartitionReassignment {
     let ids = |nodes: &[NodeId]| nodes.iter().map(|n| BrokerId(n.0)).collect();
     OngoingPartitionReassignment::default()
         .with_partition_index(number)
-        .with_replicas(ids(&partition.replicas))
-        .with_adding_replicas(ids(&partition.adding))
-        .with_removing_replicas(ids(&partition.removing))
+        .with_replicas(ids(&assignment.replicas))
+        .with_adding_replicas(ids(&assignment.adding))
+        .with_removing_replicas(ids(&assignment.removing))
 }
 
 #[cfg(test)]

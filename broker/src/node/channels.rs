@@ -185,6 +185,11 @@ impl Channels {
         completed
     }
 
+    /// Closes a caller's connection to a peer, and forgets its in-flight calls.
+    pub fn abandon(&mut self, caller: Caller, to: NodeId, out: &mut Effects) {
+        self.close((caller, to), CallError::Disconnected, out);
+    }
+
     /// Returns when the first in-flight call times out.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.next_deadline()

@@ -330,6 +330,7 @@ impl Node {
                     self.finish_calls(vec![failed], now, disk);
                 }
             }
+            Outgoing::CloseChannel { caller, to } => self.channels.abandon(caller, to, out),
             Outgoing::LogDirFailed { log_dir, reason } => {
                 if let Some(broker) = &mut self.broker {
                     broker.with_replica(now, disk, &mut self.outbox, |replica, scope| {

@@ -7,14 +7,17 @@
 //! | `handle.rs` | [`Zk`]: the requests that such code makes (`KafkaZkClient`) |
 //! | `znodes.rs` | the paths and contents of Kafka's znodes |
 //! | `entity.rs` | the owners of configs and quotas, and their paths |
+//! | `controller/` | [`ZkController`]: the controller election, and the controller |
 //! | `events.rs` | the events of brokers and the controller, for checkers and traces |
 
+mod controller;
 mod entity;
 mod events;
 mod handle;
 mod task;
 pub mod znodes;
 
+pub use controller::ZkController;
 pub use entity::Entity;
 pub use events::ZkModeEvent;
 pub use handle::{Zk, ZkResult};
