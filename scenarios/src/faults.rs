@@ -50,6 +50,11 @@ pub fn fence(target: Target) -> FaultAction {
     FaultAction::Fence { target, bind: None }
 }
 
+/// Ends the ZooKeeper sessions of brokers at once.
+pub fn expire_session(target: Target) -> FaultAction {
+    FaultAction::ExpireSession { target }
+}
+
 /// Withholds metadata updates from brokers.
 pub fn metadata_lag(target: Target) -> FaultAction {
     FaultAction::MetadataLag { target, bind: None }

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use crate::catalogue::{Configs, Section};
 use crate::diagnostic::Diagnostic;
-use crate::model::{ConfigMap, Stream};
+use crate::model::{ConfigMap, Coordination, Stream};
 
 /// The scenario language. This crate defines its grammar, and the simulator supplies the names in it.
 ///
@@ -40,6 +40,10 @@ pub struct Language {
     pub features: Vec<(&'static str, RangeInclusive<i16>)>,
     /// Kafka's configs, and which of them have an effect.
     pub configs: Configs,
+    /// The broker configs that one kind of cluster lacks: the kind, the name, and what applies instead.
+    pub missing_configs: Vec<(Coordination, &'static str, &'static str)>,
+    /// The feature levels of ZooKeeper mode, which cannot be changed.
+    pub zookeeper_features: &'static [(&'static str, i16)],
     /// The function that compiles the `sql` of a `[[stream]]`.
     pub sql: SqlReader,
     /// An additional validation of config tables, beyond the type of each value.

@@ -100,6 +100,9 @@ fn action(action: &FaultAction) -> String {
         | FaultAction::Shutdown { target, .. }
         | FaultAction::Pause { target, .. }
         | FaultAction::MetadataLag { target, .. }
+        | FaultAction::ExpireSession { target }
+        | FaultAction::BackupZookeeper { target }
+        | FaultAction::RestoreZookeeper { target }
         | FaultAction::Fence { target, .. }
         | FaultAction::Reset { scope: LinkScope::Node { target } }
         | FaultAction::HalfOpen { scope: LinkScope::Node { target } } => match action.binding() {

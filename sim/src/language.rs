@@ -8,10 +8,11 @@ use broker::config::{
 };
 use broker::defects::Defect;
 use broker::metadata::{FEATURES, KRAFT_VERSION};
+use broker::release::Release;
 use broker::wire::ApiKey;
 use reports::model::{Anomaly, CauseKind};
 use scenarios::catalogue::{ConfigKind, ConfigSpec, Configs, Effect, Section};
-use scenarios::model::{ConfigMap, Message, Span, Stream};
+use scenarios::model::{ConfigMap, Coordination, Message, Span, Stream};
 use scenarios::{CheckName, ConfigRule, DefectName, Diagnostic, Language, Partitions, SqlReader};
 use streams::sql::{SqlError, compile};
 use streams::topology::Topology;
@@ -55,6 +56,8 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
         .chain([&KRAFT_VERSION])
         .map(|feature| (feature.name, feature.supported.min..=feature.supported.max))
         .collect(),
+    missing_configs: missing_configs(),
+    zookeeper_features: Release::ZooKeeper.fixed_features(),
     config_rule: Some(ConfigRule(config_rule)),
     configs: Configs::new(
         [
@@ -74,6 +77,15 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
         .chain(documented()),
     ),
 });
+
+/// Returns the broker configs that each kind of cluster lacks, with the reason.
+fn missing_configs() -> Vec<(Coordination, &'static str, &'static str)> {
+    let modelled = BrokerConfig::ROWS.iter().map(|row| row.name);
+    let names = modelled.chain(ConfigDef::all("broker").map(|known| known.name));
+    let kinds = [(Coordination::Kraft, Release::KRaft), (Coordination::Zookeeper, Release::ZooKeeper)];
+    let of = |name| kinds.map(|(kind, release)| Some((kind, name, release.lacks_config(name)?)));
+    names.flat_map(of).flatten().collect()
+}
 
 /// Returns the requests of an API, as a kind of message that a fault can hold or drop.
 pub fn request(api: ApiKey) -> Message {

@@ -4,9 +4,6 @@
 use super::Section::{self, Broker, Consumer, Producer, Stream, Topic, Transform};
 use super::{ConfigKind, ConfigSpec, Effect};
 
-const NON_NEGATIVE_INT: ConfigKind = ConfigKind::Int { min: 0, max: i32::MAX as i64 };
-const NON_NEGATIVE_LONG: ConfigKind = ConfigKind::Int { min: 0, max: i64::MAX };
-
 const STORED_CODECS: ConfigKind =
     ConfigKind::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]);
 const PROTOCOLS: ConfigKind = ConfigKind::OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]);
@@ -64,22 +61,6 @@ pub(super) const LANGUAGE_CONFIGS: &[(Section, ConfigSpec)] = &[
         "none",
         "Compression of stored batches.",
     ),
-    no_effect(
-        Broker,
-        "controlled.shutdown.max.retries",
-        "3",
-        NON_NEGATIVE_INT,
-        "count",
-        "Attempts at a controlled shutdown.",
-    ),
-    no_effect(
-        Broker,
-        "controlled.shutdown.retry.backoff.ms",
-        "5000",
-        NON_NEGATIVE_LONG,
-        "ms",
-        "Pause between two attempts.",
-    ),
     layout(Broker, "controller.listener.names", "[network]"),
     layout(Broker, "controller.quorum.bootstrap.servers", "[cluster] controllers"),
     layout(Broker, "controller.quorum.voters", "[cluster] controllers"),
@@ -90,14 +71,6 @@ pub(super) const LANGUAGE_CONFIGS: &[(Section, ConfigSpec)] = &[
         ConfigKind::Bool,
         "none",
         "Eligible leader replicas (KIP-966).",
-    ),
-    no_effect(
-        Broker,
-        "leader.imbalance.per.broker.percentage",
-        "10",
-        NON_NEGATIVE_INT,
-        "percent",
-        "Removed with ZooKeeper: leadership always returns to the preferred replica.",
     ),
     layout(Broker, "listeners", "[network]"),
     layout(Broker, "metadata.log.dir", "the first of log.dirs"),
@@ -111,6 +84,7 @@ pub(super) const LANGUAGE_CONFIGS: &[(Section, ConfigSpec)] = &[
         "none",
         "Protocol of broker traffic.",
     ),
+    layout(Broker, "zookeeper.connect", "[cluster] coordination"),
     no_effect(Topic, "compression.type", "producer", STORED_CODECS, "none", "Compression of stored batches."),
     no_effect(
         Producer,

@@ -63,6 +63,12 @@ pub enum FaultAction {
     MetadataLag { target: Target, bind: Option<String> },
     /// `fence = "TARGET"` or `{ target, as }`: blocks only the heartbeats of these brokers.
     Fence { target: Target, bind: Option<String> },
+    /// `expire_session = "TARGET"`: ZooKeeper ends the sessions of these brokers at once.
+    ExpireSession { target: Target },
+    /// `backup_zookeeper = "TARGET"`: copies the data directories of these ZooKeeper servers.
+    BackupZookeeper { target: Target },
+    /// `restore_zookeeper = "TARGET"`: restarts these ZooKeeper servers from their last copies.
+    RestoreZookeeper { target: Target },
     /// `disk = { target, mode, delay, bytes, as }`: a disk failure.
     Disk(DiskFault),
     /// `clock = { target, jump, drift, freeze, as }`: a clock fault.
@@ -199,6 +205,24 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
         "Action: a clock jumps, drifts or freezes.",
         |walk, node| walk.table(node, &CLOCK_FAULT).map(FaultAction::Clock),
     ),
+    action(
+        "expire_session",
+        Kind::Target,
+        "Action: the ZooKeeper sessions of brokers expire at once.",
+        |walk, node| walk.target(node).map(|target| FaultAction::ExpireSession { target }),
+    ),
+    action(
+        "backup_zookeeper",
+        Kind::Target,
+        "Action: the data directories of ZooKeeper servers are copied.",
+        |walk, node| walk.target(node).map(|target| FaultAction::BackupZookeeper { target }),
+    ),
+    action(
+        "restore_zookeeper",
+        Kind::Target,
+        "Action: ZooKeeper servers restart from the copies that `backup_zookeeper` made.",
+        |walk, node| walk.target(node).map(|target| FaultAction::RestoreZookeeper { target }),
+    ),
     not_yet("kill_client"),
     not_yet("pause_client"),
 ];
@@ -280,7 +304,8 @@ table! {
 }
 
 pub(crate) const DIRECTIONS: &[&str] = &["inbound", "outbound"];
-pub(crate) const LINKS: &[&str] = &["all", "replication", "controller", "client", "new", "group"];
+pub(crate) const LINKS: &[&str] =
+    &["all", "replication", "controller", "zookeeper", "client", "new", "group"];
 
 /// The keys of `partition = { ... }`.
 pub(crate) static PARTITION: TableSpec = TableSpec {
@@ -367,6 +392,9 @@ impl FaultAction {
             FaultAction::Error(_) => "error",
             FaultAction::MetadataLag { .. } => "metadata_lag",
             FaultAction::Fence { .. } => "fence",
+            FaultAction::ExpireSession { .. } => "expire_session",
+            FaultAction::BackupZookeeper { .. } => "backup_zookeeper",
+            FaultAction::RestoreZookeeper { .. } => "restore_zookeeper",
             FaultAction::Disk(_) => "disk",
             FaultAction::Clock(_) => "clock",
             FaultAction::Heal { .. } => "heal",
@@ -385,6 +413,9 @@ impl FaultAction {
             | FaultAction::Disk(DiskFault { target, .. })
             | FaultAction::Clock(ClockFault { target, .. })
             | FaultAction::MetadataLag { target, .. }
+            | FaultAction::ExpireSession { target }
+            | FaultAction::BackupZookeeper { target }
+            | FaultAction::RestoreZookeeper { target }
             | FaultAction::Fence { target, .. } => vec![target],
             FaultAction::Error(error) => error.from.iter().chain(&error.to).collect(),
             FaultAction::Hold { what, .. } | FaultAction::Drop { what, .. } => {
@@ -424,6 +455,9 @@ impl FaultAction {
             | FaultAction::Disk(DiskFault { target, .. })
             | FaultAction::Clock(ClockFault { target, .. })
             | FaultAction::MetadataLag { target, .. }
+            | FaultAction::ExpireSession { target }
+            | FaultAction::BackupZookeeper { target }
+            | FaultAction::RestoreZookeeper { target }
             | FaultAction::Fence { target, .. } => Some(target),
             FaultAction::Partition { .. }
             | FaultAction::Link { .. }
@@ -445,6 +479,9 @@ impl FaultAction {
             | FaultAction::Reset { .. }
             | FaultAction::HalfOpen { .. }
             | FaultAction::Heal { .. }
+            | FaultAction::ExpireSession { .. }
+            | FaultAction::BackupZookeeper { .. }
+            | FaultAction::RestoreZookeeper { .. }
             | FaultAction::Operate { .. } => false,
             FaultAction::Clock(clock) => clock.speed().is_some(),
             _ => true,
@@ -466,6 +503,9 @@ impl FaultAction {
             | FaultAction::Fence { bind, .. } => bind.as_deref(),
             FaultAction::Restart { .. }
             | FaultAction::RollingRestart { .. }
+            | FaultAction::ExpireSession { .. }
+            | FaultAction::BackupZookeeper { .. }
+            | FaultAction::RestoreZookeeper { .. }
             | FaultAction::Link { .. }
             | FaultAction::Error(_)
             | FaultAction::Reset { .. }
@@ -552,7 +592,10 @@ pub enum Links {
     /// Fetches of followers from leaders.
     Replication,
     /// Traffic from brokers to controllers and among voters: heartbeats, AlterPartition and the metadata log.
+    /// In ZooKeeper mode: the traffic between the controller and brokers, and that of `Zookeeper`.
     Controller,
+    /// Traffic from brokers to ZooKeeper servers and among the servers.
+    Zookeeper,
     /// Traffic between clients and brokers.
     Client,
     /// New connections, which fail at once as after a DNS error. Open connections keep working.

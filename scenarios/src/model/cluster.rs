@@ -20,6 +20,10 @@ table! {
     CLUSTER "[cluster]" => struct Cluster or Default {
         /// Number of brokers.
         brokers: Value<u32> = int_draw(1, NODES_MAX) as IntDraw, "3", Value::Fixed(3);
+        /// Where the metadata is kept: in a KRaft quorum (Kafka 4.4), or in ZooKeeper (Kafka 3.9).
+        coordination: Coordination = one_of(COORDINATIONS) as Word(COORDINATIONS), "kraft", Coordination::Kraft;
+        /// Number of ZooKeeper servers, with `coordination = "zookeeper"`.
+        zookeepers: Option<Value<u32>> = int_draw(1, NODES_MAX) as IntDraw, "controllers, or 3";
         /// Number of controllers.
         /// They are voters. `None` means [`default_controller_count`] of the sampled number of brokers.
         controllers: Option<Value<u32>> = int_draw(1, NODES_MAX) as IntDraw, "min(3, brokers)";
@@ -41,6 +45,26 @@ table! {
         /// Number of extra dedicated controllers, numbered last, that start as observers.
         observers: Value<u32> = int_draw(0, NODES_MAX) as IntDraw, "0", Value::Fixed(0);
     }
+}
+
+impl Cluster {
+    /// Returns the number of ZooKeeper servers; `None` with KRaft.
+    pub fn zookeeper_count(&self) -> Option<&Value<u32>> {
+        let count = self.zookeepers.as_ref().or(self.controllers.as_ref()).unwrap_or(&Value::Fixed(3));
+        (self.coordination == Coordination::Zookeeper).then_some(count)
+    }
+}
+
+const COORDINATIONS: &[&str] = &["kraft", "zookeeper"];
+
+/// The system that keeps a cluster's metadata.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Coordination {
+    /// A quorum of controllers (KIP-500).
+    Kraft,
+    /// A ZooKeeper ensemble, in which the brokers elect one of themselves as controller.
+    Zookeeper,
 }
 
 /// Returns the default number of controllers: `min(3, brokers)`.

@@ -54,8 +54,8 @@ pub use client::{
     SlowRecord, Timestamps, Transform, client_id,
 };
 pub use cluster::{
-    BrokerOverride, Cluster, ConfigMap, Disk, MachineProfile, Mode, Network, NetworkLink, Topic,
-    default_controller_count,
+    BrokerOverride, Cluster, ConfigMap, Coordination, Disk, MachineProfile, Mode, Network, NetworkLink,
+    Topic, default_controller_count,
 };
 pub use condition::{Compare, Condition, Measure, NodeState, Operand};
 pub use data::Data;

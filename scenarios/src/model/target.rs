@@ -11,8 +11,14 @@ use serde::{Deserialize, Serialize};
 pub enum Target {
     /// `broker(2)`: one broker.
     Broker(u32),
-    /// `controller(0)`: one controller.
+    /// `controller(0)`: one controller, or in ZooKeeper mode one ZooKeeper server.
     Controller(u32),
+    /// `zookeeper(0)`: one ZooKeeper server.
+    Zookeeper(u32),
+    /// `zookeepers` (also `zookeeper`): all ZooKeeper servers.
+    Zookeepers,
+    /// `zookeeper_leader`: the leader of the ZooKeeper ensemble; empty while there is none.
+    ZookeeperLeader,
     /// `client(p-1)`: one client, by name.
     Client(String),
     /// `rack(a)`: the brokers of a rack.
@@ -29,7 +35,8 @@ pub enum Target {
     Replica(PartitionRef, u32),
     /// `preferred_leader(orders/0)`: the first replica of the assignment.
     PreferredLeader(PartitionRef),
-    /// `active_controller`: the leader of the metadata quorum; empty while there is none.
+    /// `active_controller`: the leader of the metadata quorum, or in ZooKeeper mode the broker that is
+    /// controller; empty while there is none.
     ActiveController,
     /// `members(billing)`: the clients of a group, whether or not they have currently joined it.
     Members(String),
@@ -40,7 +47,7 @@ pub enum Target {
     TransactionCoordinator(String),
     /// `brokers` (also `broker`): all brokers.
     Brokers,
-    /// `controllers` (also `controller`): all controllers.
+    /// `controllers` (also `controller`): all controllers, or in ZooKeeper mode all ZooKeeper servers.
     Controllers,
     /// `clients` (also `client`): all clients.
     Clients,
@@ -103,6 +110,7 @@ impl Target {
                 && !matches!(
                     target,
                     Target::ActiveController
+                        | Target::ZookeeperLeader
                         | Target::Coordinator(_)
                         | Target::TransactionCoordinator(_)
                         | Target::Random { .. }
@@ -134,6 +142,9 @@ impl fmt::Display for Target {
         match self {
             Target::Broker(id) => write!(f, "broker({id})"),
             Target::Controller(id) => write!(f, "controller({id})"),
+            Target::Zookeeper(id) => write!(f, "zookeeper({id})"),
+            Target::Zookeepers => write!(f, "zookeepers"),
+            Target::ZookeeperLeader => write!(f, "zookeeper_leader"),
             Target::Client(name) => write!(f, "client({name})"),
             Target::Rack(name) => write!(f, "rack({name})"),
             Target::Leader(p) => write!(f, "leader({p})"),

@@ -22,6 +22,7 @@ pub(crate) enum Reference {
     Topic(String),
     Broker(u32),
     Controller(u32),
+    Zookeeper(u32),
     Client(String),
     ClientId(String),
     Rack(String),

@@ -22,6 +22,9 @@ pub(crate) const TARGETS: &[&str] = &[
     "brokers",
     "controllers",
     "clients",
+    "zookeeper",
+    "zookeepers",
+    "zookeeper_leader",
     "random",
 ];
 
@@ -84,6 +87,10 @@ fn atom(scanner: &mut Scanner<'_>) -> Parsed<Target> {
         "controllers" => return Ok(Target::Controllers),
         "clients" => return Ok(Target::Clients),
         "active_controller" => return Ok(Target::ActiveController),
+        "zookeepers" | "zookeeper_leader" | "zookeeper" if !has_arguments => {
+            scanner.add_reference(Reference::Zookeeper(0), range);
+            return Ok(if word == "zookeeper_leader" { Target::ZookeeperLeader } else { Target::Zookeepers });
+        }
         // The singular without an id means all of them, as in `random(broker)`.
         "broker" if !has_arguments => return Ok(Target::Brokers),
         "controller" if !has_arguments => return Ok(Target::Controllers),
@@ -108,6 +115,11 @@ fn call(scanner: &mut Scanner<'_>, word: &str) -> Parsed<Target> {
             let (id, range) = scanner.number("a controller id")?;
             scanner.add_reference(Reference::Controller(id), range);
             Target::Controller(id)
+        }
+        "zookeeper" => {
+            let (id, range) = scanner.number("a server id")?;
+            scanner.add_reference(Reference::Zookeeper(id), range);
+            Target::Zookeeper(id)
         }
         "client" => {
             let (name, range) = scanner.name("a client name such as `p-0`")?;
@@ -188,6 +200,7 @@ mod tests {
             "random(isr_follower(orders/0))",
             "random(2, brokers - leader(orders/0))",
             "brokers - (broker(0) + $victim)",
+            "zookeepers - (zookeeper(1) + zookeeper_leader)",
             "brokers & rack(a)",
         ] {
             let mut scanner = Scanner::new(text);

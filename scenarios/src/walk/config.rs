@@ -61,6 +61,7 @@ impl Walk<'_> {
             }
             seen.push((name, *span));
             if let Some(value) = self.config_value(section, name, *span, node) {
+                self.configs.push((section, name.clone(), value.clone(), *span));
                 configs.insert(name.clone(), value);
             }
         }

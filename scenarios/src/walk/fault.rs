@@ -33,6 +33,9 @@ impl Walk<'_> {
                 FaultAction::Restart { .. }
                     | FaultAction::RollingRestart { .. }
                     | FaultAction::Heal { .. }
+                    | FaultAction::ExpireSession { .. }
+                    | FaultAction::BackupZookeeper { .. }
+                    | FaultAction::RestoreZookeeper { .. }
                     | FaultAction::Operate { .. }
                     | FaultAction::Clock(ClockFault { drift: None, freeze: false, .. })
             )

@@ -161,6 +161,9 @@ fn max_hosts(target: &Target, scenario: &Scenario) -> u64 {
         Target::Union(a, b) => of(a) + of(b),
         Target::Minus(all, _) | Target::Intersection(all, _) | Target::Random { of: all, .. } => of(all),
         Target::Bound(_) => of(&(Target::nodes() + Target::Clients)),
+        Target::Controllers | Target::Zookeepers if cluster.zookeeper_count().is_some() => {
+            cluster.zookeeper_count().map_or(0, most)
+        }
         Target::Controllers => cluster.controllers.as_ref().map_or(3, most) + most(&cluster.observers),
         Target::Clients | Target::Members(_) => {
             let declared =

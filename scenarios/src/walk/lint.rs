@@ -7,8 +7,8 @@ use super::{Walk, fault::longest};
 use crate::catalogue::{ConfigRole, Section};
 use crate::diagnostic::Diagnostic;
 use crate::model::{
-    Compare, Condition, Consumer, CrashMode, DiskFault, DiskMode, ExpectedVerdict, Fault, FaultAction, Links,
-    Measure, Micros, Mode, Operation, RollingMode, Scenario, Target, Topic, Trigger,
+    Compare, Condition, Consumer, Coordination, CrashMode, DiskFault, DiskMode, ExpectedVerdict, Fault,
+    FaultAction, Links, Measure, Micros, Mode, Operation, RollingMode, Scenario, Target, Topic, Trigger,
 };
 use crate::syntax::tree::{Node, Table};
 
@@ -75,8 +75,7 @@ impl Walk<'_> {
             ConfigRole::Controllers => (&scenario.controller_config, &scenario.broker_config),
             ConfigRole::Brokers | ConfigRole::Both => (&scenario.broker_config, &scenario.controller_config),
         };
-        let may_be_combined = scenario.cluster.mode.literals().iter().any(|mode| **mode != Mode::Isolated);
-        own.get(name).or_else(|| other.get(name).filter(|_| may_be_combined)).map(String::as_str)
+        own.get(name).or_else(|| other.get(name).filter(|_| may_be_combined(scenario))).map(String::as_str)
     }
 
     /// Returns a millisecond config's value on the nodes that use it, or else its default.
@@ -86,12 +85,22 @@ impl Walk<'_> {
     }
 }
 
+/// Returns whether a broker may also be a controller, as every broker may in ZooKeeper mode.
+fn may_be_combined(scenario: &Scenario) -> bool {
+    scenario.cluster.coordination == Coordination::Zookeeper
+        || scenario.cluster.mode.literals().iter().any(|mode| **mode != Mode::Isolated)
+}
+
 fn crash_shorter_than_session(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
-    let session = walk.node_ms(scenario, "broker.session.timeout.ms");
+    let name = match scenario.cluster.coordination {
+        Coordination::Kraft => "broker.session.timeout.ms",
+        Coordination::Zookeeper => "zookeeper.session.timeout.ms",
+    };
+    let session = walk.node_ms(scenario, name);
     let is_crash =
         matches!(&fault.action, FaultAction::Crash { target, .. } if !has_no_broker_session(target));
     if is_crash && fault.duration.is_some() && longest(&fault.duration) < session {
-        let message = format!("this crash is shorter than broker.session.timeout.ms ({session})");
+        let message = format!("this crash is shorter than {name} ({session})");
         let finding =
             Diagnostic::warning("scn::crash_shorter_than_session", message).at(fault.action_span, "");
         walk.report(
@@ -105,6 +114,7 @@ fn crash_shorter_than_session(walk: &mut Walk<'_>, scenario: &Scenario, fault: &
 fn has_no_broker_session(target: &Target) -> bool {
     match target {
         Target::Controller(_) | Target::Controllers | Target::ActiveController => true,
+        Target::Zookeeper(_) | Target::Zookeepers | Target::ZookeeperLeader => true,
         Target::Client(_) | Target::Clients | Target::Members(_) => true,
         Target::Random { of, .. } => has_no_broker_session(of),
         Target::Union(a, b) => has_no_broker_session(a) && has_no_broker_session(b),
@@ -199,7 +209,9 @@ const MIN_ISR: &str = "min.insync.replicas";
 fn has_cluster_min_isr(scenario: &Scenario) -> bool {
     let level = scenario.cluster.features.get("eligible.leader.replicas.version");
     let may_be_isolated = scenario.cluster.mode.literals().iter().any(|mode| **mode == Mode::Isolated);
-    may_be_isolated && level.is_none_or(|level| *level > 0)
+    may_be_isolated
+        && level.is_none_or(|level| *level > 0)
+        && scenario.cluster.coordination == Coordination::Kraft
 }
 
 fn min_isr_in_brokers_files(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
@@ -267,7 +279,7 @@ fn internal_topic_rf_above_brokers(walk: &mut Walk<'_>, scenario: &Scenario, roo
 /// Warns about configs set for a role that does not use them. If controllers may share a process with
 /// brokers, both tables apply to both roles.
 fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
-    if scenario.cluster.mode.literals().iter().any(|mode| **mode != Mode::Isolated) {
+    if may_be_combined(scenario) {
         return;
     }
     for (table, other, other_role) in

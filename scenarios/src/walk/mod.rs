@@ -14,6 +14,7 @@
 //! | `params.rs` | `"${x}"`, which is substituted first |
 //! | `config.rs` | tables of Kafka configs |
 //! | `cluster.rs` | cluster and topics |
+//! | `coordination.rs` | nothing: it refuses what KRaft or ZooKeeper mode lacks |
 //! | `client.rs` | producers, consumers, groups |
 //! | `librdkafka.rs` | the configs of librdkafka clients |
 //! | `deployment.rs` | groups of several tables, and rolling updates |
@@ -35,6 +36,7 @@ mod chaos;
 mod client;
 mod cluster;
 mod config;
+mod coordination;
 mod deployment;
 mod distribution;
 mod expression;
@@ -78,6 +80,8 @@ pub(crate) struct Walk<'a> {
     /// The configs that have no effect in the simulation, each as `section: name`.
     pub unmodelled_configs: BTreeSet<String>,
     references: Vec<(Reference, Span)>,
+    /// The section, name, value and span of every valid config.
+    configs: Vec<(Section, String, String, Span)>,
     /// Whether some `sql` has errors, so that the set of topics is unknown.
     has_invalid_sql: bool,
 }
@@ -90,6 +94,7 @@ impl<'a> Walk<'a> {
             findings: Vec::new(),
             unmodelled_configs: BTreeSet::new(),
             references: Vec::new(),
+            configs: Vec::new(),
             has_invalid_sql: false,
         }
     }

@@ -110,7 +110,8 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let upper_bound = |count: &Value<u32>| count.max().unwrap_or(0);
     let cluster = &scenario.cluster;
     let controllers = cluster.controllers.as_ref().map_or(upper_bound(&cluster.brokers).min(3), upper_bound);
-    let controllers = controllers + upper_bound(&cluster.observers);
+    let zookeepers = cluster.zookeeper_count().map(upper_bound);
+    let controllers = zookeepers.unwrap_or(controllers + upper_bound(&cluster.observers));
     let brokers = upper_bound(&cluster.brokers) + upper_bound(&cluster.standby);
     let created = scenario.stream_topics.keys().filter(|name| scenario.topic(name).is_none());
     let topics: Vec<&str> =
@@ -173,6 +174,7 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
                     format!("there is no controller {id}: controllers are numbered from 0 to {last}");
                 walk.report(Diagnostic::error("scn::unknown_node", message).at(span, ""));
             }
+            Reference::Zookeeper(id) => super::coordination::check_server(walk, *id, zookeepers, span),
             Reference::Client(name)
                 if !clients.iter().any(|(table, count)| is_client(name, table, *count)) =>
             {
@@ -384,7 +386,8 @@ fn sizes(walk: &mut Walk<'_>, scenario: &Scenario) {
     }
     let is_combined = scenario.cluster.mode.literals().contains(&&crate::model::Mode::Combined);
     let controllers = scenario.cluster.controllers.as_ref().and_then(Value::min).unwrap_or(0);
-    if is_combined && scenario.cluster.mode.fixed().is_some() && controllers > brokers {
+    let is_kraft = scenario.cluster.zookeeper_count().is_none();
+    if is_kraft && is_combined && scenario.cluster.mode.fixed().is_some() && controllers > brokers {
         let message = format!(
             "combined mode runs controllers on the {brokers} brokers, so there cannot be {controllers} controllers"
         );

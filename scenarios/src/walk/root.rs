@@ -1,6 +1,6 @@
 //! Parsing of the top level of a scenario file.
 
-use super::{Walk, length, lint, names, params};
+use super::{Walk, coordination, length, lint, names, params};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{
     BROKER, Broker, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
@@ -90,6 +90,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
     };
     length::fit(&mut scenario, fields.node("time_limit").and_then(|node| walk.duration(node)));
     names::check(walk, &scenario, table);
+    coordination::check(walk, &scenario, table);
     walk.check_time_limit(&scenario);
     walk.check_heartbeat_interval(&scenario, table);
     lint::check(walk, &scenario, table);

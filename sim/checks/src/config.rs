@@ -9,7 +9,7 @@ use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::metadata::STREAMS_VERSION;
 use broker::time::Duration;
 use engine::history::{Acks, UNCOUNTED_ERRORS, Value, error_name};
-use engine::plan::{HostId, HostKind, KeyHash, Misconfiguration, PlannedTransactions};
+use engine::plan::{HostId, HostKind, KeyHash, MetadataQuorum, Misconfiguration, PlannedTransactions};
 use engine::trace::{EventData, TraceEvent, WorldEvent};
 use scenarios::model::{AlterTarget, ConfigMap, Level, OnFailure};
 
@@ -403,7 +403,7 @@ pub struct CheckerConfig {
     pub has_tombstones: bool,
     /// `producer.id.expiration.ms`.
     pub producer_id_expiration: Duration,
-    /// `broker.session.timeout.ms`.
+    /// `broker.session.timeout.ms`, or in ZooKeeper mode the longest session timeout of a broker.
     pub broker_session_timeout: Duration,
     /// The data that the scenario declares, and the rates at which brokers read it.
     pub data: scenarios::model::Data,
@@ -466,12 +466,9 @@ impl CheckerConfig {
         self.hosts.iter().position(is_match).map(|index| HostId(index as u32))
     }
 
-    /// Returns the node that runs on a host, or `None` for a client's host.
+    /// Returns the node that runs on a host, or `None` for a client or a ZooKeeper server.
     pub fn node_of(&self, host: HostId) -> Option<NodeId> {
-        match self.hosts.get(host.0 as usize)? {
-            HostKind::Node { node_id, .. } => Some(*node_id),
-            HostKind::Client { .. } => None,
-        }
+        self.hosts.get(host.0 as usize)?.node_id()
     }
 
     /// Returns the usual time from the start of a producer's transaction to the start of its commit or checkpoint.
@@ -727,7 +724,17 @@ impl CheckerConfig {
         self.producers.iter().find(|producer| producer.number == value.load())
     }
 
-    /// Returns whether the cluster has a metadata quorum.
+    /// Returns whether the cluster starts in ZooKeeper mode.
+    pub fn is_zookeeper_mode(&self) -> bool {
+        MetadataQuorum::initial(&self.hosts) == MetadataQuorum::ZooKeeper
+    }
+
+    /// Returns the ZooKeeper servers, in order of id.
+    pub fn zookeepers(&self) -> impl Iterator<Item = HostId> {
+        MetadataQuorum::ZooKeeper.hosts(&self.hosts)
+    }
+
+    /// Returns whether the cluster has a KRaft quorum.
     pub fn has_controllers(&self) -> bool {
         self.hosts.iter().any(|kind| matches!(kind, HostKind::Node { is_controller: true, .. }))
     }

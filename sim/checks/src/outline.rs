@@ -323,7 +323,7 @@ impl PlanOutline {
         use Target::*;
         match target {
             Follower(_) | IsrFollower(_) | NonIsr(_) => self.targets_all_replicas = true,
-            Brokers | Controllers => self.targets_all_nodes = true,
+            Brokers | Controllers | Zookeepers => self.targets_all_nodes = true,
             Union(one, other) | Intersection(one, other) => {
                 self.add_target(one);
                 self.add_target(other);
@@ -356,7 +356,7 @@ fn has_rack_fault(plan: &Plan) -> bool {
 
 /// Returns [`PlanOutline::has_majority_in_one_rack`].
 fn has_majority_in_one_rack(plan: &Plan) -> bool {
-    let voters = plan.voters();
+    let voters = plan.quorum_members();
     let mut counts = plan.racks.values().map(|rack| voters.iter().filter(|host| rack.contains(host)).count());
     has_rack_fault(plan) && counts.any(|count| count * 2 >= voters.len())
 }
@@ -391,7 +391,10 @@ impl Traffic {
     fn of(action: &FaultAction) -> Option<Traffic> {
         match action {
             FaultAction::Partition { links: Links::Client, .. } => return Some(Traffic::Clients),
-            FaultAction::Partition { links: Links::Replication | Links::Controller, .. } => {
+            FaultAction::Partition {
+                links: Links::Replication | Links::Controller | Links::Zookeeper,
+                ..
+            } => {
                 return Some(Traffic::Nodes);
             }
             FaultAction::Partition { shape: PartitionShape::Isolate { .. }, .. }
@@ -453,7 +456,8 @@ fn max_chosen_brokers(plan: &Plan, target: &Target) -> usize {
     use Target::*;
     match target {
         Broker(_) | Controller(_) | Client(_) | Rack(_) | Members(_) | Brokers | Controllers | Clients => 0,
-        Random { of, .. } if matches!(**of, Members(_) | Clients) => 0,
+        Zookeeper(_) | Zookeepers | ZookeeperLeader => 0,
+        Random { of, .. } if matches!(**of, Members(_) | Clients | Zookeepers) => 0,
         Random { count, .. } => *count as usize,
         Leader(of) | PreferredLeader(of) | Replica(of, _) if of.partition == PartitionIndex::All => {
             plan.brokers().len()

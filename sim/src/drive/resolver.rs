@@ -64,6 +64,8 @@ impl Resolver<'_> {
                 .iter()
                 .filter_map(|host| brokers.get(host.0 as usize).copied())
                 .collect(),
+            // A real cluster does not tell its clients about ZooKeeper.
+            Target::Zookeeper(_) | Target::Zookeepers | Target::ZookeeperLeader => Vec::new(),
             Target::Brokers => brokers.clone(),
             Target::Controllers => voters.iter().copied().collect(),
             Target::Controller(k) => voters.iter().copied().skip(*k as usize).take(1).collect(),

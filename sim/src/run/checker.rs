@@ -168,7 +168,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         round_trip: network_limits::round_trip(plan),
         has_lossy_network: network_limits::is_lossy(plan),
         producer_id_expiration: plan.first_broker_config().producer_id_expiration,
-        broker_session_timeout: controller.session_timeout,
+        broker_session_timeout: plan.broker_session_timeout(),
         data: plan.data.clone(),
         recovery_threads: recovery_threads(plan),
         offsets_retention: plan.first_broker_config().offsets_retention,

@@ -18,10 +18,12 @@ pub(super) fn round_trip(plan: &Plan) -> Duration {
 /// several consecutive messages have the highest usual latency. Source: REP-6, CTL-3.
 pub(super) fn is_steady(plan: &Plan) -> bool {
     let round = round_trip(plan);
-    let (broker, controller) = (plan.first_broker_config(), plan.first_controller_config());
+    let (broker, session) = (plan.first_broker_config(), plan.broker_session_timeout());
+    // A ZooKeeper client pings after a third of its session, and drops its connection after two thirds.
+    let silence = if plan.is_zookeeper_mode() { session * 2 / 3 } else { broker.heartbeat_interval };
     // A follower is in sync if it was caught up as of its previous fetch.
     let fetches = (round + broker.replica_fetch_wait_max) * 2;
-    fetches <= broker.replica_lag_time_max && broker.heartbeat_interval + round <= controller.session_timeout
+    fetches <= broker.replica_lag_time_max && silence + round <= session
 }
 
 /// Returns whether some link loses so many packets that a session can expire without a fault.

@@ -90,7 +90,11 @@ pub fn node_program(
             host: Arc::from(planned.name.as_str()),
             advertised,
             voters: voters(plan),
-            zookeeper: Vec::new(),
+            zookeeper: plan
+                .zookeepers()
+                .into_iter()
+                .map(|host| Address::new(plan.host_name(host), Listener::ZooKeeper.port()))
+                .collect(),
             rack: planned.rack.clone(),
             features: plan.features.clone().into_iter().collect(),
             broker,

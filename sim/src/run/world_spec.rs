@@ -7,7 +7,7 @@ use scenarios::model::Distribution;
 
 use super::ProgramFactory;
 use super::RunError;
-use crate::plan::{HostKind, Plan};
+use crate::plan::Plan;
 use crate::workload::SlowRecordsSeen;
 use crate::world::{ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, Timing, WorldSpec};
 
@@ -24,7 +24,7 @@ pub(super) fn world_spec(
 ) -> Result<WorldSpec, RunError> {
     let (mut hosts, seen) = (Vec::new(), SlowRecordsSeen::default());
     for (id, host) in plan.hosts() {
-        let is_node = matches!(host.kind, HostKind::Node { .. });
+        let is_node = host.kind.is_server();
         hosts.push(HostSpec {
             id,
             name: host.name.clone(),

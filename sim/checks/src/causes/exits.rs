@@ -177,7 +177,7 @@ impl Exits {
             }
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
                 if !kind.is_controlled_shutdown()
-                    && model.node_of(host).is_none()
+                    && !model.is_server(host)
                     && reason.error() != Some(FENCED_INSTANCE_ID) =>
             {
                 let own = self.clients.entry(host).or_default();

@@ -287,7 +287,7 @@ impl Outages {
 
     /// Returns whether nodes stay out of service, and all of them because their disks are full.
     pub fn are_lost_nodes_full(&self, model: &Model) -> bool {
-        let mut lost = model.out_of_service().filter(|(host, _)| model.node_of(*host).is_some()).peekable();
+        let mut lost = model.out_of_service().filter(|(host, _)| model.is_server(*host)).peekable();
         lost.peek().is_some() && lost.all(|(host, _)| self.full_disks.contains(&host))
     }
 

@@ -124,7 +124,7 @@ pub(super) fn host_blocks(known: &[Blocking], model: &Model) -> Vec<Blocking> {
             || brokers < transactions
                 && ids.any(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id).is_none())
         {
-            let is_node = |host| model.node_of(host).is_some();
+            let is_node = |host| model.is_server(host);
             all.extend(taint(HostLoss::InternalTopic, group(), is_node, model).map(Blocking::temporary));
         }
     }

@@ -42,7 +42,7 @@ impl SessionsLegal {
         // A coordinator that can never write again can neither answer a member that joins nor remove one.
         let outage = model.offsets_log(name).and_then(|log| model.permanent_outage(model.log(log)));
         let lost_nodes =
-            model.out_of_service().filter(|(host, _)| outage.is_some() && model.node_of(*host).is_some());
+            model.out_of_service().filter(|(host, _)| outage.is_some() && model.is_server(*host));
         let unwritable = lost_nodes.map(|(_, node)| model.now() - node.since.at);
         stops.chain(unwritable).chain(model.disturbed_for(within, &group.members)).max().unwrap_or_default()
     }

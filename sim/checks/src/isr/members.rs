@@ -233,7 +233,7 @@ impl IsrStable {
     const ALLOWED_SHRINKS: u32 = 1;
     fn is_fault_free(&self, now: Instant, model: &Model) -> bool {
         let hosts = 0..model.config().hosts.len() as u32;
-        let mut nodes = hosts.map(engine::plan::HostId).filter(|host| model.node_of(*host).is_some());
+        let mut nodes = hosts.map(engine::plan::HostId).filter(|host| model.is_server(*host));
         model.config().has_steady_network
             && self.active.is_empty()
             && now - self.last_fault_at >= self.recovery_time

@@ -54,7 +54,7 @@ impl PendingElection {
 
 /// Returns whether a fault has targets, and all of them are clients.
 fn targets_only_clients(targets: &[HostId], model: &Model) -> bool {
-    !targets.is_empty() && targets.iter().all(|host| model.node_of(*host).is_none())
+    !targets.is_empty() && targets.iter().all(|host| !model.is_server(*host))
 }
 
 fn needs_leader(log: &LogModel, model: &Model) -> bool {
@@ -195,7 +195,7 @@ struct GroupFailover {
 
 impl GroupFailover {
     fn on_world_event(&mut self, group: &GroupSpec, event: &TraceEvent, data: &WorldEvent, model: &Model) {
-        let is_node = |host: &HostId| model.node_of(*host).is_some();
+        let is_node = |host: &HostId| model.is_server(*host);
         let is_member = |host: &HostId| group.members.contains(host);
         match data {
             WorldEvent::FaultFired { id, n, kind, targets, .. } => {

@@ -10,7 +10,7 @@ use crate::{Findings, Model, WHOLE_TOPIC};
 /// Reports a lost quorum, each process that failed and stays down, and each partition in use that stays
 /// unwritable.
 pub(super) fn report_unavailable(model: &Model, findings: &mut Findings) {
-    let clients = model.out_of_service().filter(|(host, _)| model.node_of(*host).is_none());
+    let clients = model.out_of_service().filter(|(host, _)| !model.is_server(*host));
     let killed = clients
         .filter(|(host, _)| model.was_killed_by_probe(*host) && !model.fails_without_reason(*host))
         .count();

@@ -195,7 +195,7 @@ impl Model {
             WorldEvent::OutOfService { failure, .. } => {
                 let fault = host.faults.last().cloned();
                 // A client's last fault need not be related to the failure that keeps it down.
-                let fault = fault.filter(|_| failure.is_none() || self.node_of(id).is_some());
+                let fault = fault.filter(|_| failure.is_none() || self.is_server(id));
                 let since = fault.unwrap_or_else(|| {
                     ContributingEvent::event(event, format!("{} stays down", self.name(id)))
                 });

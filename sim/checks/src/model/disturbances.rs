@@ -85,7 +85,7 @@ impl Model {
         }
         host.into_iter().for_each(|host| self.track_dropped_connections(host, data));
         let now = self.now;
-        let is_node = |host: &HostId| self.cluster.node_of(*host).is_some();
+        let is_node = |host: &HostId| self.cluster.is_server(*host);
         let clients = |hosts: &[HostId]| if hosts.iter().any(is_node) { Vec::new() } else { hosts.to_vec() };
         match (data, host) {
             (WorldEvent::FaultFired { id, n, kind, targets, .. }, _)

@@ -60,7 +60,7 @@ impl Model {
                 self.faults
                     .clocks
                     .extend(targets.iter().map(|host| ((*host, id.clone()), (clock, event.at))));
-                for host in targets.iter().filter(|host| self.cluster.node_of(**host).is_some()) {
+                for host in targets.iter().filter(|host| self.cluster.is_server(**host)) {
                     let gain = self.clock_gain_of(*host);
                     let loss = self.faults.clock_faults_of(*host).map(|(one, _)| one.loss).sum();
                     self.faults.node_clock_drift =
@@ -71,9 +71,7 @@ impl Model {
             WorldEvent::FaultHealed { id, n } if self.faults.active.remove(&(id.clone(), *n)) => {
                 self.faults.changed_at = event.at
             }
-            _ if event.host.is_some_and(|host| self.node_of(host).is_some()) => {
-                self.faults.changed_at = event.at
-            }
+            _ if event.host.is_some_and(|host| self.is_server(host)) => self.faults.changed_at = event.at,
             _ => {}
         }
     }

@@ -131,7 +131,7 @@ impl Model {
     pub fn new(config: CheckerConfig) -> Model {
         let count = config.hosts.len();
         Model {
-            cluster: Cluster::new((0..count).map(|host| config.node_of(HostId(host as u32))).collect()),
+            cluster: Cluster::new(config.hosts.iter()),
             settings: Settings::new(&config.settings),
             throttles: throttles::ThrottleConfigs::new(&config.settings),
             config,
@@ -178,6 +178,11 @@ impl Model {
     /// Returns the node that runs on a host.
     pub fn node_of(&self, host: HostId) -> Option<NodeId> {
         self.cluster.node_of(host)
+    }
+
+    /// Returns whether a host is a Kafka node or a ZooKeeper server.
+    pub fn is_server(&self, host: HostId) -> bool {
+        self.cluster.is_server(host)
     }
 
     /// Returns the host that a node runs on.

@@ -183,7 +183,7 @@ impl Check for NoFatalErrors {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
-        let Some(host) = event.host.filter(|host| model.node_of(*host).is_none()) else { return };
+        let Some(host) = event.host.filter(|host| !model.is_server(*host)) else { return };
         let error = match &event.data {
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
                 if !kind.is_controlled_shutdown() && reason.error() != Some(FENCED_INSTANCE_ID) =>

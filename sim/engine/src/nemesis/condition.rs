@@ -129,10 +129,9 @@ impl ConditionContext<'_> {
                 self.each(p, |v, p| Some(set(v.partition(p)?.elr.iter().map(|id| id.0 as u32))))
             }
             Measure::Voters => {
-                let places = self.plan.controllers().into_iter().zip(0..);
-                let votes =
-                    |host| self.view.node_of(host).is_some_and(|node| self.view.voters().contains(&node));
-                Some(vec![set(places.filter(|(host, _)| votes(*host)).map(|(_, place)| place))])
+                let (places, members) =
+                    (self.plan.quorum_hosts().into_iter().zip(0..), self.view.quorum_members());
+                Some(vec![set(places.filter(|(host, _)| members.contains(host)).map(|(_, place)| place))])
             }
             Measure::Leader(p) => self.each(p, |v, p| {
                 let leader = v.partition(p)?.leader;

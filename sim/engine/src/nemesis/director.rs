@@ -46,6 +46,8 @@ pub struct Director {
     backoffs: backoffs::LongBackoffs,
     /// The time until which the settle phase waits for the abort of a transaction.
     abort_deadline: Instant,
+    /// The brokers without a restart policy whose start has just failed because of ZooKeeper.
+    failed_starts: Vec<HostId>,
     probe_kills: u32,
     exits: ExitLog,
     /// The faults that the settle phase kept, undid or cut short.
@@ -112,6 +114,7 @@ impl Director {
             supervisors: Supervisor::all(plan),
             backoffs: backoffs::LongBackoffs::new(plan),
             abort_deadline: Instant::ZERO,
+            failed_starts: Vec::new(),
             probe_kills: 0,
             exits: ExitLog::default(),
             operations: Operations::default(),
@@ -199,6 +202,7 @@ impl Director {
             self.last_shutdown_at = now;
         }
         self.enforce_grace_periods(now, control);
+        self.retry_failed_starts(control);
         self.active_faults.start_pending(control);
         // A pending unregistration may be retried, which would unregister a broker that was restarted before
         // the response.

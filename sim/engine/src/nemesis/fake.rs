@@ -2,7 +2,7 @@
 
 use broker::io::Input;
 use broker::log::LogDir;
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use scenarios::model::{DiskMode, Milli};
 
 use crate::client::AdminTask;
@@ -65,7 +65,13 @@ impl Control for FakeControl {
         self.crashed.extend(is_crashed.then_some(host));
         is_crashed || mode == CrashMode::Wipe
     }
-    fn start(&mut self, host: HostId) -> bool {
+    fn back_up_disk(&mut self, _: HostId) {}
+
+    fn restore_disk(&mut self, host: HostId) -> bool {
+        self.crash(host, CrashMode::Wipe)
+    }
+
+    fn start_after(&mut self, host: HostId, _: Duration) -> bool {
         self.shift(host, &[HostState::Down], HostState::Up)
     }
     fn pause(&mut self, host: HostId) -> bool {

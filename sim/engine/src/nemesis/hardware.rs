@@ -11,12 +11,12 @@ use crate::world::DiskImpairment;
 /// The default delay that a slow disk adds to an operation.
 const DELAY: Micros = Micros(500_000);
 
-/// Injects a disk fault on those targets that are nodes.
+/// Injects a disk fault on those targets that are nodes or ZooKeeper servers.
 pub(super) fn disk(injection: &mut Injection<'_>, fault: &DiskFault) -> InjectionOutcome {
     let mut targets = injection.resolve(&fault.target);
     let plan = injection.plan;
     let dir = |host: &HostId| log_dir(plan, *host, fault.dir.as_ref()?);
-    targets.retain(|host| plan.node_id(*host).is_some() && fault.dir.is_some() == dir(host).is_some());
+    targets.retain(|host| plan.is_server(*host) && fault.dir.is_some() == dir(host).is_some());
     if targets.is_empty() {
         return InjectionOutcome::NoTarget;
     }
@@ -83,6 +83,7 @@ fn impairment(fault: &DiskFault) -> (Option<DiskImpairment>, &'static str) {
 
 /// Returns the broker's log directory with this path.
 fn log_dir(plan: &Plan, host: HostId, path: &str) -> Option<LogDir> {
+    plan.node_id(host)?;
     let config = plan.hosts[host.0 as usize].config.typed();
     config.effective_log_dirs().iter().position(|own| own == path).map(|place| LogDir(place as u32))
 }

@@ -6,7 +6,7 @@ use scenarios::model::FaultAction;
 use super::active_faults::{ActiveFaults, Undo};
 use super::rolling::RollingParams;
 use super::target::{Bindings, resolve};
-use super::{ClusterView, cluster, hardware, heal, message, network, process};
+use super::{ClusterView, cluster, hardware, heal, message, network, process, zookeeper};
 use crate::plan::{HostId, Plan};
 use crate::seed::ChaCha8Rng;
 use crate::world::{Control, InterceptAction};
@@ -81,11 +81,6 @@ impl Injection<'_> {
         names.join(", ")
     }
 
-    /// Returns the hosts of the current voters of the metadata quorum.
-    fn voters(&self) -> Vec<HostId> {
-        self.view.voters().iter().filter_map(|node| self.view.host_of(*node)).collect()
-    }
-
     /// Returns whether the plan's limits allow taking these machines out of service as well. Always true for
     /// scripted faults.
     pub fn is_allowed(&self, victims: &[HostId]) -> bool {
@@ -96,7 +91,7 @@ impl Injection<'_> {
             |host: &HostId| victims.contains(host) || self.active_faults.is_impaired(*host, self.control);
         let brokers_out = self.plan.brokers().iter().filter(|host| out(host)).count();
         let hits_broker = self.plan.brokers().iter().any(|host| victims.contains(host));
-        let voters = self.voters();
+        let voters = self.view.quorum_members();
         let hits_controller = voters.iter().any(|host| victims.contains(host));
         let voters_in = voters.iter().filter(|host| !out(host)).count();
         let keeps_quorum = voters_in * 2 > voters.len();
@@ -113,7 +108,7 @@ impl Injection<'_> {
         if !self.is_chaos {
             return true;
         }
-        let voters = self.voters();
+        let voters = self.view.quorum_members();
         if self.plan.limits.keep_quorum && victims.iter().any(|victim| voters.contains(victim)) {
             return false;
         }
@@ -181,6 +176,9 @@ impl Injection<'_> {
             FaultAction::Error(error) => message::answer_with_error(self, error),
             FaultAction::MetadataLag { target, .. } => message::metadata_lag(self, target),
             FaultAction::Fence { target, .. } => message::fence(self, target),
+            FaultAction::ExpireSession { target } => zookeeper::expire_session(self, target),
+            FaultAction::BackupZookeeper { target } => zookeeper::backup(self, target),
+            FaultAction::RestoreZookeeper { target } => zookeeper::restore(self, target),
             FaultAction::Disk(fault) => hardware::disk(self, fault),
             FaultAction::Clock(fault) => hardware::clock(self, fault),
             FaultAction::Heal { heal } => heal::heal(self, heal),

@@ -5,8 +5,8 @@ use scenarios::model::{ErrorFault, MessageFilter, Target};
 
 use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
-use crate::plan::{HostId, Plan};
-use crate::world::{ErrorRule, Intercept, InterceptAction, TrafficClass};
+use crate::plan::{HostId, MetadataQuorum, Plan};
+use crate::world::{EffectId, ErrorRule, Intercept, InterceptAction, NetworkPartition, TrafficClass};
 
 /// Applies an action to the messages that match a filter.
 pub(super) fn intercept(
@@ -59,45 +59,69 @@ pub(super) fn answer_with_error(injection: &mut Injection<'_>, fault: &ErrorFaul
     intercept(injection, &fault.filter(), InterceptAction::Error(rule), &label)
 }
 
-/// Holds back the controllers' responses to these brokers' metadata fetches. For the limits of random faults
-/// the brokers count as isolated, because they miss all changes meanwhile.
+/// Holds back the metadata updates for these brokers: the responses to their metadata fetches, or in ZooKeeper
+/// mode the controller's requests. For the limits of random faults the brokers count as isolated, because they
+/// miss all changes meanwhile.
 pub(super) fn metadata_lag(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
-    let from = Some(injection.plan.controllers());
-    let rule = |to| Intercept {
-        fault: injection.fault.to_owned(),
-        message: "Fetch response".to_owned(),
-        api_key: ApiKey::Fetch as i16,
-        is_response: true,
-        from,
-        to: Some(to),
-        class: Some(TrafficClass::Controller),
-        nth: None,
-        action: InterceptAction::Hold,
+    let (apis, from): (&[ApiKey], _) = match injection.view.quorum() {
+        MetadataQuorum::KRaft => (&[ApiKey::Fetch], Some(injection.plan.controllers())),
+        MetadataQuorum::ZooKeeper => {
+            (&[ApiKey::LeaderAndIsr, ApiKey::UpdateMetadata, ApiKey::StopReplica], None)
+        }
     };
-    intercept_for_brokers(injection, target, "metadata withheld from", rule)
+    let is_response = from.is_some();
+    for_brokers(injection, target, "metadata withheld from", |injection, to| {
+        let rule = |api: &ApiKey| Intercept {
+            fault: injection.fault.to_owned(),
+            message: format!("{api:?} {}", if is_response { "response" } else { "request" }),
+            api_key: *api as i16,
+            is_response,
+            from: from.clone(),
+            to: Some(to.to_vec()),
+            class: Some(TrafficClass::Controller),
+            nth: None,
+            action: InterceptAction::Hold,
+        };
+        apis.iter().map(rule).map(|rule| injection.control.intercept(rule)).collect()
+    })
 }
 
-/// Drops these brokers' heartbeats. Their connections stay open, and other traffic is not delayed.
+/// Drops these brokers' heartbeats. Their connections stay open, and other traffic is not delayed. In ZooKeeper
+/// mode any request counts as a heartbeat, so the brokers are partitioned from the servers.
 pub(super) fn fence(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
-    let rule = |from| Intercept {
-        fault: injection.fault.to_owned(),
-        message: "BrokerHeartbeat request".to_owned(),
-        api_key: ApiKey::BrokerHeartbeat as i16,
-        is_response: false,
-        from: Some(from),
-        to: None,
-        class: None,
-        nth: None,
-        action: InterceptAction::Drop,
-    };
-    intercept_for_brokers(injection, target, "heartbeats dropped from", rule)
+    if injection.view.quorum() == MetadataQuorum::ZooKeeper {
+        return for_brokers(injection, target, "ZooKeeper unreachable for", |injection, brokers| {
+            let servers = injection.plan.zookeepers();
+            let cut = |(from, to): (&[HostId], &[HostId])| NetworkPartition {
+                from: from.to_vec(),
+                to: to.to_vec(),
+                classes: vec![TrafficClass::ZooKeeper],
+            };
+            let cuts = [(brokers, &servers[..]), (&servers[..], brokers)].map(cut);
+            cuts.into_iter().map(|cut| injection.control.partition(cut)).collect()
+        });
+    }
+    for_brokers(injection, target, "heartbeats dropped from", |injection, from| {
+        vec![injection.control.intercept(Intercept {
+            fault: injection.fault.to_owned(),
+            message: "BrokerHeartbeat request".to_owned(),
+            api_key: ApiKey::BrokerHeartbeat as i16,
+            is_response: false,
+            from: Some(from.to_vec()),
+            to: None,
+            class: None,
+            nth: None,
+            action: InterceptAction::Drop,
+        })]
+    })
 }
 
-fn intercept_for_brokers(
+/// Applies lasting effects to the brokers of a target.
+fn for_brokers(
     injection: &mut Injection<'_>,
     target: &Target,
     label: &str,
-    rule: impl FnOnce(Vec<HostId>) -> Intercept,
+    apply: impl FnOnce(&mut Injection<'_>, &[HostId]) -> Vec<EffectId>,
 ) -> InjectionOutcome {
     let brokers = injection.plan.brokers();
     let mut victims = injection.resolve(target);
@@ -108,7 +132,7 @@ fn intercept_for_brokers(
     if !injection.is_allowed(&victims) {
         return InjectionOutcome::Skipped;
     }
-    let undo = vec![Undo::Heal(injection.control.intercept(rule(victims.clone())))];
+    let undo = apply(injection, &victims).into_iter().map(Undo::Heal).collect();
     let what = format!("{label} {}", injection.names(&victims));
     InjectionOutcome::Applied { targets: victims.clone(), what, undo, isolated: victims }
 }

@@ -20,7 +20,7 @@
 //! | `injection.rs` | dispatch by fault type; limits of random faults |
 //! | `rolling.rs` | `Rolling`: a rolling restart |
 //! | `update.rs` | `RollingUpdate`: replaces the members of a group |
-//! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `heal.rs` | the fault families |
+//! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `zookeeper.rs`, `heal.rs` | the fault families |
 //!
 //! To add a fault type, add a variant of [`scenarios::model::FaultAction`] with its row, a function in this
 //! module, and a match arm in `injection.rs`; the compiler points out each place.
@@ -46,6 +46,7 @@ mod throttles;
 mod trigger;
 mod update;
 mod view;
+mod zookeeper;
 
 #[cfg(test)]
 mod fake;
@@ -62,3 +63,4 @@ pub use points::{POINTS, TRANSITION_POINTS, point_of, target_of};
 pub use record::PhaseRecord;
 pub use target::{Bindings, resolve};
 pub use view::ClusterView;
+pub use zookeeper::requested_expiry;

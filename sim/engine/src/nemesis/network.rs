@@ -13,7 +13,8 @@ fn classes(links: Links) -> (Vec<TrafficClass>, &'static str) {
     match links {
         Links::All => (Vec::new(), "all"),
         Links::Replication => (vec![TrafficClass::Replication], "replication"),
-        Links::Controller => (vec![TrafficClass::Controller], "controller"),
+        Links::Controller => (vec![TrafficClass::Controller, TrafficClass::ZooKeeper], "controller"),
+        Links::Zookeeper => (vec![TrafficClass::ZooKeeper], "ZooKeeper"),
         Links::Client => (vec![TrafficClass::Client], "client"),
         Links::New => (vec![TrafficClass::Connect], "new"),
     }
@@ -69,7 +70,7 @@ pub fn random_sides(plan: &Plan, fault: &PlannedFault) -> Option<(Vec<HostId>, V
 }
 
 fn nodes_except(plan: &Plan, hosts: &[HostId]) -> Vec<HostId> {
-    plan.hosts().map(|(id, _)| id).filter(|id| plan.node_id(*id).is_some() && !hosts.contains(id)).collect()
+    plan.hosts().map(|(id, _)| id).filter(|id| plan.is_server(*id) && !hosts.contains(id)).collect()
 }
 
 /// A network partition with more than two sides: the disconnected pairs, the hosts that count as isolated,
@@ -192,7 +193,7 @@ fn partition_sides(
         None => "<->",
     };
     let is_the_rest = one.len() + other.len() >= injection.plan.hosts.len() && one != other;
-    let has_clients = other.iter().any(|host| injection.plan.node_id(*host).is_none());
+    let has_clients = other.iter().any(|host| !injection.plan.is_server(*host));
     let other =
         if is_the_rest && has_clients { "all other hosts".to_owned() } else { injection.names(&other) };
     let what = format!("{label} links cut: {} {arrow} {other}", injection.names(&one));

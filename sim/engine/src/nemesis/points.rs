@@ -2,6 +2,7 @@
 
 use broker::ids::{LogId, NodeId};
 use broker::trace::{AppendRole, CleaningStep, Election, MetadataEvent, Observation, QuorumRole};
+use broker::zookeeper::{ServerRole, ZooKeeperEvent};
 use scenarios::model::{PartitionIndex, PartitionRef, Target};
 
 use super::ClusterView;
@@ -70,6 +71,11 @@ points! {
     Observation::VotersChanged { .. } => "quorum.voters_changed", "a node's voter set changed";
     Observation::SnapshotWritten { .. } => "snapshot.written", "a snapshot of the metadata is on disk";
     Observation::SnapshotLoaded { .. } => "snapshot.loaded", "a node loaded a metadata snapshot";
+    Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { role: ServerRole::Looking, .. }) => "zookeeper.looking", "a ZooKeeper server looks for a leader";
+    Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { role: ServerRole::Following, .. }) => "zookeeper.became_follower", "a ZooKeeper server has synchronized with the leader";
+    Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { role: ServerRole::Leading, .. }) => "zookeeper.became_leader", "a ZooKeeper server became the leader of the ensemble";
+    Observation::ZooKeeper(ZooKeeperEvent::Disconnected { .. }) => "session.disconnected", "a broker lost its connection to ZooKeeper";
+    Observation::ZooKeeper(ZooKeeperEvent::ExpiryNoticed { .. }) => "session.expiry_noticed", "a broker learned that its ZooKeeper session has expired";
     Observation::ControllerActive { active: true, .. } => "controller.active", "a controller became the active one";
     Observation::ControllerActive { active: false, .. } => "controller.inactive", "a controller ceased to be the active one";
     committed!(BrokerRegistered { .. }) => "broker.registered", "a broker's registration is committed";
@@ -159,9 +165,9 @@ pub fn point_of(
     Some(PlannedPoint { point: (*point).to_owned(), node, partition, nth: 1 })
 }
 
-/// Returns the scenario target that names a broker or controller; `None` for a client.
+/// Returns the scenario target that names a broker, controller or ZooKeeper server; `None` for a client.
 pub fn target_of(host: HostId, plan: &Plan) -> Option<Target> {
-    let controller = plan.controllers().iter().position(|one| *one == host);
+    let controller = plan.quorum_hosts().iter().position(|one| *one == host);
     match plan.brokers().contains(&host) {
         true => Some(Target::Broker(plan.node_id(host)?.0 as u32)),
         false => Some(Target::Controller(controller? as u32)),

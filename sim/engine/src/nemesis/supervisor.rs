@@ -126,7 +126,7 @@ impl Supervisor {
             State::Running(probe) => probe,
             _ => return None,
         };
-        let (settings, is_node) = (self.policy.probe.as_ref()?, view.node_of(host).is_some());
+        let (settings, is_node) = (self.policy.probe.as_ref()?, view.is_server(host));
         probe.is_alive |= is_node && now > self.started_at && view.is_in_service(host);
         probe.next.filter(|next| now >= *next)?;
         let problem = match state {

@@ -38,6 +38,7 @@ pub fn resolve(
         Target::ActiveController => {
             view.active_controller().and_then(|node| view.host_of(node)).into_iter().collect()
         }
+        Target::ZookeeperLeader => view.ensemble().leader().into_iter().collect(),
         Target::Coordinator(group) => {
             view.coordinator(group).and_then(|node| view.host_of(node)).into_iter().collect()
         }

@@ -27,6 +27,7 @@ use broker::node::SHUTTING_DOWN;
 
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use broker::zookeeper::ZooKeeperEvent;
 
 use self::settled::LastUnsettled;
 use self::writers::Writer;
@@ -227,7 +228,7 @@ impl ClusterView {
         let groups = groups_of(plan);
         ClusterView {
             names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
-            cluster: Cluster::new(plan.hosts().map(|(host, _)| plan.node_id(host)).collect()),
+            cluster: Cluster::new(plan.hosts.iter().map(|host| &host.kind)),
             is_new_metadata: false,
             expected,
             topics: topics_of(plan),
@@ -387,6 +388,10 @@ impl ClusterView {
                 if let Some(node) = self.node_of(host) {
                     self.recovering.entry(node).or_default();
                 }
+                return Change::METADATA;
+            }
+            Observation::ZooKeeper(event @ ZooKeeperEvent::RoleChanged { .. }) => {
+                self.is_metadata_lost |= self.cluster.is_incomplete_leader(event);
                 return Change::METADATA;
             }
             Observation::ControllerActive { .. } | Observation::BrokerReplaced => return Change::METADATA,

@@ -203,13 +203,16 @@ impl Plan {
             let members = brokers.iter().filter_map(|id| plan.node(NodeId(*id as i32))).collect();
             plan.racks.insert(name.clone(), members);
         }
-        let (controllers, brokers) = (plan.controllers(), plan.brokers());
+        let (controllers, brokers) = (plan.quorum_hosts(), plan.brokers());
         for (name, numbers) in &scenario.cluster.controller_racks {
             let members = numbers.iter().filter_map(|k| controllers.get(*k as usize));
             plan.racks
                 .entry(name.clone())
                 .or_default()
                 .extend(members.filter(|host| !brokers.contains(host)));
+        }
+        if plan.is_zookeeper_mode() {
+            plan.complete_zookeeper_mode(scenario);
         }
         plan.network.links = links(scenario, &plan);
         let random_faults = chaos::random_faults(scenario, &plan, horizon_us(scenario));
@@ -260,15 +263,19 @@ fn needs_operator(scenario: &Scenario) -> bool {
 }
 
 /// All nodes, the standby brokers among them, and the controllers that start as observers.
-struct Nodes {
-    hosts: Vec<PlannedHost>,
-    standby: Vec<HostId>,
-    observers: Vec<HostId>,
+pub(super) struct Nodes {
+    pub hosts: Vec<PlannedHost>,
+    pub standby: Vec<HostId>,
+    pub observers: Vec<HostId>,
 }
 
 fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
     let cluster = &scenario.cluster;
     let brokers = sample_value(&cluster.brokers, &mut seed.stream("plan/cluster/brokers"));
+    if let Some(servers) = cluster.zookeeper_count() {
+        let servers = sample_value(servers, &mut seed.stream("plan/cluster/controllers"));
+        return super::zookeeper::nodes(scenario, brokers, servers, seed);
+    }
     let controllers = match &cluster.controllers {
         Some(value) => sample_value(value, &mut seed.stream("plan/cluster/controllers")),
         None => default_controller_count(brokers),
@@ -288,14 +295,7 @@ fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
         if is_controller {
             config.extend(scenario.controller_config.clone());
         }
-        for own in scenario.broker_overrides.iter().filter(|own| own.brokers.contains(&id)) {
-            config.extend(own.config.clone());
-        }
-        let rack =
-            cluster.racks.iter().find(|(_, members)| members.contains(&id)).map(|(name, _)| name.clone());
-        let kind = HostKind::Node { node_id: NodeId(id as i32), is_broker: true, is_controller };
-        let name = format!("broker-{id}");
-        hosts.push(PlannedHost { config: parse_configs(&name, config)?, name, kind, rack });
+        hosts.push(broker_host(scenario, id, is_controller, config)?);
     }
     let observers = sample_value(&cluster.observers, &mut seed.stream("plan/cluster/observers"));
     let dedicated = if mode == Mode::Isolated { 0 } else { controllers }..controllers + observers;
@@ -314,6 +314,27 @@ fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
         hosts,
         standby: (brokers..brokers + standby).map(HostId).collect(),
         observers: (count - observers..count).map(HostId).collect(),
+    })
+}
+
+/// Returns the host of a broker, whose own overrides apply on top of `config`.
+pub(super) fn broker_host(
+    scenario: &Scenario,
+    id: u32,
+    is_controller: bool,
+    mut config: ConfigMap,
+) -> Result<PlannedHost, PlanError> {
+    for own in scenario.broker_overrides.iter().filter(|own| own.brokers.contains(&id)) {
+        config.extend(own.config.clone());
+    }
+    let rack = scenario.cluster.racks.iter().find(|(_, members)| members.contains(&id));
+    let kind = HostKind::Node { node_id: NodeId(id as i32), is_broker: true, is_controller };
+    let name = format!("broker-{id}");
+    Ok(PlannedHost {
+        config: parse_configs(&name, config)?,
+        name,
+        kind,
+        rack: rack.map(|(name, _)| name.clone()),
     })
 }
 

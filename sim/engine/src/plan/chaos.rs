@@ -193,7 +193,7 @@ fn network_partition(shape: ChaosShape, table: &ChaosPartition, rng: &mut ChaCha
 
 fn node_targets(plan: &Plan) -> Vec<Target> {
     let brokers = plan.brokers();
-    let places = plan.controllers().into_iter().enumerate();
+    let places = plan.quorum_hosts().into_iter().enumerate();
     let lone = places.filter(|(_, host)| !brokers.contains(host));
     let lone: Vec<Target> = lone.map(|(place, _)| Target::Controller(place as u32)).collect();
     (0..brokers.len() as u32).map(Target::Broker).chain(lone).collect()

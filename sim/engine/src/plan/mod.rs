@@ -8,7 +8,8 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `hosts.rs` | host ids and kinds: brokers, controllers, clients |
+//! | `hosts.rs` | host ids and kinds: brokers, controllers, ZooKeeper servers, clients; [`MetadataQuorum`] |
+//! | `zookeeper.rs` | the hosts of a cluster in ZooKeeper mode |
 //! | `model.rs` | [`Plan`] and its parts, lookups, digest |
 //! | `fault.rs` | [`PlannedFault`]: one scripted or random fault |
 //! | `build.rs` | [`Plan::build`]: cluster, topics, clients, phases, faults |
@@ -40,13 +41,14 @@ mod sample;
 mod stream;
 mod transform;
 mod waits;
+mod zookeeper;
 
 pub use crate::config::KeyHash;
 pub use application::{PlannedTransactions, ProducerExit};
 pub use build::PlanError;
 pub use clocks::{ClockErrors, clock_errors, clock_errors_of, max_timestamp_age};
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};
-pub use hosts::{HostId, HostKind};
+pub use hosts::{HostId, HostKind, MetadataQuorum};
 pub use misconfiguration::{Fix, Misconfiguration};
 pub use model::{
     ChaosLimits, Plan, PlannedConsumer, PlannedDisk, PlannedHost, PlannedLink, PlannedMember, PlannedNetwork,
@@ -55,6 +57,7 @@ pub use model::{
 pub use replication_keys::ReplicationKeys;
 pub use sample::{below, pareto_quantiles, sample, usual_range};
 pub use stream::{PlannedStream, deploy, random_json_value, topic_configs};
+pub use zookeeper::ZOOKEEPER_TICK;
 
 #[cfg(test)]
 pub(crate) mod tests;

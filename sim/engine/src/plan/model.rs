@@ -29,7 +29,8 @@ pub struct Plan {
     pub source_digest: String,
     /// Names of the injected defects, sorted.
     pub defects: Vec<String>,
-    /// All machines, indexed by [`HostId`]: brokers first, then dedicated controllers, then clients.
+    /// All machines, indexed by [`HostId`]: brokers first, then dedicated controllers or ZooKeeper servers,
+    /// then clients.
     pub hosts: Vec<PlannedHost>,
     /// Rack name to the hosts in it.
     pub racks: BTreeMap<String, Vec<HostId>>,
@@ -94,9 +95,9 @@ pub struct Plan {
 /// One machine of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedHost {
-    /// `broker-0`, `controller-0`, or the client's name.
+    /// `broker-0`, `controller-0`, `zookeeper-0`, or the client's name.
     pub name: String,
-    /// Whether the host runs a Kafka node or a client.
+    /// Whether the host runs a Kafka node, a ZooKeeper server or a client.
     pub kind: HostKind,
     /// `broker.rack`.
     pub rack: Option<String>,
@@ -365,10 +366,7 @@ impl Plan {
 
     /// Returns the node id of a host, if it runs a node.
     pub fn node_id(&self, host: HostId) -> Option<NodeId> {
-        match self.hosts.get(host.0 as usize)?.kind {
-            HostKind::Node { node_id, .. } => Some(node_id),
-            HostKind::Client { .. } => None,
-        }
+        self.hosts.get(host.0 as usize)?.kind.node_id()
     }
 
     /// Returns all brokers, in order of id.
@@ -382,7 +380,7 @@ impl Plan {
         self.brokers().iter().filter(|broker| !self.standby.contains(broker)).count()
     }
 
-    /// Returns all controllers; the index is the `k` of `controller(k)`.
+    /// Returns all KRaft controllers.
     pub fn controllers(&self) -> Vec<HostId> {
         let is_controller =
             |host: &PlannedHost| matches!(host.kind, HostKind::Node { is_controller: true, .. });
@@ -394,8 +392,12 @@ impl Plan {
         self.config_of_first(|kind| matches!(kind, HostKind::Node { is_broker: true, .. }))
     }
 
-    /// Returns the configuration of the first controller, which provides the topic defaults.
+    /// Returns the configuration of the first controller, which provides the topic defaults. In ZooKeeper
+    /// mode it is that of the first broker.
     pub fn first_controller_config(&self) -> &BrokerConfig {
+        if self.is_zookeeper_mode() {
+            return self.first_broker_config();
+        }
         self.config_of_first(|kind| matches!(kind, HostKind::Node { is_controller: true, .. }))
     }
 
@@ -451,11 +453,13 @@ impl Plan {
         let both = |a: &Target, b: &Target| (self.static_members(a), self.static_members(b));
         match target {
             Target::Broker(id) => self.node(NodeId(*id as i32)).into_iter().collect(),
-            Target::Controller(k) => self.controllers().get(*k as usize).copied().into_iter().collect(),
+            Target::Controller(k) => self.quorum_hosts().get(*k as usize).copied().into_iter().collect(),
+            Target::Zookeeper(n) => self.zookeepers().get(*n as usize).copied().into_iter().collect(),
+            Target::Zookeepers => self.zookeepers(),
             Target::Client(name) => self.client(name).into_iter().collect(),
             Target::Rack(name) => self.racks.get(name).cloned().unwrap_or_default(),
             Target::Brokers => self.brokers(),
-            Target::Controllers => self.controllers(),
+            Target::Controllers => self.quorum_hosts(),
             Target::Clients => self.clients(),
             Target::Members(group) => self
                 .members

@@ -25,7 +25,7 @@ impl Plan {
     /// Returns how long a restarted broker may wait for its old session to expire, in microseconds. A session
     /// timeout of up to 30 s gives 0.
     pub fn long_session_us(&self) -> u64 {
-        let session = self.first_controller_config().session_timeout;
+        let session = self.broker_session_timeout();
         // The controller looks for expired sessions eight times in each session.
         if session > ORDINARY_WAIT { micros(session + session / 8) } else { 0 }
     }

@@ -5,10 +5,12 @@
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use broker::node::SHUTTING_DOWN;
 use broker::trace::{MetadataEvent, Observation};
+use broker::zookeeper::{ServerRole, ZooKeeperEvent};
 
-use super::{CrashMode, EventData, StopKind, WorldEvent};
-use crate::plan::HostId;
+use super::{CrashMode, Ensemble, EventData, StopKind, WorldEvent, first_offset_of};
+use crate::plan::{HostId, HostKind, MetadataQuorum};
 
 /// The run state of a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -90,11 +92,14 @@ pub struct Cluster {
     controller: Option<(LeaderEpoch, HostId)>,
     /// The newest quorum epoch in which a vote was lost together with its voter's disk.
     forgotten_vote: Option<LeaderEpoch>,
+    quorum: MetadataQuorum,
+    ensemble: Ensemble,
 }
 
 impl Cluster {
-    /// Creates the initial state. `nodes` has the node id of each host, or `None` for a client.
-    pub fn new(nodes: Vec<Option<NodeId>>) -> Cluster {
+    /// Creates the initial state of these hosts.
+    pub fn new<'a>(kinds: impl Iterator<Item = &'a HostKind> + Clone) -> Cluster {
+        let nodes: Vec<Option<NodeId>> = kinds.clone().map(HostKind::node_id).collect();
         let hosts = nodes.iter().enumerate();
         Cluster {
             host_of: hosts.filter_map(|(host, node)| Some(((*node)?, HostId(host as u32)))).collect(),
@@ -105,6 +110,8 @@ impl Cluster {
             features: VecMap::new(),
             controller: None,
             forgotten_vote: None,
+            quorum: MetadataQuorum::initial(kinds.clone()),
+            ensemble: Ensemble::new(MetadataQuorum::ZooKeeper.hosts(kinds).collect()),
             last_change: 0,
         }
     }
@@ -124,6 +131,16 @@ impl Cluster {
             }
             (EventData::Node(Observation::BrokerReplaced | Observation::LogDirFailed { .. }), Some(host)) => {
                 self.hosts[host.0 as usize].needs_restart = true;
+            }
+            (EventData::Node(Observation::ZooKeeper(event)), Some(host)) => {
+                self.ensemble.observe(host, event)
+            }
+            // ZooKeeper does not record a controlled shutdown.
+            (EventData::Node(Observation::BrokerState { state: SHUTTING_DOWN }), Some(host))
+                if self.is_zookeeper_mode() =>
+            {
+                let broker = self.node_of(host).and_then(|node| self.brokers.get_mut(&node));
+                broker.into_iter().for_each(|broker| broker.is_shutting_down = true);
             }
             (EventData::Node(Observation::MetadataCommitted { offset, record: data }), _) => {
                 let is_first_report = self.committed.is_first_report(*offset);
@@ -164,6 +181,7 @@ impl Cluster {
     pub fn set_state(&mut self, host: HostId, state: HostState) {
         self.hosts[host.0 as usize].state = state;
         if state == HostState::Down {
+            self.ensemble.on_host_down(host);
             self.controller = self.controller.filter(|(_, leader)| *leader != host);
         }
     }
@@ -187,7 +205,12 @@ impl Cluster {
             MetadataEvent::BrokerUnregistered { broker } => {
                 self.change(*broker, |one| (one.is_fenced, one.is_unregistered) = (true, true));
             }
-            MetadataEvent::BrokerFenced { broker } => self.change(*broker, |one| one.is_fenced = true),
+            MetadataEvent::BrokerFenced { broker } => {
+                self.change(*broker, |one| one.is_fenced = true);
+                // `/controller` goes with the session, whether or not its owner learns of that.
+                let expired = self.host_of(*broker).filter(|_| self.is_zookeeper_mode());
+                self.controller = self.controller.filter(|(_, host)| Some(*host) != expired);
+            }
             MetadataEvent::BrokerUnfenced { broker } => self.change(*broker, |one| one.is_fenced = false),
             MetadataEvent::BrokerShuttingDown { broker } => {
                 self.change(*broker, |one| one.is_shutting_down = true);
@@ -209,6 +232,32 @@ impl Cluster {
     /// Returns the node on a host.
     pub fn node_of(&self, host: HostId) -> Option<NodeId> {
         self.nodes.get(host.0 as usize).copied().flatten()
+    }
+
+    /// Returns whether a host is a Kafka node or a ZooKeeper server.
+    pub fn is_server(&self, host: HostId) -> bool {
+        self.node_of(host).is_some() || self.ensemble.servers().contains(&host)
+    }
+
+    /// Returns the kind of hosts that keep the metadata now.
+    pub fn quorum(&self) -> MetadataQuorum {
+        self.quorum
+    }
+
+    /// Returns whether ZooKeeper keeps the metadata now, and one of the brokers is the controller.
+    pub fn is_zookeeper_mode(&self) -> bool {
+        self.quorum == MetadataQuorum::ZooKeeper
+    }
+
+    /// Returns the state of the ZooKeeper ensemble.
+    pub fn ensemble(&self) -> &Ensemble {
+        &self.ensemble
+    }
+
+    /// Returns whether with this event a ZooKeeper server starts to lead without metadata that was committed.
+    pub fn is_incomplete_leader(&self, event: &ZooKeeperEvent) -> bool {
+        matches!(event, ZooKeeperEvent::RoleChanged { role: ServerRole::Leading, last_zxid, .. }
+            if first_offset_of(*last_zxid + 1) <= self.last_change)
     }
 
     /// Returns the host of a node.

@@ -5,17 +5,20 @@
 //! |---|---|
 //! | `event.rs` | [`EventData`], [`WorldEvent`]: the types of event |
 //! | `cluster.rs` | [`Cluster`]: machine states and committed metadata, derived from events |
+//! | `ensemble.rs` | [`Ensemble`]: the roles of ZooKeeper servers and the sessions of brokers |
 //! | `fingerprint.rs` | [`Fingerprint`]: rolling digest with checkpoints |
 //! | `hashing.rs` | which parts of an event or input are hashed |
 
 mod blocked;
 mod cluster;
+mod ensemble;
 mod event;
 mod fingerprint;
 mod hashing;
 
 pub use blocked::Blocked;
 pub use cluster::{Broker, Cluster, CommittedMetadata, HostState};
+pub use ensemble::{Ensemble, first_offset_of};
 pub use event::{EventData, HostFailure, StopKind, TraceEvent, WorldEvent};
 pub use fingerprint::{Checkpoint, Fingerprint};
 pub use scenarios::model::CrashMode;

@@ -4,7 +4,7 @@ use std::any::Any;
 
 use broker::io::Input;
 use broker::log::LogDir;
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use scenarios::model::{DiskMode, Milli};
 
 use super::latency::LatencyDist;
@@ -22,6 +22,8 @@ pub enum TrafficClass {
     Replication,
     /// Quorum traffic and brokers to the controller.
     Controller,
+    /// Brokers to ZooKeeper servers, and between the servers. Its frames are not Kafka messages.
+    ZooKeeper,
     /// The attempts to open a connection of any class. Only a partition that names this class affects them.
     Connect,
 }
@@ -150,7 +152,15 @@ pub trait Control {
     /// that is down.
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool;
     /// Boots a machine that is down. `false` if it is not.
-    fn start(&mut self, host: HostId) -> bool;
+    fn start(&mut self, host: HostId) -> bool {
+        self.start_after(host, Duration::ZERO)
+    }
+    /// Like [`Control::start`], but the boot takes `delay` longer.
+    fn start_after(&mut self, host: HostId, delay: Duration) -> bool;
+    /// Copies a machine's files, unsynced writes included, in place of its last copy.
+    fn back_up_disk(&mut self, host: HostId);
+    /// Stops a machine as a wipe does, and puts its last copy on the new disk. Returns `false` if it has no copy.
+    fn restore_disk(&mut self, host: HostId) -> bool;
     /// Pauses a machine. Returns `false` unless it was up.
     fn pause(&mut self, host: HostId) -> bool;
     /// Resumes a machine. Returns `false` unless it was paused.

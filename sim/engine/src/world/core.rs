@@ -287,19 +287,31 @@ impl Control for Core {
         is_crashed
     }
 
-    fn start(&mut self, host: HostId) -> bool {
+    fn start_after(&mut self, host: HostId, delay: Duration) -> bool {
         let is_down = self.state(host) == HostState::Down;
         let Some(slot) = self.hosts.get_mut(host.0 as usize).filter(|_| is_down) else { return false };
         slot.is_powered = true;
-        if slot.is_node && self.boot != Delay::NONE {
+        if slot.is_node && self.boot != Delay::NONE || !delay.is_zero() {
             let time = self.boot.sample(&mut self.seed.stream(&format!("boot/{}/{}", host.0, slot.boots)));
-            let Instant(at) = Instant(self.now) + time;
+            let Instant(at) = Instant(self.now) + delay + time;
             slot.runs_at = Some(at);
             self.event_queue.schedule(at, Event::Booted { host: host.0 });
         } else {
             self.start_incarnation(host.0);
         }
         true
+    }
+
+    fn back_up_disk(&mut self, host: HostId) {
+        self.hosts[host.0 as usize].disk.back_up();
+    }
+
+    fn restore_disk(&mut self, host: HostId) -> bool {
+        let is_stopped = self.hosts[host.0 as usize].disk.has_backup() && self.crash(host, CrashMode::Wipe);
+        if is_stopped {
+            self.hosts[host.0 as usize].disk.restore();
+        }
+        is_stopped
     }
 
     fn pause(&mut self, host: HostId) -> bool {

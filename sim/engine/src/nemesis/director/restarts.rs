@@ -12,12 +12,17 @@ use crate::plan::HostId;
 use crate::trace::{CrashMode, EventData, StopKind, WorldEvent};
 use crate::world::{Control, HostState};
 
+/// The errors with which a broker in ZooKeeper mode exits at startup, where one with KRaft would keep trying:
+/// its previous session has not expired yet, or it cannot reach ZooKeeper.
+const TRANSIENT_START_ERRORS: [&str; 2] = ["NodeExistsException", "ZooKeeperClientTimeoutException"];
+/// The time after which such a broker is started again. Source: ours.
+const START_RETRY_DELAY: Duration = Duration::from_secs(1);
+
 impl Director {
     /// Notes the starts, exits and progress of a process.
     pub(super) fn observe_process(&mut self, host: HostId, data: &EventData, now: Instant) {
-        if matches!(data, EventData::World(WorldEvent::Stopped { .. })) {
-            self.active_faults.stopping.remove(&host);
-        }
+        let was_stopping = matches!(data, EventData::World(WorldEvent::Stopped { .. }))
+            && self.active_faults.stopping.remove(&host).is_some();
         match data {
             EventData::World(WorldEvent::Started { .. }) => self
                 .exits
@@ -27,6 +32,13 @@ impl Director {
             {
                 let error = reason.error().unwrap_or_default();
                 self.exits.record(host, self.plan.host_name(host), error, reason.detail(), now);
+                if TRANSIENT_START_ERRORS.contains(&error)
+                    && !was_stopping
+                    && !self.supervisors.contains_key(&host)
+                {
+                    self.failed_starts.push(host);
+                    self.is_hit = true;
+                }
                 self.on_failure(host, now);
             }
             EventData::World(WorldEvent::Stopped { .. }) => {
@@ -39,6 +51,15 @@ impl Director {
                 | HistoryEvent::Acked { .. },
             ) => self.supervisors.get_mut(&host).into_iter().for_each(|one| one.on_progress()),
             _ => {}
+        }
+    }
+
+    /// Starts the brokers again whose start has failed because of ZooKeeper, as whatever started them would.
+    pub(super) fn retry_failed_starts(&mut self, control: &mut dyn Control) {
+        for host in std::mem::take(&mut self.failed_starts) {
+            if !self.active_faults.must_stay_down(host) && control.start_after(host, START_RETRY_DELAY) {
+                self.exits.started(host, false);
+            }
         }
     }
 

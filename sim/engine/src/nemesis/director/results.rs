@@ -66,8 +66,9 @@ impl Director {
         let mut unfired = Vec::new();
         for (index, (fault, watch)) in self.plan.faults.iter().zip(&self.triggers).enumerate() {
             // A message fault that intercepted nothing had no effect.
-            let is_empty =
-                watch.fired > 0 && only_intercepts(&fault.action) && view.intercepted(&fault.id) == 0;
+            let is_empty = watch.fired > 0
+                && only_intercepts(&fault.action, &self.plan)
+                && view.intercepted(&fault.id) == 0;
             let operator_failure = match &watch.refusal {
                 Some(_) => Some(UnfiredReason::Rejected),
                 None => (self.pending_operations.contains(&index)
@@ -122,13 +123,12 @@ impl Director {
 }
 
 /// Returns whether this fault type only intercepts messages and has no effect otherwise.
-fn only_intercepts(action: &FaultAction) -> bool {
+fn only_intercepts(action: &FaultAction, plan: &crate::plan::Plan) -> bool {
     matches!(
         action,
         FaultAction::Hold { .. }
             | FaultAction::Drop { .. }
             | FaultAction::Error(_)
             | FaultAction::MetadataLag { .. }
-            | FaultAction::Fence { .. }
-    )
+    ) || matches!(action, FaultAction::Fence { .. }) && !plan.is_zookeeper_mode()
 }

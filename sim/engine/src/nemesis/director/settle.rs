@@ -74,7 +74,7 @@ impl Director {
                 && self
                     .active_faults
                     .stopped_by(&fault.id)
-                    .any(|host| self.plan.node_id(host).is_some() && !self.runs_again(host, control))
+                    .any(|host| self.plan.is_server(host) && !self.runs_again(host, control))
             {
                 self.active_faults.make_permanent(&fault.id);
             }
@@ -166,7 +166,7 @@ impl Director {
     /// healthy: until a restarted broker registers, the metadata describes its previous log. A controller
     /// that was removed from the voters resigns when that is committed, so another must have taken over.
     pub(super) fn is_stable(&self, view: &ClusterView, start: Instant, now: Instant) -> bool {
-        let is_node = |host| self.plan.node_id(host).is_some() && !self.active_faults.is_standby(host);
+        let is_node = |host| self.plan.is_server(host) && !self.active_faults.is_standby(host);
         let mut nodes = self.plan.hosts().filter(|(host, _)| is_node(*host));
         now >= self.earliest_settle_end(start)
             && (view.is_metadata_lost()

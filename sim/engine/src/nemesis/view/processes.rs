@@ -56,7 +56,7 @@ impl ClusterView {
 
     /// Returns whether any node stays out of service during the final recovery (settle) phase.
     pub fn has_node_out_of_service(&self) -> bool {
-        self.out_of_service.iter().any(|host| self.node_of(*host).is_some())
+        self.out_of_service.iter().any(|host| self.is_server(*host))
     }
 
     /// Returns whether too many voters stay out of service for the metadata quorum to have a leader.
@@ -64,16 +64,16 @@ impl ClusterView {
         self.blocked[0].is_quorum_lost
     }
 
-    /// Returns whether a node is out of service and its process does not run.
-    fn is_gone(&self, node: NodeId) -> bool {
-        self.host_of(node)
-            .is_some_and(|host| self.is_out_of_service(host) && self.cluster.state(host) != HostState::Up)
+    /// Returns whether a host is out of service and its process does not run.
+    fn is_gone(&self, host: HostId) -> bool {
+        self.is_out_of_service(host) && self.cluster.state(host) != HostState::Up
     }
 
     /// Returns whether there is an active controller, and neither it nor its majority is gone.
     pub fn has_lasting_controller(&self) -> bool {
-        let gone = self.voters().iter().filter(|voter| self.is_gone(**voter)).count();
-        self.active_controller().is_some_and(|node| !self.is_gone(node)) && 2 * gone < self.voters().len()
+        let members = self.quorum_members();
+        let gone = members.iter().filter(|member| self.is_gone(**member)).count();
+        self.cluster.controller().is_some_and(|host| !self.is_gone(host)) && 2 * gone < members.len()
     }
 
     /// Returns whether a partition has a leader and its ISR is as complete as the nodes that are out of service
@@ -90,7 +90,9 @@ impl ClusterView {
         let lost = || self.out_of_service.iter().filter_map(|host| self.node_of(*host));
         let absent = lost().filter(|node| state.replicas.contains(node) && !state.isr.contains(node)).count();
         state.isr.len() + absent >= replicas
-            && !lost().any(|node| self.is_gone(node) && state.isr.contains(&node))
+            && !lost().any(|node| {
+                self.host_of(node).is_some_and(|host| self.is_gone(host)) && state.isr.contains(&node)
+            })
     }
 
     /// Returns how many records a producer has sent; `None` if it has no limit, is down or was shut down.

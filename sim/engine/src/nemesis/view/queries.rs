@@ -8,8 +8,8 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::NodeState;
 
 use super::{ClusterView, Replica};
-use crate::plan::HostId;
-use crate::trace::HostState;
+use crate::plan::{HostId, MetadataQuorum};
+use crate::trace::{Ensemble, HostState};
 
 impl ClusterView {
     /// Returns the node on a host, if it is not a client.
@@ -58,6 +58,29 @@ impl ClusterView {
     /// Returns the committed voters of the metadata quorum.
     pub fn voters(&self) -> &[NodeId] {
         &self.voters.1
+    }
+
+    /// Returns the kind of hosts that keep the metadata now.
+    pub fn quorum(&self) -> MetadataQuorum {
+        self.cluster.quorum()
+    }
+
+    /// Returns the hosts whose majority keeps the metadata now: the committed voters, or the ZooKeeper servers.
+    pub fn quorum_members(&self) -> Vec<HostId> {
+        match self.quorum() {
+            MetadataQuorum::KRaft => self.voters().iter().filter_map(|node| self.host_of(*node)).collect(),
+            MetadataQuorum::ZooKeeper => self.ensemble().servers().to_vec(),
+        }
+    }
+
+    /// Returns the state of the ZooKeeper ensemble.
+    pub fn ensemble(&self) -> &Ensemble {
+        self.cluster.ensemble()
+    }
+
+    /// Returns whether a host is a Kafka node or a ZooKeeper server.
+    pub fn is_server(&self, host: HostId) -> bool {
+        self.cluster.is_server(host)
     }
 
     /// Returns the active controller.
@@ -163,10 +186,10 @@ impl ClusterView {
     }
 
     /// Returns whether a machine is in service: running, not fenced, and not waiting to register after a
-    /// boot.
+    /// boot. A ZooKeeper server must lead or follow.
     pub fn is_in_service(&self, host: HostId) -> bool {
         let is_returning = self.node_of(host).is_some_and(|node| self.cluster.has_stale_registration(node));
-        self.state(host) == NodeState::Running && !is_returning
+        self.state(host) == NodeState::Running && !is_returning && !self.ensemble().is_looking(host)
     }
 
     /// Returns the number of acknowledged records of a topic.

@@ -285,6 +285,9 @@ impl ClusterView {
                 lines.push(format!("node {node} has not registered since it booted"));
             }
         }
+        let servers = self.ensemble().servers().iter().filter(|host| !self.is_out_of_service(**host));
+        let absent = servers.filter(|host| !self.is_in_service(**host));
+        lines.extend(absent.map(|host| format!("{} neither leads nor follows", self.name(*host))));
         lines
     }
 }

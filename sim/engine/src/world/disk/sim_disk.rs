@@ -34,6 +34,8 @@ pub(crate) struct SimDisk {
     hung: Vec<(SyncToken, u64, LogDir)>,
     /// The backend to which all changes are mirrored.
     backend: Option<BackendFiles>,
+    /// The path and content of each file at the last backup.
+    backup: Option<Vec<(String, Bytes)>>,
     /// The active faults, each with the log directory that it is limited to, if any.
     impairments: VecMap<EffectId, (Option<LogDir>, DiskImpairment)>,
 }
@@ -49,6 +51,7 @@ impl SimDisk {
             requested: VecDeque::new(),
             hung: Vec::new(),
             backend: None,
+            backup: None,
             impairments: VecMap::new(),
         }
     }
@@ -224,6 +227,23 @@ impl SimDisk {
     pub(crate) fn replaced(&mut self) {
         self.process_stopped();
         self.memory.replace_with_empty();
+        self.rewrite_backend();
+    }
+
+    /// Copies all files, in place of the last copy.
+    pub(crate) fn back_up(&mut self) {
+        self.backup = Some(self.memory.files().collect());
+    }
+
+    pub(crate) fn has_backup(&self) -> bool {
+        self.backup.is_some()
+    }
+
+    /// Writes the last copy to a disk that has just been replaced.
+    pub(crate) fn restore(&mut self) {
+        for (path, bytes) in self.backup.iter().flatten() {
+            self.memory.preload(path.clone(), bytes.clone());
+        }
         self.rewrite_backend();
     }
 

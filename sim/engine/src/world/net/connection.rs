@@ -118,6 +118,7 @@ pub(super) fn class_of(listener: Listener) -> TrafficClass {
     match listener {
         Listener::Client => TrafficClass::Client,
         Listener::Replication => TrafficClass::Replication,
-        Listener::Controller | Listener::ZooKeeper | Listener::ZooKeeperPeer => TrafficClass::Controller,
+        Listener::Controller => TrafficClass::Controller,
+        Listener::ZooKeeper | Listener::ZooKeeperPeer => TrafficClass::ZooKeeper,
     }
 }

@@ -104,6 +104,9 @@ impl Connection {
     fn message(&self, from: usize, segment: &Segment) -> Option<InFlightMessage> {
         let Segment::Frame { frame, .. } = segment else { return None };
         let ((source, target, class), is_response) = (self.route(from), from == 1);
+        if class == TrafficClass::ZooKeeper {
+            return None;
+        }
         let api_key = if is_response { self.pending_requests.api_of(frame)? } else { request_head(frame)?.0 };
         Some(InFlightMessage { from: HostId(source), to: HostId(target), class, api_key, is_response })
     }

@@ -15,7 +15,7 @@ const MILLION: u64 = 1_000_000;
 /// The loopback latency, in microseconds. Source: ours.
 const LOOPBACK_US: u64 = 20;
 /// The number of traffic classes.
-const CLASSES: usize = 4;
+const CLASSES: usize = 5;
 
 struct Link {
     sampler: Arc<Sampler>,
@@ -176,8 +176,12 @@ impl Links {
     }
 
     fn count_partition(&mut self, partition: &NetworkPartition, by: i16) {
-        const ALL: &[TrafficClass] =
-            &[TrafficClass::Client, TrafficClass::Replication, TrafficClass::Controller];
+        const ALL: &[TrafficClass] = &[
+            TrafficClass::Client,
+            TrafficClass::Replication,
+            TrafficClass::Controller,
+            TrafficClass::ZooKeeper,
+        ];
         let classes = if partition.classes.is_empty() { ALL } else { &partition.classes };
         for (from, to) in pairs(&partition.from, &partition.to, self.hosts).filter(|(from, to)| from != to) {
             for &class in classes {

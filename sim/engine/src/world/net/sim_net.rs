@@ -13,7 +13,7 @@ use crate::plan::HostId;
 use crate::trace::EventData;
 use crate::world::event_queue::{ConnectionHandle, EventQueue, NetEvent};
 use crate::world::host_slot::HostSlot;
-use crate::world::{IdleSpec, Timing};
+use crate::world::{IdleSpec, Timing, TrafficClass};
 
 /// The first retransmission timeout. Source: Linux TCP_RTO_MIN.
 pub(super) const RTO_MIN_US: u64 = 200_000;
@@ -123,7 +123,9 @@ impl SimNet {
             return self.lose_frame(ctx, slot, from, frame);
         }
         if from == 0 {
-            connection.pending_requests.on_request(&frame);
+            if connection.class != TrafficClass::ZooKeeper {
+                connection.pending_requests.on_request(&frame);
+            }
         }
         let flow = &mut connection.flows[from];
         let is_blocked = flow.in_flight < flow.fifo.len();

@@ -1,0 +1,114 @@
+//! Refuses the settings, targets and faults that a cluster with KRaft, or one with ZooKeeper, does not have.
+
+use super::Walk;
+use super::names::value_of;
+use crate::catalogue::Section;
+use crate::diagnostic::Diagnostic;
+use crate::model::{Coordination, Fault, FaultAction, Links, Operation, Scenario, Span};
+use crate::syntax::tree::Table;
+
+const USE_ZOOKEEPER: &str = "set `coordination = \"zookeeper\"` in [cluster]";
+
+/// Checks a scenario against its `coordination`, after the whole file has been read.
+pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
+    let coordination = scenario.cluster.coordination;
+    check_configs(walk, coordination);
+    match coordination {
+        Coordination::Kraft => {
+            scenario.faults.iter().for_each(|fault| check_kraft_fault(walk, fault));
+        }
+        Coordination::Zookeeper => {
+            check_zookeeper_cluster(walk, scenario, root);
+            scenario.faults.iter().for_each(|fault| check_zookeeper_fault(walk, fault));
+        }
+    }
+}
+
+/// Checks a reference to a ZooKeeper server. `servers` is the largest size of the ensemble, if there is one.
+pub(super) fn check_server(walk: &mut Walk<'_>, id: u32, servers: Option<u32>, span: Span) {
+    let finding = match servers {
+        Some(count) if id < count => return,
+        Some(count) => {
+            let last = count.saturating_sub(1);
+            let message = format!("there is no ZooKeeper server {id}: servers are numbered from 0 to {last}");
+            Diagnostic::error("scn::unknown_node", message)
+        }
+        None => Diagnostic::error("scn::unknown_node", "a cluster with KRaft has no ZooKeeper servers").help(
+            format!("{USE_ZOOKEEPER}, or write `controllers` or `controller(n)`, which fit both kinds"),
+        ),
+    };
+    walk.report(finding.at(span, ""));
+}
+
+fn refuse_with_zookeeper(walk: &mut Walk<'_>, what: &str, reason: &str, span: Span) {
+    let message = format!("{what} does not exist in ZooKeeper mode (Kafka 3.9): {reason}");
+    let finding = Diagnostic::error("scn::not_in_this_mode", message).at(span, "");
+    walk.report(finding.help("remove it, or set `coordination = \"kraft\"` in [cluster]"));
+}
+
+/// Refuses the configs that ZooKeeper mode lacks. Those that KRaft lacks only get a warning, because they
+/// remain in the files of migrated brokers.
+fn check_configs(walk: &mut Walk<'_>, coordination: Coordination) {
+    for (section, name, value, span) in std::mem::take(&mut walk.configs) {
+        let is_of_node = matches!(section, Section::Broker | Section::Controller);
+        let mut missing = walk.language.missing_configs.iter();
+        let missing = missing.find(|(kind, own, _)| is_of_node && *kind == coordination && *own == name);
+        match (coordination, missing) {
+            (Coordination::Kraft, Some((.., reason))) => {
+                walk.warn_ignored(section, &[(&name, span)], &format!("no effect with KRaft: {reason}"));
+            }
+            (Coordination::Zookeeper, Some((.., reason))) => {
+                refuse_with_zookeeper(walk, &format!("`{name}`"), reason, span);
+            }
+            (Coordination::Zookeeper, None) if name == "group.protocol" && value != "classic" => {
+                let what = format!("`group.protocol = \"{value}\"`");
+                refuse_with_zookeeper(walk, &what, "brokers support only the classic protocol", span);
+            }
+            _ => {}
+        }
+    }
+}
+
+fn check_zookeeper_cluster(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
+    let entry = |key| value_of(root, "cluster")?.as_table()?.get(key);
+    if let Some(entry) = entry("observers").filter(|_| scenario.cluster.observers.max() > Some(0)) {
+        refuse_with_zookeeper(walk, "`observers`", "there are no KRaft controllers", entry.key_span);
+    }
+    let Some(entry) = entry("features") else { return };
+    for (name, level) in &scenario.cluster.features {
+        let reason = match walk.language.zookeeper_features.iter().find(|(own, _)| own == name) {
+            Some((_, fixed)) if fixed == level => continue,
+            Some((_, fixed)) => format!("brokers behave as at level {fixed}"),
+            None => "only KRaft has this feature".to_owned(),
+        };
+        let span = walk.config_span(Some(&entry.node), name).unwrap_or(entry.key_span);
+        refuse_with_zookeeper(walk, &format!("level {level} of `{name}`"), &reason, span);
+    }
+}
+
+fn check_zookeeper_fault(walk: &mut Walk<'_>, fault: &Fault) {
+    let FaultAction::Operate { operation, .. } = &fault.action else { return };
+    let (what, reason) = match operation {
+        Operation::Unregister { .. } => ("`unregister`", "a registration ends with its session"),
+        Operation::UpdateFeature { .. } => ("`update_feature`", "no feature level can be changed"),
+        Operation::AddVoter { .. } => ("`add_voter`", "there is no KRaft quorum"),
+        Operation::RemoveVoter { .. } => ("`remove_voter`", "there is no KRaft quorum"),
+        _ => return,
+    };
+    refuse_with_zookeeper(walk, what, reason, fault.action_span);
+}
+
+fn check_kraft_fault(walk: &mut Walk<'_>, fault: &Fault) {
+    let (what, instead) = match &fault.action {
+        FaultAction::ExpireSession { .. } => ("`expire_session`", ", or use `fence`"),
+        FaultAction::BackupZookeeper { .. } => ("`backup_zookeeper`", ""),
+        FaultAction::RestoreZookeeper { .. } => ("`restore_zookeeper`", ""),
+        FaultAction::Partition { links: Links::Zookeeper, .. } => {
+            ("`links = \"zookeeper\"`", ", or use `links = \"controller\"`")
+        }
+        _ => return,
+    };
+    let message = format!("{what} needs ZooKeeper, and this cluster uses KRaft");
+    let finding = Diagnostic::error("scn::not_in_this_mode", message).at(fault.action_span, "");
+    walk.report(finding.help(format!("{USE_ZOOKEEPER}{instead}")));
+}

@@ -1,0 +1,77 @@
+//! Faults of ZooKeeper mode: the expiry of sessions, and the backup and restore of servers.
+
+use broker::io::{ConnectionId, Input};
+use broker::zookeeper::SessionId;
+use bytes::Bytes;
+use scenarios::model::Target;
+
+use super::injection::{Injection, InjectionOutcome};
+use crate::plan::HostId;
+use crate::world::HostState;
+
+/// The connection on which a server gets requests from the nemesis. The network never uses its id.
+fn request_connection() -> ConnectionId {
+    ConnectionId::incoming(1 << 62)
+}
+
+/// Returns the session that an input of a ZooKeeper server asks it to expire; `None` for any other input.
+pub fn requested_expiry(input: &Input) -> Option<SessionId> {
+    let Input::FrameReceived { connection, frame } = input else { return None };
+    let session = (*connection == request_connection()).then(|| frame[..].try_into().ok())??;
+    Some(SessionId::from_be_bytes(session))
+}
+
+fn applied(injection: &Injection<'_>, label: &str, targets: Vec<HostId>) -> InjectionOutcome {
+    if targets.is_empty() {
+        return InjectionOutcome::NoEffect;
+    }
+    let what = format!("{label} {}", injection.names(&targets));
+    InjectionOutcome::Applied { targets, what, undo: Vec::new(), isolated: Vec::new() }
+}
+
+/// Returns the hosts of a target that are in `among`; `None` if there are none.
+fn members(injection: &mut Injection<'_>, target: &Target, among: &[HostId]) -> Option<Vec<HostId>> {
+    let mut hosts = injection.resolve(target);
+    hosts.retain(|host| among.contains(host));
+    (!hosts.is_empty()).then_some(hosts)
+}
+
+/// Makes the leader of the ensemble expire the sessions of these brokers. It has no effect without a leader.
+pub(super) fn expire_session(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
+    let Some(mut brokers) = members(injection, target, &injection.plan.brokers()) else {
+        return InjectionOutcome::NoTarget;
+    };
+    let ensemble = injection.view.ensemble();
+    let Some(leader) = ensemble.leader().filter(|host| injection.control.state(*host) == HostState::Up)
+    else {
+        return InjectionOutcome::NoEffect;
+    };
+    brokers.retain(|broker| ensemble.session_of(*broker).is_some());
+    for session in brokers.iter().filter_map(|broker| ensemble.session_of(*broker)) {
+        let frame = Bytes::copy_from_slice(&session.to_be_bytes());
+        injection.control.deliver(leader, Input::FrameReceived { connection: request_connection(), frame });
+    }
+    applied(injection, "ZooKeeper session expiry of", brokers)
+}
+
+/// Copies the disks of these servers.
+pub(super) fn backup(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
+    let Some(servers) = members(injection, target, &injection.plan.zookeepers()) else {
+        return InjectionOutcome::NoTarget;
+    };
+    servers.iter().for_each(|server| injection.control.back_up_disk(*server));
+    applied(injection, "backup of", servers)
+}
+
+/// Restarts those of these servers that have a copy from that copy.
+pub(super) fn restore(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
+    let Some(mut servers) = members(injection, target, &injection.plan.zookeepers()) else {
+        return InjectionOutcome::NoTarget;
+    };
+    servers.retain(|server| injection.control.restore_disk(*server));
+    for server in &servers {
+        injection.control.start(*server);
+        injection.active_faults.started(*server);
+    }
+    applied(injection, "restore from the backup of", servers)
+}

@@ -1,0 +1,98 @@
+//! The hosts of a cluster in ZooKeeper mode, and the lookups that depend on the mode.
+
+use broker::ids::NodeId;
+use broker::release::Release;
+use broker::time::Duration;
+use scenarios::model::{ConfigMap, Mode, Scenario};
+
+use super::build::{Nodes, broker_host};
+use super::sample::sample_value;
+use super::{HostId, HostKind, MetadataQuorum, Plan, PlanError, PlannedHost};
+use crate::config::Configs;
+use crate::seed::Seed;
+
+/// ZooKeeper's `tickTime`. A session lasts 2 to 20 ticks, and expires at the end of a tick.
+pub const ZOOKEEPER_TICK: Duration = Duration::from_secs(2);
+
+/// Returns the brokers, followed by `servers` ZooKeeper servers. Any broker can be the controller, so each
+/// also has the controllers' configs.
+pub(super) fn nodes(scenario: &Scenario, brokers: u32, servers: u32, seed: Seed) -> Result<Nodes, PlanError> {
+    let standby = sample_value(&scenario.cluster.standby, &mut seed.stream("plan/cluster/standby"));
+    let defaults = Release::ZooKeeper.broker_defaults().iter();
+    let mut config: ConfigMap = defaults.map(|(name, value)| (name.to_string(), value.to_string())).collect();
+    config.extend(scenario.broker_config.clone());
+    config.extend(scenario.controller_config.clone());
+    let hosts = (0..brokers + standby).map(|id| broker_host(scenario, id, false, config.clone()));
+    let mut hosts = hosts.collect::<Result<Vec<_>, _>>()?;
+    hosts.extend((0..servers).map(|id| PlannedHost {
+        name: format!("zookeeper-{id}"),
+        kind: HostKind::ZooKeeper { id },
+        rack: None,
+        config: Configs::defaults().clone(),
+    }));
+    Ok(Nodes { hosts, standby: (brokers..brokers + standby).map(HostId).collect(), observers: Vec::new() })
+}
+
+impl Plan {
+    /// Applies the feature levels of ZooKeeper mode. Unless the controllers are `isolated`, also puts each
+    /// server that has no rack into that of the broker with its number, where a combined controller would be.
+    pub(super) fn complete_zookeeper_mode(&mut self, scenario: &Scenario) {
+        let features = Release::ZooKeeper.fixed_features().iter();
+        self.features = features.map(|(name, level)| (name.to_string(), *level)).collect();
+        if sample_value(&scenario.cluster.mode, &mut self.seed.stream("plan/cluster/mode")) == Mode::Isolated
+        {
+            return;
+        }
+        for (server, id) in self.zookeepers().into_iter().zip(0..) {
+            let rack = self.node(NodeId(id)).and_then(|broker| self.hosts[broker.0 as usize].rack.clone());
+            if let Some(rack) = rack.filter(|_| !self.racks.values().any(|hosts| hosts.contains(&server))) {
+                self.racks.entry(rack).or_default().push(server);
+            }
+        }
+    }
+
+    fn kinds(&self) -> impl Iterator<Item = &HostKind> {
+        self.hosts.iter().map(|host| &host.kind)
+    }
+
+    /// Returns the kind of hosts that keep the metadata when the run starts.
+    pub fn quorum(&self) -> MetadataQuorum {
+        MetadataQuorum::initial(self.kinds())
+    }
+
+    /// Returns whether the cluster starts in ZooKeeper mode.
+    pub fn is_zookeeper_mode(&self) -> bool {
+        self.quorum() == MetadataQuorum::ZooKeeper
+    }
+
+    /// Returns the hosts of the target `controllers`: the KRaft controllers, or in ZooKeeper mode the servers.
+    pub fn quorum_hosts(&self) -> Vec<HostId> {
+        self.quorum().hosts(self.kinds()).collect()
+    }
+
+    /// Returns the hosts whose majority keeps the metadata when the run starts.
+    pub fn quorum_members(&self) -> Vec<HostId> {
+        self.quorum().hosts(self.kinds()).filter(|host| !self.observers.contains(host)).collect()
+    }
+
+    /// Returns all ZooKeeper servers; the index is the `n` of `zookeeper(n)`.
+    pub fn zookeepers(&self) -> Vec<HostId> {
+        MetadataQuorum::ZooKeeper.hosts(self.kinds()).collect()
+    }
+
+    /// Returns whether a host is a Kafka node or a ZooKeeper server.
+    pub fn is_server(&self, host: HostId) -> bool {
+        self.hosts.get(host.0 as usize).is_some_and(|host| host.kind.is_server())
+    }
+
+    /// Returns the longest time for which a broker may be silent before it counts as failed: the value of
+    /// [`MetadataQuorum::session_config`], within ZooKeeper's limits.
+    pub fn broker_session_timeout(&self) -> Duration {
+        if !self.is_zookeeper_mode() {
+            return self.first_controller_config().session_timeout;
+        }
+        let brokers = self.brokers().into_iter().map(|host| self.hosts[host.0 as usize].config.typed());
+        let longest = brokers.map(|config| config.zookeeper_session_timeout).max().unwrap_or_default();
+        longest.clamp(ZOOKEEPER_TICK * 2, ZOOKEEPER_TICK * 20)
+    }
+}

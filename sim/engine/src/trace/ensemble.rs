@@ -1,0 +1,74 @@
+//! The state of the ZooKeeper ensemble derived from the trace: the role of each server, and the session of
+//! each broker.
+
+use broker::collections::VecMap;
+use broker::ids::Offset;
+use broker::zookeeper::{ServerRole, SessionId, ZooKeeperEvent, Zxid};
+
+use crate::plan::HostId;
+
+/// Returns the offset of the first committed metadata record of a ZooKeeper transaction. It leaves room for
+/// 65,536 records in each transaction, and 2^28 transactions in each epoch.
+pub fn first_offset_of(zxid: Zxid) -> Offset {
+    (zxid >> 32) << 44 | (zxid & 0xfff_ffff) << 16
+}
+
+/// The state of the ZooKeeper ensemble. It has no servers in a cluster with KRaft.
+#[derive(Debug, Clone, Default)]
+pub struct Ensemble {
+    servers: Vec<HostId>,
+    /// The role and epoch of each server that serves clients, or did when it was paused.
+    roles: VecMap<HostId, (ServerRole, i64)>,
+    /// The last session of each broker's process.
+    sessions: VecMap<HostId, SessionId>,
+}
+
+impl Ensemble {
+    pub(super) fn new(servers: Vec<HostId>) -> Ensemble {
+        Ensemble { servers, ..Ensemble::default() }
+    }
+
+    pub(super) fn observe(&mut self, host: HostId, event: &ZooKeeperEvent) {
+        match event {
+            ZooKeeperEvent::RoleChanged { role: ServerRole::Looking, .. } => _ = self.roles.remove(&host),
+            ZooKeeperEvent::RoleChanged { role, epoch, .. } => _ = self.roles.insert(host, (*role, *epoch)),
+            ZooKeeperEvent::Connected { session, .. } => _ = self.sessions.insert(host, *session),
+            ZooKeeperEvent::ExpiryNoticed { .. } => _ = self.sessions.remove(&host),
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_host_down(&mut self, host: HostId) {
+        self.roles.remove(&host);
+        self.sessions.remove(&host);
+    }
+
+    /// Returns the servers, in order of id.
+    pub fn servers(&self) -> &[HostId] {
+        &self.servers
+    }
+
+    /// Returns whether a host is a server that neither leads nor follows.
+    pub fn is_looking(&self, host: HostId) -> bool {
+        self.servers.contains(&host) && !self.roles.contains_key(&host)
+    }
+
+    /// Returns the leader of the newest epoch in which any server serves, unless it is down or has resigned.
+    pub fn leader(&self) -> Option<HostId> {
+        let newest = self.roles.values().map(|(_, epoch)| *epoch).max()?;
+        self.roles.iter().find(|(_, state)| **state == (ServerRole::Leading, newest)).map(|(host, _)| *host)
+    }
+
+    /// Returns whether the leader and a majority of the servers in its epoch satisfy `works`.
+    pub fn has_quorum(&self, works: impl Fn(HostId) -> bool) -> bool {
+        let Some(leader) = self.leader().filter(|leader| works(*leader)) else { return false };
+        let epoch = self.roles.get(&leader).map(|(_, epoch)| *epoch);
+        let members = self.roles.iter().filter(|(host, (_, own))| Some(*own) == epoch && works(**host));
+        members.count() * 2 > self.servers.len()
+    }
+
+    /// Returns the session that a broker's process last had, unless it knows that it has expired.
+    pub fn session_of(&self, broker: HostId) -> Option<SessionId> {
+        self.sessions.get(&broker).copied()
+    }
+}
