@@ -149,9 +149,17 @@ fn declared(manifest: &str) -> Vec<String> {
 #[test]
 fn every_package_that_is_declared_is_used() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    for member in
-        ["broker", "scenarios", "reports", "sim", "sim/anomaly", "sim/checks", "sim/engine", "sim/streams"]
-    {
+    for member in [
+        "broker",
+        "broker/zookeeper",
+        "scenarios",
+        "reports",
+        "sim",
+        "sim/anomaly",
+        "sim/checks",
+        "sim/engine",
+        "sim/streams",
+    ] {
         let mut sources = Vec::new();
         let folders = ["src", "tests"].map(|folder| root.join(member).join(folder));
         folders.iter().filter(|folder| folder.is_dir()).for_each(|folder| files(folder, &mut sources));

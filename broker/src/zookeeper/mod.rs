@@ -15,5 +15,5 @@ mod protocol;
 pub mod wire;
 
 pub use client::{Client, ClientEvent};
-pub use events::{ServerRole, ZooKeeperEvent};
+pub use events::{ServerRole, SyncMode, ZooKeeperEvent};
 pub use protocol::*;

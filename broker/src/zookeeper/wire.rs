@@ -4,6 +4,7 @@
 
 use bytes::Bytes;
 
+use super::ServerRole;
 use super::jute::{Jute, Malformed, frame, get, unframe};
 use super::protocol::*;
 
@@ -51,6 +52,7 @@ macro_rules! codes {
     };
 }
 codes! { CreateMode { Persistent = 0, Ephemeral = 1, PersistentSequential = 2, EphemeralSequential = 3 } }
+codes! { ServerRole { Looking = 0, Following = 1, Leading = 2 } }
 codes! { WatchKind { Created = 1, Deleted = 2, DataChanged = 3, ChildrenChanged = 4 } }
 codes! { KeeperError {
     ConnectionLoss = -4, BadArguments = -8, NoNode = -101, BadVersion = -103, NoChildrenForEphemerals = -108,

@@ -1,0 +1,5 @@
+//! Tests of servers and clients together, on a small simulated network.
+
+mod behaviour;
+mod model;
+mod world;
