@@ -9,6 +9,10 @@ use serde::{Deserialize, Serialize};
 pub enum OutageCause {
     /// No controller is active, so no leader can be elected and no ISR can change.
     NoQuorum,
+    /// ZooKeeper has no quorum, so no session can expire, no leader can be elected and no ISR can change.
+    NoZookeeperQuorum,
+    /// The producer writes to a former leader whose ZooKeeper session has expired, and which does not know it.
+    ZombieLeader,
     /// No replica that may become the leader is available.
     NoEligibleReplica,
     /// The ISR is smaller than `min.insync.replicas`, so the leader responds with `NOT_ENOUGH_REPLICAS`.
@@ -54,6 +58,10 @@ impl OutageCause {
     pub fn label(self) -> &'static str {
         match self {
             OutageCause::NoQuorum => "no controller quorum",
+            OutageCause::NoZookeeperQuorum => "no ZooKeeper quorum",
+            OutageCause::ZombieLeader => {
+                "the former leader kept its role after its ZooKeeper session had expired"
+            }
             OutageCause::NoEligibleReplica => "no replica eligible to lead",
             OutageCause::BelowMinIsr => "ISR below min.insync.replicas",
             OutageCause::DiskFull => "disk full",

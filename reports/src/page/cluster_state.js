@@ -21,7 +21,7 @@ function nodesTable(run, committed) {
     const replica = partition?.replicas.find(one => one.machine === machine.index);
     const [end, mark] = ['end', 'mark'].map(name => replica?.[name].get(cursor.point, -1) ?? -1);
     const state = STATES[machine.state.get(cursor.point)];
-    const role = committed ? roleOf(committed, machine.node) : '';
+    const role = committed && machine.is_broker ? roleOf(committed, machine.node) : '';
     return {
       cells: [
         [machine.is_broker ? swatch(machine) : null, machine.name, active === machine.index ? make('span', { class: 'note' }, ' active controller') : null],

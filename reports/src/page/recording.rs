@@ -57,17 +57,20 @@ impl State {
     }
 }
 
-/// The time series of one node or client.
+/// The time series of one node, ZooKeeper server or client.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Machine {
     /// The host name in the scenario.
     pub name: String,
-    /// The node id; null for a client.
+    /// The node id; null for a client or a ZooKeeper server.
     pub node: Option<i32>,
     /// Whether the node has the broker role.
     pub is_broker: bool,
     /// Whether the node has the controller role.
     pub is_controller: bool,
+    /// Whether the machine is a ZooKeeper server.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_zookeeper: bool,
     /// The [`State`] of the machine, as a number.
     pub state: Track,
     /// The cumulative number of records acknowledged to this client.

@@ -195,7 +195,7 @@ class Timeline {
     for (const { from, to, state } of states) {
       if (state === 'running') parts.push(this.bar('idle', from, to, [11, 2], `${machine.name}: running`));
     }
-    for (const { role, epoch, from, to } of partition ? roles(partition, machine.node, end) : []) {
+    for (const { role, epoch, from, to } of partition && machine.is_broker ? roles(partition, machine.node, end) : []) {
       const title = `${role}, epoch ${epoch}`;
       const height = { leader: [4, 16], 'in sync': [8, 8], eligible: [8, 8], 'out of sync': [11, 2] }[role];
       parts.push(this.bar(`role ${role.replaceAll(' ', '-')}`, from, to, height, `${machine.name}: ${title}`, colour));

@@ -63,7 +63,7 @@ function read(recording) {
   const machines = recording.machines.map((machine, index) => ({
     ...machine,
     index,
-    isClient: machine.node === null,
+    isClient: machine.node === null && !machine.is_zookeeper,
     state: track(machine.state),
     acked: track(machine.acked),
     in_flight: track(machine.in_flight),

@@ -29,7 +29,9 @@ fn titles(words: &[&str]) -> Row {
 fn nodes(recording: &Recording, point: u32) -> Vec<Row> {
     let mut rows = vec![titles(&["node", "state", ""])];
     let active = recording.controller.get(point);
-    for (index, machine) in (0..).zip(&recording.machines).filter(|(_, machine)| machine.node.is_some()) {
+    for (index, machine) in
+        (0..).zip(&recording.machines).filter(|(_, machine)| machine.node.is_some() || machine.is_zookeeper)
+    {
         let state = machine.state.get(point).unwrap_or(State::Down as i64);
         let note = if active == Some(index) { "active controller" } else { "" };
         rows.push(vec![machine.name.clone(), State::name(state).to_owned(), note.to_owned()]);
@@ -71,7 +73,8 @@ fn logs(recording: &Recording, partition: &Partition, point: u32) -> String {
 
 fn clients(recording: &Recording, point: u32) -> Vec<Row> {
     let mut rows = vec![titles(&["client", "acknowledged", "in flight", "consumed"])];
-    for machine in recording.machines.iter().filter(|machine| machine.node.is_none()) {
+    for machine in recording.machines.iter().filter(|machine| machine.node.is_none() && !machine.is_zookeeper)
+    {
         let tracks = [&machine.acked, &machine.in_flight, &machine.read];
         let is_idle = |track: &&Track| track.changes().all(|(_, value)| value == 0);
         if tracks.iter().all(is_idle) {

@@ -48,9 +48,13 @@ fn is_given_for(window: &Window, loss: &PermittedAnomaly) -> bool {
 /// already given for failed sends.
 pub(crate) fn totals(report: &Report) -> Vec<OutageTotal<'_>> {
     let is_listed = |window: &&Window| {
-        use OutageCause::{FollowerUnreachable, FormerLeader, LeaderUnreachable, NoQuorum};
-        let is_failover =
-            matches!(window.cause, Some(LeaderUnreachable | FollowerUnreachable | FormerLeader | NoQuorum));
+        use OutageCause::{
+            FollowerUnreachable, FormerLeader, LeaderUnreachable, NoQuorum, NoZookeeperQuorum,
+        };
+        let is_failover = matches!(
+            window.cause,
+            Some(LeaderUnreachable | FollowerUnreachable | FormerLeader | NoQuorum | NoZookeeperQuorum)
+        );
         window.cause.is_some()
             && length_us(window) >= if is_failover { LONG_US } else { MIN_REPORTED_US }
             && !report.permitted_anomalies.iter().any(|loss| is_given_for(window, loss))

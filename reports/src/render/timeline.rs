@@ -162,13 +162,24 @@ fn isr_reason(change: &IsrChange) -> String {
     match (change.reason.as_str(), &removed[..]) {
         ("fenced", [one]) => format!("broker {one} fenced"),
         ("fenced", [_, ..]) => format!("brokers {} fenced", removed.join(", ")),
+        ("session expired", [one]) => format!("session of broker {one} expired"),
         (reason, _) => reason.to_owned(),
     }
 }
 
 /// The fault types that are operator actions, and are labelled `operator` instead of `fault`.
-const OPERATORS: [&str; 8] =
-    ["admin", "alter", "elect", "move_leader", "reassign", "restart", "rolling_restart", "shutdown"];
+const OPERATORS: [&str; 10] = [
+    "backup_zookeeper",
+    "restore_zookeeper",
+    "admin",
+    "alter",
+    "elect",
+    "move_leader",
+    "reassign",
+    "restart",
+    "rolling_restart",
+    "shutdown",
+];
 
 /// Describes the end of a fault.
 fn end_of(fault: &Fault) -> &'static str {

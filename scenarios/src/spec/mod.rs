@@ -306,9 +306,12 @@ mod tests {
     /// Together with the assertion in `Fields::close`, this proves that every key is read.
     #[test]
     fn the_file_with_all_keys_has_all_keys() {
-        let text = include_str!("../../tests/all-keys.toml");
+        let texts =
+            [include_str!("../../tests/all-keys.toml"), include_str!("../../tests/all-keys-zookeeper.toml")];
         let (mut seen, mut expected) = (BTreeSet::new(), BTreeSet::new());
-        collect(&ROOT, &crate::syntax::toml::parse(text).0, &mut seen);
+        for text in texts {
+            collect(&ROOT, &crate::syntax::toml::parse(text).0, &mut seen);
+        }
         all(&ROOT, &mut expected);
         assert_eq!(expected.difference(&seen).collect::<Vec<_>>(), Vec::<&(&str, &str)>::new());
     }

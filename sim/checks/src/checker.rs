@@ -3,6 +3,7 @@
 
 use broker::ids::LogId;
 use broker::time::{Duration, Instant};
+use engine::plan::MetadataQuorum;
 use engine::trace::Blocked;
 use engine::trace::{EventData, TraceEvent};
 
@@ -44,7 +45,8 @@ pub trait Check: Send {
     /// Processes one event.
     fn observe(&mut self, _event: &TraceEvent, _step: &Step, _model: &Model, _findings: &mut Findings) {}
     /// Evaluates time bounds. It is called about once a second, at an event in which the leader of the
-    /// metadata quorum commits a record (KIP-835), and so only while the quorum works.
+    /// metadata quorum commits a record (KIP-835), and so only while the quorum works. In ZooKeeper mode it
+    /// is called at any event of a node or server while the ensemble has a quorum.
     fn tick(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
     /// Checks a client event that refers to a deleted topic rather than to the re-created topic of the same
     /// name.
@@ -201,7 +203,16 @@ impl Checker {
             checker.classify_anomalies(event, &self.model, &self.causes);
         }
         let is_metadata = |log| self.model.log(log).id.is_metadata();
-        if step.is_current_leader && event.at >= self.next_tick && step.log.is_some_and(is_metadata) {
+        if event.at < self.next_tick {
+            return;
+        }
+        let is_working = match self.model.cluster().quorum() {
+            MetadataQuorum::KRaft => step.is_current_leader && step.log.is_some_and(is_metadata),
+            MetadataQuorum::ZooKeeper => {
+                matches!(event.data, EventData::Node(_)) && self.model.has_zookeeper_quorum()
+            }
+        };
+        if is_working {
             self.tick(event);
         }
     }

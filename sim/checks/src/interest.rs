@@ -91,6 +91,9 @@ impl Interest {
         self.0 >> number & 1 == 1
     }
 
+    /// The kinds of events that can set [`crate::Step::started_serving`]. They include all metadata records.
+    pub const STARTED_SERVING: Interest = Interest::METADATA.and(Interest::OTHER_NODE);
+
     /// Returns the numbers of the kinds in this set, in ascending order.
     pub fn numbers(self) -> impl Iterator<Item = usize> {
         let rests = std::iter::successors(Some(self.0), |rest| Some(rest & rest.wrapping_sub(1)));

@@ -140,7 +140,7 @@ impl Check for MetadataLogMatching {
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let (offset, compared, description) = match observation {
-            Observation::MetadataCommitted { offset, record: data } => (
+            Observation::MetadataCommitted { offset, record: data } if model.node_of(host).is_some() => (
                 *offset,
                 compare_with_first(&mut self.records, *offset, host, data, is_same_record),
                 "the record at",

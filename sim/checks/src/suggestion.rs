@@ -74,6 +74,8 @@ impl Timer {
     pub const REPLICA_LAG: Timer = Timer::new("replica.lag.time.max.ms", Change::Brokers, 10_000);
     /// Its default.
     pub const BROKER_SESSION: Timer = Timer::new("broker.session.timeout.ms", Change::Brokers, 9_000);
+    /// Its default before Kafka 2.5 (KIP-537).
+    pub const ZOOKEEPER_SESSION: Timer = Timer::new("zookeeper.session.timeout.ms", Change::Brokers, 6_000);
     /// Its default.
     pub const FETCH_WAIT: Timer = Timer::new("fetch.max.wait.ms", Change::Clients, 500);
     /// Source: ours.

@@ -29,6 +29,8 @@ pub enum PlanKind {
     Any,
     /// Permanent faults, restart policies, rolling updates, poison records, transactions and error codes.
     Deployments,
+    /// Safe and other configurations in ZooKeeper mode, with faults of the ensemble and its sessions.
+    Zookeeper,
 }
 
 /// Runs random scenarios until the run limit, the time limit or Ctrl-C. Saves a scenario file for each
@@ -78,6 +80,7 @@ fn plan(kind: Option<PlanKind>, first: u64, n: u64) -> (Kind, u64) {
         Some(PlanKind::Safe) => (Kind::Safe, first + n),
         Some(PlanKind::Any) => (Kind::Any, first + n),
         Some(PlanKind::Deployments) => (Kind::Deployments, first + n),
+        Some(PlanKind::Zookeeper) => (Kind::ZooKeeper, first + n),
         None => ([Kind::Safe, Kind::Any][n as usize % 2], first + n / 2),
     }
 }

@@ -48,7 +48,8 @@ fn machine(host: &PlannedHost) -> Machine {
         HostKind::Node { node_id, is_broker, is_controller } => {
             Machine { name, node: Some(node_id.0), is_broker, is_controller, ..Machine::default() }
         }
-        HostKind::Client { .. } | HostKind::ZooKeeper { .. } => Machine { name, ..Machine::default() },
+        HostKind::ZooKeeper { .. } => Machine { name, is_zookeeper: true, ..Machine::default() },
+        HostKind::Client { .. } => Machine { name, ..Machine::default() },
     }
 }
 

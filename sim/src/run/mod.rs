@@ -23,6 +23,7 @@
 //! | `world_spec.rs` | builds the simulated world for a plan |
 //! | `idle_limits.rs` | when idle client connections are closed or dropped |
 //! | `factory.rs` | [`ProgramFactory`]: creates the program for each host |
+//! | `zookeeper/` | ZooKeeper servers as programs, and their znodes as metadata events |
 //! | `programs.rs` | Kafka nodes as programs |
 //! | `determinism.rs` | [`determinism::check`]: runs a plan twice and finds the first difference |
 //! | `campaign.rs` | [`campaign`]: runs random seeds until one fails |
@@ -53,6 +54,7 @@ mod verdict;
 #[cfg(test)]
 mod verdict_tests;
 mod world_spec;
+mod zookeeper;
 
 pub use branch_point::BranchPoint;
 pub use campaign::{Campaign, campaign, median};

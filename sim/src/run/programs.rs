@@ -48,18 +48,21 @@ fn voters(plan: &Plan) -> VecMap<NodeId, Address> {
     plan.voters().into_iter().filter_map(|host| Some((plan.node_id(host)?, address(host)))).collect()
 }
 
-/// Creates the program of the Kafka node on a host. `advertised` overrides the address that the node gives to
-/// clients.
+/// Creates the program of the Kafka node or ZooKeeper server on a host. `advertised` overrides the address
+/// that a node gives to clients.
 ///
 /// # Errors
 ///
-/// Fails if the host is not a node.
+/// Fails if the host is a client.
 pub fn node_program(
     plan: &Plan,
     host: HostId,
     advertised: Option<Address>,
 ) -> Result<Box<dyn Program>, RunError> {
     let Some(planned) = plan.hosts.get(host.0 as usize) else { return Err(RunError::NotANode(host.0)) };
+    if let HostKind::ZooKeeper { id } = planned.kind {
+        return Ok(super::zookeeper::server_program(plan, id));
+    }
     let HostKind::Node { node_id, is_broker, is_controller } = planned.kind else {
         return Err(RunError::NotANode(host.0));
     };
@@ -90,11 +93,7 @@ pub fn node_program(
             host: Arc::from(planned.name.as_str()),
             advertised,
             voters: voters(plan),
-            zookeeper: plan
-                .zookeepers()
-                .into_iter()
-                .map(|host| Address::new(plan.host_name(host), Listener::ZooKeeper.port()))
-                .collect(),
+            zookeeper: super::zookeeper::addresses(plan, Listener::ZooKeeper),
             rack: planned.rack.clone(),
             features: plan.features.clone().into_iter().collect(),
             broker,

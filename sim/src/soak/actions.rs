@@ -125,7 +125,10 @@ impl FaultGenerator<'_> {
     pub fn intercept_messages(&mut self) -> FaultAction {
         let holds = self.rng.pick(&[true, true, false]);
         let what = MessageFilter {
-            message: self.rng.pick(&messages()),
+            message: match self.base.is_zookeeper && self.rng.one_in(2) {
+                true => self.rng.pick(&super::zookeeper::control_messages()),
+                false => self.rng.pick(&messages()),
+            },
             from: self.rng.one_in(4).then(|| self.nodes()),
             to: self.rng.one_in(4).then(|| self.nodes()),
             nth: self.rng.pick(&[None, Some(1), Some(3)]),

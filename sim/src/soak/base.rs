@@ -1,11 +1,16 @@
 //! Generates the base of a random scenario: its cluster, topics and clients.
 
+use broker::release::Release;
+
 use super::Kind;
 use super::rng::SimRng;
 
 /// A generated base scenario: its TOML text, and the properties that the fault generators need.
 pub(super) struct BaseScenario {
+    /// `Safe` or `Any`.
     pub kind: Kind,
+    /// Whether the cluster is in ZooKeeper mode, in which `controllers` counts the servers.
+    pub is_zookeeper: bool,
     /// The number of brokers, excluding standby brokers, which are numbered after them.
     pub brokers: u32,
     pub standby: u32,
@@ -79,7 +84,7 @@ const LATENCIES: [&str; 5] = [
 ];
 
 impl BaseScenario {
-    pub fn generate(kind: Kind, rng: &mut SimRng) -> BaseScenario {
+    pub fn generate(kind: Kind, is_zookeeper: bool, rng: &mut SimRng) -> BaseScenario {
         let brokers = if kind == Kind::Safe { rng.between(3, 5) } else { rng.between(1, 5) };
         let is_isolated = rng.one_in(2);
         let controllers = rng.pick(if is_isolated || brokers >= 3 { &[1, 3] } else { &[1] });
@@ -87,6 +92,7 @@ impl BaseScenario {
         let mut storage = rng.independent();
         let mut base = BaseScenario {
             kind,
+            is_zookeeper,
             brokers,
             standby: u32::from(rng.one_in(5)),
             controllers,
@@ -109,6 +115,9 @@ impl BaseScenario {
             clients: Vec::new(),
             text: String::new(),
         };
+        if is_zookeeper {
+            (base.controllers, base.observers, base.has_elr) = (rng.pick(&[1, 3, 3, 3, 5]), 0, false);
+        }
         base.cluster(timeouts, rng);
         base.topics(rng);
         base.producers(rng);
@@ -127,8 +136,9 @@ impl BaseScenario {
         let latency = rng.pick(&LATENCIES);
         let (brokers, controllers) = (self.brokers, self.controllers);
         let (standby, observers) = (self.standby, self.observers);
+        let coordination = if self.is_zookeeper { "coordination = \"zookeeper\"\n" } else { "" };
         self.text += &format!(
-            "[cluster]\nbrokers = {brokers}\ncontrollers = {controllers}\nmode = \"{mode}\"\nstandby = {standby}\n\
+            "[cluster]\n{coordination}brokers = {brokers}\ncontrollers = {controllers}\nmode = \"{mode}\"\nstandby = {standby}\n\
              observers = {observers}\n{racks}features = {{ eligible.leader.replicas.version = {elr} }}\n\n\
              [network]\nlatency = {latency}\n\n"
         );
@@ -162,7 +172,12 @@ impl BaseScenario {
             "group.streams.heartbeat.interval.ms = 1000".to_owned(),
             "group.streams.num.standby.replicas = 1".to_owned(),
         ];
-        let lines = |own: &[String]| [own, &both].concat().join("\n");
+        both.extend(self.is_zookeeper.then(|| super::zookeeper::session_config(rng)));
+        let release = if self.is_zookeeper { Release::ZooKeeper } else { Release::KRaft };
+        let exists =
+            |line: &&String| line.split(' ').next().and_then(|name| release.lacks_config(name)).is_none();
+        let lines =
+            |own: &[String]| Vec::from_iter(own.iter().chain(&both).filter(exists).cloned()).join("\n");
         self.text += &format!(
             "[controller.config]\n{}\n\n[broker.config]\n{}\n\n",
             lines(&controller),
@@ -290,7 +305,7 @@ impl BaseScenario {
         if self.is_safe() {
             config.push("isolation.level = \"read_committed\"".to_owned());
         }
-        let is_assigned_by_broker = rng.one_in(2);
+        let is_assigned_by_broker = rng.one_in(2) && !self.is_zookeeper;
         if is_assigned_by_broker {
             config.push("group.protocol = \"consumer\"".to_owned());
         } else {
@@ -316,7 +331,7 @@ impl BaseScenario {
         let (instances, standbys, replicas) = (rng.between(1, 2), rng.between(0, 1), self.brokers.min(3));
         let guarantee = if self.is_safe() || rng.one_in(2) { "exactly_once_v2" } else { "at_least_once" };
         let (by, leaves) = (rng.pick(&["id", "shop"]), rng.one_in(2));
-        let is_assigned_by_broker = rng.one_in(2);
+        let is_assigned_by_broker = rng.one_in(2) && !self.is_zookeeper;
         self.has_exclusive_instances |= is_static && is_assigned_by_broker;
         let protocol = match is_assigned_by_broker {
             true => "group.protocol = \"streams\"".to_owned(),

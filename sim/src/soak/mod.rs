@@ -13,6 +13,7 @@
 //! | `errors.rs` | error responses |
 //! | `data.rs` | declared data, throttles and slow appends |
 //! | `deployments.rs` | the plans of [`Kind::Deployments`] |
+//! | `zookeeper.rs` | the cluster and the faults of [`Kind::ZooKeeper`] |
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
@@ -31,6 +32,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 mod trial;
+mod zookeeper;
 
 use std::fmt;
 
@@ -54,6 +56,9 @@ pub enum Kind {
     /// Small plans with permanent faults, restart policies, rolling updates, poison records, transactional
     /// producers and error codes. Every anomaly must have a cause.
     Deployments,
+    /// Plans in ZooKeeper mode, with faults of the ensemble and its sessions: like `Safe` for an even seed, and
+    /// like `Any` for an odd one.
+    ZooKeeper,
 }
 
 impl fmt::Display for Kind {
@@ -62,6 +67,7 @@ impl fmt::Display for Kind {
             Kind::Safe => "safe",
             Kind::Any => "any",
             Kind::Deployments => "deployments",
+            Kind::ZooKeeper => "zookeeper",
         })
     }
 }
@@ -84,7 +90,7 @@ struct RandomScenario {
 
 fn generate(kind: Kind, seed: u64) -> RandomScenario {
     let scenario = match kind {
-        Kind::Safe | Kind::Any => with_cluster_faults(kind, seed),
+        Kind::Safe | Kind::Any | Kind::ZooKeeper => with_cluster_faults(kind, seed),
         Kind::Deployments => deployments::generate(seed),
     };
     let header = format!(
@@ -98,7 +104,12 @@ fn generate(kind: Kind, seed: u64) -> RandomScenario {
 fn with_cluster_faults(kind: Kind, seed: u64) -> RandomScenario {
     // Renaming a random stream would change the scenario of every seed.
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/ground"));
-    let mut base = BaseScenario::generate(kind, &mut rng);
+    let is_safe = kind == Kind::Safe || kind == Kind::ZooKeeper && seed.is_multiple_of(2);
+    let mut base = BaseScenario::generate(
+        if is_safe { Kind::Safe } else { Kind::Any },
+        kind == Kind::ZooKeeper,
+        &mut rng,
+    );
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/stream"));
     if rng.one_in(10) {
         base.stream(matches!(seed % 10, 3..=5), &mut rng);
@@ -108,7 +119,7 @@ fn with_cluster_faults(kind: Kind, seed: u64) -> RandomScenario {
     faults.extend(errors::generate(&mut SimRng::new(Seed(seed), &format!("soak/{kind}/errors"))));
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/data"));
     if rng.one_in(16) {
-        footer.push_str(&data::add(kind, &mut faults, &mut rng));
+        footer.push_str(&data::add(base.kind, &mut faults, &mut rng));
     }
     RandomScenario { header: base.text, faults, footer }
 }

@@ -42,9 +42,13 @@ const ACTIONS: [(ActionGenerator, u32); 20] = [
     (|s| admin(s.delete()), 3),
     (|s| admin(s.add_partitions()), 1),
     (|s| admin(s.quota()), 1),
-    (|s| admin(s.membership()), 2),
+    (|s| if s.base.is_zookeeper { s.disturb_zookeeper() } else { admin(s.membership()) }, 2),
     (|s| s.lossy_crash(), 3),
 ];
+
+/// The further generators of ZooKeeper mode.
+const ZOOKEEPER_ACTIONS: [(ActionGenerator, u32); 3] =
+    [(|s| s.disturb_zookeeper(), 6), (|s| s.disturb_zookeeper(), 6), (|s| s.reset_zookeeper(), 2)];
 
 /// Generates the faults of a scenario. Also returns the TOML text of its phases, checks and expectations.
 pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> (Vec<Fault>, String) {
@@ -111,7 +115,8 @@ impl FaultGenerator<'_> {
     /// otherwise mask rare failures.
     fn add_faults(&mut self) {
         let mut enabled: Vec<ActionGenerator> = Vec::new();
-        for (generate, weight) in ACTIONS {
+        let more: &[_] = if self.base.is_zookeeper { &ZOOKEEPER_ACTIONS } else { &[] };
+        for &(generate, weight) in ACTIONS.iter().chain(more) {
             if self.rng.one_in(2) {
                 enabled.extend(std::iter::repeat_n(generate, weight as usize));
             }
@@ -127,12 +132,15 @@ impl FaultGenerator<'_> {
 
     /// Adds a fault with this action and a random trigger and duration.
     fn schedule(&mut self, action: FaultAction) {
-        self.clock_ms += self.rng.pick(&[0, 20, 50, 100, 200, 500, 1_000, 2_500]);
+        // ZooKeeper's shortest session is longer than most of those with KRaft.
+        let scale = if self.base.is_zookeeper { 2 } else { 1 };
+        self.clock_ms += scale * self.rng.pick(&[0, 20, 50, 100, 200, 500, 1_000, 2_500]);
         // Kafka guarantees to survive the loss of a replica's data only while the others are in sync.
-        let needs_full_isr = self.base.is_safe() && loses_data(&action);
+        let needs_full_isr = self.base.is_safe() && loses_data(&action) && !self.base.is_zookeeper;
         let trigger = if needs_full_isr { Trigger::when(Condition::AllIsrFull) } else { self.trigger() };
-        let duration = (action.lasts() && !self.rng.one_in(8))
-            .then(|| Micros::from_millis(self.rng.pick(&[100, 300, 700, 1_200, 2_000, 5_000, 10_000])));
+        let duration = (action.lasts() && !self.rng.one_in(8)).then(|| {
+            Micros::from_millis(scale * self.rng.pick(&[100, 300, 700, 1_200, 2_000, 5_000, 10_000]))
+        });
         let (id, phase) = (format!("f{}", self.faults.len()), Some("chaos".to_owned()));
         self.faults.push(Fault { id, phase, ..Fault::new(trigger, action, duration) });
     }

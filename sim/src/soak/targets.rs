@@ -156,8 +156,12 @@ impl FaultGenerator<'_> {
 
     /// Samples an injection point, to be matched at its `nth` occurrence on `node`.
     pub fn point(&mut self, node: Option<Target>, nth: u32) -> Point {
-        let name =
-            if self.rng.one_in(2) { self.rng.pick(TRANSITION_POINTS) } else { self.rng.pick(POINTS).0 };
+        let of_other_mode: &[&str] =
+            if self.base.is_zookeeper { &["quorum.", "snapshot."] } else { &["zookeeper.", "session."] };
+        let all = POINTS.iter().map(|(name, _)| *name);
+        let all =
+            Vec::from_iter(all.filter(|name| !of_other_mode.iter().any(|prefix| name.starts_with(prefix))));
+        let name = if self.rng.one_in(2) { self.rng.pick(TRANSITION_POINTS) } else { self.rng.pick(&all) };
         Point { point: name.to_owned(), node, partition: None, nth }
     }
 

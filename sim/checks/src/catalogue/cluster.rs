@@ -304,7 +304,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "a partition with no eligible replica keeps its last known leader",
         "P-16; KIP-966; KAFKA-19522",
         &[Fault, Heal, Restart, Change, Proposal, Role],
-        always,
+        CheckerConfig::has_controllers,
     ),
     row::<leader::FetcherState>(
         "fetcher-state",
@@ -376,7 +376,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "while the metadata quorum is available, a partition with a running eligible replica gets a leader within the session timeout",
         "CTL-3, CTL-5",
         &[Fault, Heal, Restart, Change, Role],
-        CheckerConfig::has_controllers,
+        always,
     ),
     row::<liveness::PartitionsReassigned>(
         "partitions-reassigned",
@@ -392,7 +392,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "an unclean leader election happens only if no clean one is possible, and eligible leader replicas stay eligible",
         "CTL-5, ELR-1; KIP-966",
         &[Fault, Heal, Restart, Change],
-        CheckerConfig::has_controllers,
+        always,
     ),
     row::<isr::FencingLegal>(
         "fencing-legal",
@@ -400,7 +400,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "a broker is fenced only when it shuts down or its session may have expired",
         "CTL-3; KIP-631",
         &[Fault, Heal, Restart],
-        CheckerConfig::has_controllers,
+        always,
     ),
     row::<producer::RejectionsLegal>(
         "rejections-legal",
@@ -464,7 +464,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "with min.insync.replicas in sync, the high watermark advances to the offset that all in-sync replicas have reached",
         "REP-5",
         &[Fault, Heal, Restart, Change, Append],
-        CheckerConfig::has_controllers,
+        always,
     ),
     row::<isr::IsrStable>(
         "isr-stable",

@@ -6,6 +6,7 @@
 //! | lossy crash of the last member of the ISR, without eligible leader replicas (KIP-966) | loss of what it had not synced |
 //! | as many overlapping lossy crashes as `min.insync.replicas`, or as there are replicas | loss of what they had not synced |
 //! | as many overlapping crashes, some of them harmless, with eligible leader replicas | loss of what the last known leader had not synced |
+//! | in ZooKeeper mode, a lossy crash that the controller does not notice, or that an ISR expansion overtakes | loss of what the replica had not synced |
 //! | a replaced disk | as a power loss with nothing synced; for a voter, loss of committed metadata (P18) |
 //! | a damaged batch, or a power loss while syncs did nothing | as a replaced disk, from the damage on |
 //! | a larger `min.insync.replicas` that had not reached the leader | loss of what it committed under the old value |
@@ -162,7 +163,7 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
         };
         LossReason::LastKnownLeader { has_unregistered, failure, remedy }
     } else {
-        return None;
+        LossReason::Unnoticed { restart: model.unnoticed_restart(log, host)?, remedy }
     };
     let reason = if_no_disk_is_left(log, remedy, model).unwrap_or(reason);
     let with_fault = |(host, crash): (HostId, ContributingEvent)| {
@@ -242,7 +243,7 @@ pub(super) fn quorum_taint(Observed { event, model, .. }: Observed<'_>) -> Optio
     if !model.has_replaced_disks() {
         return None;
     }
-    let wiped: Vec<HostId> = model.controllers().filter(|host| model.has_lost_metadata(*host)).collect();
+    let wiped: Vec<HostId> = model.quorum_hosts().filter(|host| model.has_lost_metadata(*host)).collect();
     let is_wipe = matches!(
         event.data,
         EventData::World(WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Wipe) })
@@ -251,7 +252,11 @@ pub(super) fn quorum_taint(Observed { event, model, .. }: Observed<'_>) -> Optio
         if is_wipe && event.host.is_some_and(|host| model.was_last_voter(host)) { 0 } else { wiped.len() };
     let responsible: Vec<ContributingEvent> =
         wiped.iter().filter_map(|host| model.fault_at(*host, u64::MAX)).collect();
-    let cause = Cause::MetadataLost { lost, controllers: model.controllers().count() };
+    let cause = Cause::MetadataLost {
+        lost,
+        controllers: model.quorum_hosts().count(),
+        quorum: model.cluster().quorum(),
+    };
     (!responsible.is_empty())
         .then(|| Taint::new(cause, Subject::Quorum.whole(), event.event).with_responsible(responsible))
 }

@@ -27,7 +27,9 @@ pub const CAUSES: &[CauseRow] = &[
         kind: CommittedSuffixLost,
         recorded_when: "A leader lacks committed records for a reason that Kafka permits: an unclean \
             election was enabled or requested, too many replicas lost data, or `min.insync.replicas` was \
-            raised and the leader had not yet applied the change.",
+            raised and the leader had not yet applied the change. In ZooKeeper mode also: a replica that \
+            lost data is in the ISR after its restart, because the controller changed meanwhile or the \
+            leader had proposed it before.",
         scope: "The lost offsets of the partition, up to the leader epoch of the lost records. Also the \
             state stored at those offsets: offset commits, group membership, transaction markers and \
             transaction state.",
@@ -297,8 +299,8 @@ pub const CAUSES: &[CauseRow] = &[
     },
     CauseRow {
         kind: MetadataLost,
-        recorded_when: "A voter's disk was replaced, and the voter has not fetched the committed metadata \
-            again.",
+        recorded_when: "The disk of a voter or ZooKeeper server was replaced or restored, and it has not fetched \
+            the committed metadata again.",
         scope: "The metadata log.",
         closes: "When no voter lacks what it lost.",
         explains: "Loss of committed metadata",

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker::ids::{Offset, TopicPartition};
 use engine::history::Acks;
+use engine::plan::MetadataQuorum;
 use engine::plan::{KeyHash, Misconfiguration};
 use reports::model::{CauseKind, OutageCause};
 use scenarios::model::{OnFailure, ResetTo};
@@ -45,7 +46,7 @@ pub enum Cause {
     Blocked(BlockReason),
     /// `lost` of `controllers` voters had their disks replaced; `lost` is 0 if an operator had left a single
     /// voter.
-    MetadataLost { lost: usize, controllers: usize },
+    MetadataLost { lost: usize, controllers: usize, quorum: MetadataQuorum },
     /// A batch was damaged in a closed segment.
     DiskDamaged,
     /// Kafka Streams legitimately differs from the checker's reference evaluation of a SQL query.
@@ -76,6 +77,8 @@ pub enum LossReason {
     MinIsrRaised,
     /// The last member of the ISR lost records, without eligible leader replicas.
     LastInSync { has_lost_disk: bool, remedy: LossRemedy },
+    /// In ZooKeeper mode, a replica that had lost records was in the ISR after its restart.
+    Unnoticed { restart: crate::model::UnnoticedRestart, remedy: LossRemedy },
     /// Every replica that was required to have the records lost them.
     AllCopies { copies: CopyLimit, replicas: usize, failure: StorageFailure, remedy: LossRemedy },
     /// No replica was eligible, and the last known leader had lost records.
@@ -418,7 +421,7 @@ impl Cause {
                 Delay::TopicDeleted => None,
             },
             Cause::Blocked(BlockReason::OutOfService(HostLoss::Outage(outage))) => Some(match outage {
-                NoQuorum => OutageCause::NoQuorum,
+                NoQuorum(quorum) => super::outages::no_quorum(*quorum),
                 Offline => OutageCause::NoEligibleReplica,
                 BelowMinIsr(_) => OutageCause::BelowMinIsr,
             }),

@@ -4,7 +4,7 @@
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset};
 use broker::time::Instant;
-use broker::trace::{Election, MetadataEvent, Observation};
+use broker::trace::{Election, Observation};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent};
@@ -64,10 +64,7 @@ impl Forks {
             leader_changes.iter_mut().for_each(|leader_change| leader_change.is_pending = false);
         }
         match &event.data {
-            EventData::Node(Observation::MetadataCommitted {
-                record: MetadataEvent::BrokerUnfenced { .. },
-                ..
-            }) if step.is_new_metadata => {
+            _ if step.started_serving.is_some() => {
                 model.logs().for_each(|(log, _)| self.allow_replicas(log, event.event, model, taints));
             }
             EventData::Node(

@@ -6,9 +6,10 @@ use std::fmt;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::NodeId;
 use broker::time::{Duration, Instant};
-use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
+use broker::trace::{Observation, PartitionSnapshot};
+use broker::zookeeper::ZooKeeperEvent;
 use engine::history::HistoryEvent;
-use engine::plan::HostId;
+use engine::plan::{HostId, MetadataQuorum};
 use engine::trace::{CrashMode, EventData, StopKind, WorldEvent};
 use reports::model::OutageCause;
 use scenarios::model::DiskMode;
@@ -25,6 +26,7 @@ pub enum RootCause {
     NoQuorum {
         running: usize,
         voters: usize,
+        quorum: MetadataQuorum,
     },
     NoEligibleReplica,
     BelowMinIsr {
@@ -49,6 +51,8 @@ pub enum RootCause {
     ProducerPaused,
     /// The producer waits for a former leader, with this `request.timeout.ms`.
     FormerLeader(Duration),
+    /// The producer writes to a former leader that has lost its ZooKeeper session and does not know it.
+    ZombieLeader,
     /// The producer uses a connection that the network has dropped after this idle time.
     IdleConnection(Duration),
     NoBootstrapBroker,
@@ -57,10 +61,19 @@ pub enum RootCause {
     SequenceGap,
 }
 
+/// Returns the cause of an outage without this quorum.
+pub(super) fn no_quorum(quorum: MetadataQuorum) -> OutageCause {
+    match quorum {
+        MetadataQuorum::KRaft => OutageCause::NoQuorum,
+        MetadataQuorum::ZooKeeper => OutageCause::NoZookeeperQuorum,
+    }
+}
+
 impl RootCause {
     pub fn kind(self) -> OutageCause {
         match self {
-            RootCause::NoQuorum { .. } => OutageCause::NoQuorum,
+            RootCause::NoQuorum { quorum, .. } => no_quorum(quorum),
+            RootCause::ZombieLeader => OutageCause::ZombieLeader,
             RootCause::NoEligibleReplica => OutageCause::NoEligibleReplica,
             RootCause::BelowMinIsr { .. } => OutageCause::BelowMinIsr,
             RootCause::DiskFull => OutageCause::DiskFull,
@@ -88,10 +101,11 @@ impl fmt::Display for RootCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.kind().label())?;
         match self {
-            RootCause::NoQuorum { running, voters } if running * 2 > *voters => {
-                write!(f, " ({running} of {voters} voters running, but none stayed the leader)")
+            RootCause::NoQuorum { running, voters, quorum } => {
+                let members = if *quorum == MetadataQuorum::KRaft { "voters" } else { "servers" };
+                let but = if running * 2 > *voters { ", but none stayed the leader" } else { "" };
+                write!(f, " ({running} of {voters} {members} running{but})")
             }
-            RootCause::NoQuorum { running, voters } => write!(f, " ({running} of {voters} voters running)"),
             RootCause::BelowMinIsr { wanted, in_sync } => {
                 write!(f, "={wanted} ({in_sync} in sync, NOT_ENOUGH_REPLICAS)")
             }
@@ -127,6 +141,8 @@ pub(super) struct Outages {
     pub healed_at: Option<Instant>,
     /// Each change of a leader, with its log.
     elections: Vec<(usize, Instant)>,
+    /// Those of them that replaced a running leader whose ZooKeeper session had expired.
+    pub zombie_elections: Vec<(usize, Instant)>,
     /// The pauses of each client: their start, and their end if they have ended.
     pauses: VecMap<HostId, Vec<(Instant, Option<Instant>)>>,
     pub bootstrap_waits: BootstrapWaits,
@@ -175,14 +191,14 @@ impl Outages {
                 self.throttles.insert((index, *follower), *rate);
                 self.update(index, model);
             }
+            _ if step.started_serving.is_some() => self.update_all(model),
             (
-                EventData::Node(Observation::MetadataCommitted {
-                    record: MetadataEvent::BrokerUnfenced { .. },
-                    ..
-                }),
+                EventData::Node(
+                    Observation::ControllerActive { .. }
+                    | Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { .. }),
+                ),
                 _,
-            ) if step.is_new_metadata => self.update_all(model),
-            (EventData::Node(Observation::ControllerActive { .. }), _) => self.update_all(model),
+            ) => self.update_all(model),
             (EventData::Client(HistoryEvent::Bootstrap { .. } | HistoryEvent::BrokersKnown { .. }), _) => {}
             _ => return,
         }
@@ -315,7 +331,7 @@ impl Outages {
 
     fn has_slow_majority(&self, model: &Model) -> bool {
         let is_slow = |host: &HostId| self.slow_disks.values().any(|targets| targets.contains(host));
-        model.controllers().filter(is_slow).count() * 2 > model.controllers().count()
+        model.quorum_hosts().filter(is_slow).count() * 2 > model.quorum_hosts().count()
     }
 
     fn has_isolated_leader(&self, log: &LogModel, model: &Model) -> bool {
@@ -330,7 +346,7 @@ impl Outages {
     }
 
     fn on_world_event(&mut self, data: &WorldEvent, host: Option<HostId>, model: &Model) {
-        match (data, host.and_then(|host| Some((host, model.node_of(host)?)))) {
+        match (data, host.filter(|host| model.is_server(*host)).map(|host| (host, model.node_of(host)))) {
             (WorldEvent::FaultFired { id, n, kind, targets, .. }, _) => {
                 if NETWORK_FAULTS.contains(&kind.as_str()) {
                     self.network_faults.insert((id.clone(), *n), targets.clone());
@@ -349,7 +365,7 @@ impl Outages {
             }
             (WorldEvent::Stopped { kind: StopKind::End }, _) => return,
             (WorldEvent::Stopped { kind }, Some((_, node))) if kind.is_controlled_shutdown() => {
-                self.removed_brokers.extend(is_broker(node, model).then_some(node));
+                self.removed_brokers.extend(node.filter(|node| is_broker(*node, model)));
             }
             (WorldEvent::Stopped { kind }, Some((host, _))) if kind.is_error_exit() => {
                 self.on_error(host, model)
@@ -365,7 +381,7 @@ impl Outages {
             }
             (WorldEvent::Started { .. }, Some((host, node))) => {
                 self.full_disks.remove(&host);
-                self.removed_brokers.remove(&node);
+                self.removed_brokers.retain(|removed| Some(*removed) != node);
             }
             (WorldEvent::Paused | WorldEvent::Resumed, Some(_)) => self.has_unannounced_stop = true,
             (_, None) => return host.into_iter().for_each(|host| self.track_pause(host, data, model.now())),
@@ -403,6 +419,15 @@ impl Outages {
         }
         if before.zip(log.partition.as_ref()).is_some_and(|(before, now)| before.leader != now.leader) {
             self.elections.push((index, model.now()));
+            let former =
+                before.and_then(|before| before.leader).filter(|_| model.cluster().is_zookeeper_mode());
+            let is_zombie = |node| {
+                is_working(log, node, model)
+                    && model.cluster().is_fenced(node) == Some(true)
+                    && !model.cluster().has_stale_registration(node)
+            };
+            self.zombie_elections
+                .extend(former.filter(|node| is_zombie(*node)).map(|_| (index, model.now())));
         }
         // A leader behind a network fault that removes followers from the ISR has been waiting for them.
         if let Some((before, now)) = before.zip(log.partition.as_ref())
@@ -471,8 +496,13 @@ impl Outages {
         let wanted = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
         let (running, voters) = running_voters(model);
         // Without such a fault, a running majority elects a controller as part of an ordinary failover.
-        let is_quorum_split = model.cluster().controller().is_none()
-            && (!self.network_faults.is_empty() || self.has_slow_majority(model));
+        let quorum = model.cluster().quorum();
+        let lacks_leader = match quorum {
+            MetadataQuorum::KRaft => model.cluster().controller().is_none(),
+            MetadataQuorum::ZooKeeper => !model.has_zookeeper_quorum(),
+        };
+        let is_quorum_split =
+            lacks_leader && (!self.network_faults.is_empty() || self.has_slow_majority(model));
         Some(match () {
             () if state.replicas.iter().any(is_full) && !model.is_writable(log) => RootCause::DiskFull,
             () if !state.isr.iter().chain(&state.elr).any(works) => RootCause::NoEligibleReplica,
@@ -484,7 +514,7 @@ impl Outages {
                 RootCause::BelowMinIsr { wanted, in_sync: state.isr.len() }
             }
             () if (voters > 0 && running * 2 <= voters) || is_quorum_split => {
-                RootCause::NoQuorum { running, voters }
+                RootCause::NoQuorum { running, voters, quorum }
             }
             () if state.leader.is_none() => RootCause::NoEligibleReplica,
             () if state.isr.len() < wanted => {
@@ -576,7 +606,7 @@ pub(crate) fn running_voters(model: &Model) -> (usize, usize) {
     let mut views = controllers().map(|host| &host.voters).chain(controllers().map(|host| &host.last_voters));
     let voters: Vec<HostId> = match views.find(|voters| !voters.is_empty()) {
         Some(voters) => voters.iter().filter_map(|node| model.host_of(*node)).collect(),
-        None => model.controllers().collect(),
+        None => model.quorum_hosts().collect(),
     };
     (voters.iter().filter(|host| model.is_running(**host)).count(), voters.len())
 }

@@ -23,8 +23,8 @@ fn taint(loss: HostLoss, scope: Scope, selects: impl Fn(HostId) -> bool, model: 
 }
 
 fn quorum(model: &Model) -> Option<Taint> {
-    let is_controller = |host| model.controllers().any(|one| one == host);
-    let loss = HostLoss::Outage(PermanentOutage::NoQuorum);
+    let is_controller = |host| model.quorum_hosts().any(|one| one == host);
+    let loss = HostLoss::Outage(PermanentOutage::NoQuorum(model.cluster().quorum()));
     taint(loss, Subject::Quorum.whole(), is_controller, model).filter(|_| model.is_quorum_lost_permanently())
 }
 
@@ -32,7 +32,7 @@ fn quorum(model: &Model) -> Option<Taint> {
 /// still be read, unless a new leader's high watermark is stuck below the start of its epoch (KIP-207).
 fn partition(index: usize, log: &LogModel, model: &Model) -> Option<Taint> {
     let (outage, state) = (model.permanent_outage(log)?, log.partition.as_ref()?);
-    if outage == PermanentOutage::NoQuorum {
+    if matches!(outage, PermanentOutage::NoQuorum(_)) {
         return Some(quorum(model)?.derive(Subject::Log(index).whole()));
     }
     let (committed, leader) = (log.committed.end(), model.leader_of(log).and_then(|host| log.replica(host)));

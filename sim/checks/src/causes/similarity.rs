@@ -129,7 +129,11 @@ mod tests {
             lost(StorageFailure::Disk),
             lost(StorageFailure::Power),
             expired(RootCause::DiskFull),
-            expired(RootCause::NoQuorum { running: n.into(), voters: 5 }),
+            expired(RootCause::NoQuorum {
+                running: n.into(),
+                voters: 5,
+                quorum: engine::plan::MetadataQuorum::KRaft,
+            }),
             aborted(expired(RootCause::DiskFull)),
             aborted(expired(RootCause::SlowDisk)),
             Cause::SequenceReset(ResetTrigger::After(Box::new(expired(RootCause::DiskFull)))),

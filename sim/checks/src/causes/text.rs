@@ -4,6 +4,8 @@ use engine::history::{Acks, STALE_ASSIGNMENT, STAYS_PAUSED};
 use scenarios::model::OnFailure;
 use streams::reference::DifferenceCause;
 
+use engine::plan::MetadataQuorum;
+
 use super::cause::{
     AbortReason, BlockReason, Carryover, Cause, ClientSetting, CopyLimit, Delay, DeletionTarget, Expiry,
     FencedBy, Fencing, HostLoss, Limit, LossReason, LossRemedy, OffsetChange, QueryRule, ResetOccasion,
@@ -11,6 +13,7 @@ use super::cause::{
 };
 use super::taint::{Consequence, Taint};
 use crate::NotIdempotent;
+use crate::model::UnnoticedRestart;
 
 /// The description of a cause, for reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,7 +83,15 @@ impl Cause {
             Cause::MetadataLost { lost: 0, .. } => {
                 text("the disk of the only voter was replaced", "a quorum of 3 controllers")
             }
-            Cause::MetadataLost { lost, controllers } => CauseDescription {
+            Cause::MetadataLost { lost, controllers, quorum: MetadataQuorum::ZooKeeper } => {
+                CauseDescription {
+                    reason: format!(
+                        "the disks of {lost} of {controllers} ZooKeeper servers were replaced or restored"
+                    ),
+                    suggestion: (*controllers == 1).then(|| "an ensemble of 3 ZooKeeper servers".to_owned()),
+                }
+            }
+            Cause::MetadataLost { lost, controllers, .. } => CauseDescription {
                 reason: format!("the disks of {lost} of {controllers} controllers were replaced"),
                 suggestion: (*controllers == 1).then(|| "a quorum of 3 controllers".to_owned()),
             },
@@ -123,6 +134,14 @@ fn loss(reason: LossReason) -> CauseDescription {
         LossReason::LastInSync { has_lost_disk: false, remedy } => {
             crash_loss("power loss of the last in-sync replica", remedy)
         }
+        LossReason::Unnoticed { restart: UnnoticedRestart::NewController, remedy } => crash_loss(
+            "a replica that had lost records stayed in the ISR, because it was back before a new controller took over",
+            remedy,
+        ),
+        LossReason::Unnoticed { restart: UnnoticedRestart::StaleProposal, remedy } => crash_loss(
+            "a replica lost records while it was being added to the ISR, which ZooKeeper mode does not detect (KIP-903)",
+            remedy,
+        ),
         LossReason::AllCopies { copies, replicas, failure: medium, remedy } => {
             crash_loss(all_copies(copies, replicas, medium), remedy)
         }
@@ -453,10 +472,13 @@ fn host_loss(loss: &HostLoss) -> CauseDescription {
             ),
             REASSIGN,
         ),
-        HostLoss::Outage(NoQuorum) => text(
-            "no majority of the controllers remains, so no leader or ISR can change",
-            "keeping a majority of the controllers",
-        ),
+        HostLoss::Outage(NoQuorum(quorum)) => CauseDescription {
+            reason: format!(
+                "no majority of the {}s remains, so no leader or ISR can change",
+                quorum.host_name()
+            ),
+            suggestion: Some(format!("keeping a majority of the {}s", quorum.host_name())),
+        },
         HostLoss::InternalTopic => text(
             "too few brokers remain to create the coordinator's internal topic",
             "a lower replication factor for the coordinator's internal topic",

@@ -10,7 +10,7 @@ use std::ops::Range;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset};
-use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot};
+use broker::trace::{Election, Observation, PartitionSnapshot};
 use engine::plan::HostId;
 use engine::trace::{Cluster, EventData, HostState, TraceEvent};
 
@@ -26,7 +26,7 @@ use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation};
 /// A broker is not checked while it is down or has not registered after its restart, because the controller
 /// does not know yet. Three cases are exempt: the last member of an ISR without eligible leader replicas (a
 /// permitted loss), replicas that were eligible before the feature was disabled, and the winner of an unclean
-/// election.
+/// election. In ZooKeeper mode so is an [unnoticed restart](Model::unnoticed_restart).
 #[derive(Debug, Default)]
 pub struct UncleanExclusion {
     /// The replicas that lost records and have not become eligible again since.
@@ -63,7 +63,8 @@ impl UncleanExclusion {
                 && state.isr == [node]
                 && before.is_some_and(|before| before.last_known_elr == [node])
         });
-        if is_last_one || was_eligible || is_elected_uncleanly || is_last_known {
+        let is_unnoticed = model.unnoticed_restart(log, host).is_some();
+        if is_last_one || was_eligible || is_elected_uncleanly || is_last_known || is_unnoticed {
             self.lossy.remove(&(index, host));
             return None;
         }
@@ -100,7 +101,7 @@ fn is_registered(cluster: &Cluster, node: NodeId, host: HostId) -> bool {
 
 impl Check for UncleanExclusion {
     fn interest(&self) -> Interest {
-        Interest::LOG_OPENED.and(Interest::METADATA)
+        Interest::LOG_OPENED.and(Interest::STARTED_SERVING)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
@@ -108,7 +109,7 @@ impl Check for UncleanExclusion {
         findings.examined += 1;
         let mut problem = Vec::new();
         match (observation, step.log.zip(event.host)) {
-            (Observation::MetadataCommitted { record, .. }, _) if step.is_new_metadata => {
+            _ if step.is_new_metadata || step.started_serving.is_some() => {
                 if let Some(change) = &step.partition {
                     let state = model.log(change.log).partition.iter();
                     let members: Vec<NodeId> =
@@ -117,7 +118,7 @@ impl Check for UncleanExclusion {
                         .into_iter()
                         .map(|node| self.evaluate(change.log, node, Some(change), model, findings));
                     problem.extend(evaluated.flatten().map(|description| (change.log, description)));
-                } else if let MetadataEvent::BrokerUnfenced { broker } = record {
+                } else if let Some(broker) = &step.started_serving {
                     let host = model.host_of(*broker);
                     let matching = self.lossy.iter().filter(|(_, lossy)| Some(*lossy) == host);
                     let logs: Vec<usize> = matching.map(|(log, _)| *log).collect();
@@ -208,7 +209,10 @@ fn is_candidate(log: &LogModel, node: NodeId) -> bool {
 
 impl Check for CandidatesComplete {
     fn interest(&self) -> Interest {
-        Interest::METADATA.and(Interest::ISR_COMMITTED).and(Interest::TRUNCATED).and(Interest::LOG_OPENED)
+        Interest::STARTED_SERVING
+            .and(Interest::ISR_COMMITTED)
+            .and(Interest::TRUNCATED)
+            .and(Interest::LOG_OPENED)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
@@ -231,9 +235,7 @@ impl Check for CandidatesComplete {
                     self.evaluate(index, node, model, findings);
                 }
             }
-            Observation::MetadataCommitted { record: MetadataEvent::BrokerUnfenced { broker }, .. }
-                if step.is_new_metadata =>
-            {
+            _ if let Some(broker) = &step.started_serving => {
                 for (index, log) in model.logs() {
                     if is_candidate(log, *broker) {
                         self.evaluate(index, *broker, model, findings);

@@ -4,7 +4,8 @@ use broker::collections::VecSet;
 use broker::ids::NodeId;
 use broker::time::Duration;
 use broker::trace::{MetadataEvent, Observation};
-use engine::trace::{EventData, TraceEvent};
+use engine::plan::MetadataQuorum;
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -13,7 +14,8 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 ///
 /// Heartbeats are not in the trace. The last one arrived at most two intervals before a recent
 /// [disturbance](Model::disturbed_for) began, and without a disturbance no session expires. A record that an
-/// earlier controller wrote is not compared.
+/// earlier controller wrote is not compared. In ZooKeeper mode the same holds for `zookeeper.session.timeout.ms`,
+/// unless the fault `expire_session` ends the session.
 #[derive(Debug, Default)]
 pub struct FencingLegal {
     /// The brokers that are unfenced and have not begun to shut down.
@@ -27,8 +29,15 @@ const RECONNECT: Duration = Duration::from_secs(10);
 fn check_session_expired(model: &Model) -> Option<String> {
     let config = model.config();
     let session = config.broker_session_timeout;
-    let interval = config.settings.nodes.iter().map(|node| node.heartbeat_interval).max().unwrap_or_default();
-    let allowances = [interval * 2, model.nodes_clock_gain(), model.nodes_clock_loss()];
+    let nodes = config.settings.nodes.iter();
+    let silence = match model.cluster().quorum() {
+        MetadataQuorum::KRaft => nodes.map(|node| node.heartbeat_interval * 2).max(),
+        // A client pings after a third of its timeout, which may be shorter than that of other brokers.
+        MetadataQuorum::ZooKeeper => {
+            nodes.map(|node| session.saturating_sub(node.zookeeper_session_timeout * 2 / 3)).max()
+        }
+    };
+    let allowances = [silence.unwrap_or_default(), model.nodes_clock_gain(), model.nodes_clock_loss()];
     let earliest = allowances.into_iter().fold(session, Duration::saturating_sub);
     let recovery = session * 2 + model.nodes_clock_loss() + RECONNECT;
     let (elapsed, when) = match model.disturbed_for(recovery, &[]) {
@@ -37,7 +46,8 @@ fn check_session_expired(model: &Model) -> Option<String> {
     };
     (elapsed < earliest && config.has_reliable_network()).then(|| {
         format!(
-            "is fenced {when}, expected its session to last broker.session.timeout.ms={}",
+            "is fenced {when}, expected its session to last {}={}",
+            model.cluster().quorum().session_config(),
             session.as_millis()
         )
     })
@@ -45,7 +55,7 @@ fn check_session_expired(model: &Model) -> Option<String> {
 
 impl Check for FencingLegal {
     fn interest(&self) -> Interest {
-        Interest::METADATA.and(Interest::OTHER_NODE)
+        Interest::METADATA.and(Interest::OTHER_NODE).and(Interest::FAULT)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
@@ -53,13 +63,17 @@ impl Check for FencingLegal {
             EventData::Node(Observation::BrokerState { state: broker::node::SHUTTING_DOWN }) => {
                 self.active.retain(|node| model.host_of(*node) != event.host);
             }
+            EventData::World(WorldEvent::FaultFired { kind, targets, .. }) if kind == "expire_session" => {
+                self.active.retain(|node| model.host_of(*node).is_none_or(|host| !targets.contains(&host)));
+            }
             EventData::Node(Observation::MetadataCommitted { record, .. }) if step.is_new_metadata => {
                 match record {
                     MetadataEvent::BrokerUnfenced { broker } => _ = self.active.insert(*broker),
                     MetadataEvent::BrokerRegistered { broker, .. }
                     | MetadataEvent::BrokerShuttingDown { broker } => _ = self.active.remove(broker),
                     MetadataEvent::BrokerFenced { broker }
-                        if self.active.remove(broker) && model.has_settled_controller() =>
+                        if self.active.remove(broker)
+                            && (model.has_settled_controller() || model.cluster().is_zookeeper_mode()) =>
                     {
                         findings.count_comparison(1);
                         if let Some(problem) = check_session_expired(model) {

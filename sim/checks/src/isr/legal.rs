@@ -14,6 +14,8 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 ///
 /// - The ISR is a subset of the replicas and contains the leader. It has no fenced member, except that
 ///   without eligible leader replicas the last member stays.
+/// - In ZooKeeper mode a member may stay after it has left the replicas, and a broker counts as fenced once the
+///   controller [must know](Model::may_seem_live) that its session has ended.
 /// - The ISR is empty only if the metadata records a replica that may lead (KIP-966), or that was cleared
 ///   when `min.insync.replicas` changed (ELR-5) or the feature was disabled.
 /// - Eligible leader replicas are replicas outside the ISR, and there are none while the ISR is large enough.
@@ -45,7 +47,7 @@ fn check_partition_state(
     proposal: Option<&IsrProposal>,
 ) -> Option<String> {
     check_min_isr(model, change, current)
-        .or_else(|| check_isr(model, current))
+        .or_else(|| check_isr(model, change.before.as_ref(), current))
         .or_else(|| check_elr(current))
         .or_else(|| check_transition(model, change, current, proposal))
 }
@@ -60,9 +62,18 @@ fn check_min_isr(model: &Model, change: &PartitionStep, current: &PartitionSnaps
         .then(|| format!("the controller uses min.insync.replicas={}, expected {expected}", current.min_isr))
 }
 
-fn check_isr(model: &Model, current: &PartitionSnapshot) -> Option<String> {
-    let non_replica = current.isr.iter().find(|member| !current.replicas.contains(member));
-    let is_fenced = |member: &&NodeId| model.cluster().is_fenced(**member) != Some(false);
+fn check_isr(
+    model: &Model,
+    before: Option<&PartitionSnapshot>,
+    current: &PartitionSnapshot,
+) -> Option<String> {
+    // In ZooKeeper mode, the ISR follows a change of the brokers or of the assignment in later writes.
+    let is_lagging = model.cluster().is_zookeeper_mode();
+    let stays = |member: &NodeId| is_lagging && before.is_some_and(|before| before.isr.contains(member));
+    let non_replica = current.isr.iter().find(|member| !current.replicas.contains(member) && !stays(member));
+    let is_fenced = |member: &&NodeId| {
+        model.cluster().is_fenced(**member) != Some(false) && !(is_lagging && model.may_seem_live(**member))
+    };
     let fenced = current.isr.iter().find(is_fenced).filter(|_| current.isr.len() > 1);
 
     if let Some(non_replica) = non_replica {
@@ -102,6 +113,12 @@ fn check_transition(
     proposal: Option<&IsrProposal>,
 ) -> Option<String> {
     let before = change.before.as_ref()?;
+    // ZooKeeper has the assignment in another znode than the state, whose version is the partition epoch.
+    let state =
+        |one: &'_ PartitionSnapshot| (one.partition_epoch, one.leader_epoch, one.leader, one.isr.clone());
+    if model.cluster().is_zookeeper_mode() && state(before) == state(current) {
+        return None;
+    }
     if current.leader_epoch < before.leader_epoch || current.partition_epoch <= before.partition_epoch {
         return Some(format!(
             "(leader epoch, partition epoch) changed from ({}, {}) to ({}, {}), expected no lower leader epoch and a higher partition epoch",

@@ -10,6 +10,7 @@ use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::{MetadataEvent, Observation};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use broker::zookeeper::ZooKeeperEvent;
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{EventData, HostState, TraceEvent, WorldEvent};
@@ -25,7 +26,8 @@ use crate::{Check, CheckerConfig, ContributingEvent, Findings, GroupSpec, Intere
 ///
 /// The time counts from the last event that can restart a session: a change of the controller or of a replica's
 /// broker, or a network, disk or clock fault of a node. A longer wait across such events counts as skipped. The
-/// quorum is healthy if it commits a record that the controller wrote after the deadline.
+/// quorum is healthy if it commits a record that the controller wrote after the deadline. ZooKeeper has no such
+/// records: it is healthy while it has a quorum and no network, disk or clock fault is active.
 #[derive(Debug, Default)]
 pub struct LeaderElected {
     /// The partitions that need a leader, by log.
@@ -93,16 +95,25 @@ impl LeaderElected {
                 delays
             }
             EventData::World(WorldEvent::FaultHealed { id, n }) => self.active.remove(&(id.clone(), *n)),
-            EventData::World(_) => event.host == model.cluster().controller(),
-            // A controller became active or resigned.
-            _ => true,
+            EventData::World(_) => {
+                let is_server =
+                    event.host.is_some_and(|host| model.cluster().ensemble().servers().contains(&host));
+                is_server || event.host == model.cluster().controller()
+            }
+            // A new leader of the ensemble starts every session's timeout again.
+            EventData::Node(Observation::ZooKeeper(data)) => {
+                matches!(data, ZooKeeperEvent::RoleChanged { .. })
+            }
+            EventData::Node(Observation::ControllerActive { .. }) => true,
+            _ => false,
         }
     }
 
     fn check_deadlines(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        let Some((quorum, controller)) = model.metadata_log().map(|(_, log)| log).zip(event.host) else {
+        let (quorum, Some(controller)) = (model.metadata_log().map(|(_, log)| log), event.host) else {
             return;
         };
+        let is_zookeeper_mode = model.cluster().is_zookeeper_mode();
         let bound = model.config().broker_session_timeout + model.nodes_clock_loss() + Self::SLACK;
         let before = std::mem::take(&mut self.waiting);
         let elapsed = event.at - std::mem::replace(&mut self.evaluated_at, event.at);
@@ -118,8 +129,17 @@ impl LeaderElected {
             }
             let since = *election.counted_from.get_or_insert(event.at);
             findings.count_comparison(1);
-            if election.written.is_some_and(|end| quorum.committed.end() > end) && self.reported.insert(index)
-            {
+            let is_overdue = match is_zookeeper_mode {
+                true => {
+                    event.at - since > bound
+                        && self.active.is_empty()
+                        && model.config().has_reliable_network()
+                }
+                false => {
+                    election.written.zip(quorum).is_some_and(|(end, quorum)| quorum.committed.end() > end)
+                }
+            };
+            if is_overdue && self.reported.insert(index) {
                 let summary = format!(
                     "{} has had no running leader for {} ms although broker {node} is eligible, expected one within {} ms",
                     log.id.partition,
@@ -127,7 +147,9 @@ impl LeaderElected {
                     bound.as_millis()
                 );
                 findings.violation(Violation::detected_at(event, model, Some(index), summary));
-            } else if event.at - since > bound {
+            } else if event.at - since > bound
+                && let Some(quorum) = quorum
+            {
                 election.written =
                     election.written.or(quorum.replica(controller).map(|replica| replica.chain.end()));
             } else if election.waited > bound {
@@ -140,20 +162,26 @@ impl LeaderElected {
 impl Check for LeaderElected {
     fn interest(&self) -> Interest {
         let changes = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::FAULT);
-        Interest::TICK.and(Interest::CONTROLLER).and(changes)
+        Interest::TICK.and(Interest::CONTROLLER).and(Interest::OTHER_NODE).and(changes)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
         let delays_all = self.delays_all_elections(event, model);
+        let host = event.host.filter(|_| matches!(event.data, EventData::World(_)));
         for (log, election) in self.waiting.iter_mut() {
-            if delays_all || event.host.is_some_and(|host| model.log(*log).replica(host).is_some()) {
+            if delays_all || host.is_some_and(|host| model.log(*log).replica(host).is_some()) {
                 election.restart();
             }
         }
     }
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        if model.cluster().controller() == event.host {
+        let controller = model.cluster().controller();
+        let is_active = match model.cluster().is_zookeeper_mode() {
+            true => controller.is_some_and(|host| model.is_running(host)),
+            false => controller == event.host,
+        };
+        if is_active {
             self.check_deadlines(event, model, findings);
         }
     }

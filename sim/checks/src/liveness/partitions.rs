@@ -315,7 +315,13 @@ impl Check for BrokersUnfenced {
                 return Condition::met(None);
             }
             let state = match model.cluster().broker(node) {
+                Some(broker) if broker.is_fenced && model.cluster().is_zookeeper_mode() => {
+                    "has no ZooKeeper session"
+                }
                 Some(broker) if broker.is_fenced => "is fenced",
+                Some(_) if model.cluster().is_zookeeper_mode() => {
+                    "has had no request from the controller since it started or registered"
+                }
                 _ => "has not registered since it last started",
             };
             Condition::unmet(None, format!("{} is running but {state}", model.name(host)))

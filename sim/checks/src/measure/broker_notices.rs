@@ -7,7 +7,7 @@ use broker::ids::NodeId;
 use broker::time::{Duration, Instant};
 use broker::trace::{MetadataEvent, Observation};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use engine::plan::{HostId, HostKind};
+use engine::plan::{HostId, HostKind, MetadataQuorum};
 use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
@@ -60,7 +60,9 @@ impl BrokerNotices {
             EventData::World(WorldEvent::Started { .. }) => {
                 let is_broker =
                     matches!(model.config().hosts[host.0 as usize], HostKind::Node { is_broker: true, .. });
-                self.unregistered.extend(is_broker.then_some((host, event.at)));
+                // A broker in ZooKeeper mode exits instead of waiting.
+                self.unregistered
+                    .extend((is_broker && !model.cluster().is_zookeeper_mode()).then_some((host, event.at)));
             }
             EventData::World(WorldEvent::Paused) => {
                 self.end_registration(host, event.at, model);
@@ -90,7 +92,7 @@ impl BrokerNotices {
             EventData::Node(Observation::MetadataCommitted { record, .. }) if step.is_new_metadata => {
                 match record {
                     MetadataEvent::BrokerFenced { .. } => self.start_fencing(model),
-                    MetadataEvent::BrokerUnfenced { .. } => self.end_fencing(event.at),
+                    MetadataEvent::BrokerUnfenced { .. } => self.end_fencing(event.at, model),
                     _ => {}
                 }
             }
@@ -124,12 +126,12 @@ impl BrokerNotices {
     }
 
     /// Returns the notice for a long loss of the quorum.
-    fn lost_quorum(&self) -> Option<Notice> {
+    fn lost_quorum(&self, model: &Model) -> Option<Notice> {
+        let hosts = model.cluster().quorum().host_name();
         (self.longest_without_quorum >= LONG_WITHOUT_QUORUM).then(|| Notice {
             kind: NoticeKind::QuorumLost,
-            description: format!("the controllers had no quorum for {}", seconds(micros(self.longest_without_quorum))),
-            detail: "no election, ISR change or admin operation was possible; keep a majority of the controllers running"
-                .to_owned(),
+            description: format!("the {hosts}s had no quorum for {}", seconds(micros(self.longest_without_quorum))),
+            detail: format!("no election, ISR change or admin operation was possible; keep a majority of the {hosts}s running"),
         })
     }
 
@@ -148,15 +150,24 @@ impl BrokerNotices {
         }
     }
 
-    fn end_fencing(&mut self, now: Instant) {
+    fn end_fencing(&mut self, now: Instant, model: &Model) {
         let Some(length) = self.all_fenced.take().map(|since| now - since) else { return };
         let is_known = self.found.iter().any(|one| one.kind == NoticeKind::AllBrokersFenced);
+        let (state, detail) = match model.cluster().quorum() {
+            MetadataQuorum::KRaft => (
+                "were fenced",
+                "their heartbeats did not reach the active controller within broker.session.timeout.ms, so no \
+                 partition had a leader; a broker that does not learn of that keeps serving clients",
+            ),
+            MetadataQuorum::ZooKeeper => (
+                "had no ZooKeeper session",
+                "there was no controller, so no leader or ISR could change; the brokers kept their roles",
+            ),
+        };
         self.found.extend((length >= LONG_FENCING && !is_known).then(|| Notice {
             kind: NoticeKind::AllBrokersFenced,
-            description: format!("all brokers were fenced for {}", seconds(micros(length))),
-            detail: "their heartbeats did not reach the active controller within broker.session.timeout.ms, so no \
-                     partition had a leader; a broker that does not learn of that keeps serving clients"
-                .to_owned(),
+            description: format!("all brokers {state} for {}", seconds(micros(length))),
+            detail: detail.to_owned(),
         }));
     }
 
@@ -178,20 +189,34 @@ impl BrokerNotices {
     fn end_shutdown(&mut self, host: HostId, kind: &StopKind, model: &Model) {
         let Some(took) = self.shutting_down.remove(&host).map(|since| model.now() - since) else { return };
         let is_known = self.found.iter().any(|one| one.kind == NoticeKind::SlowShutdown);
-        self.found.extend((took >= LONG_SHUTDOWN && kind.is_controlled_shutdown() && !is_known).then(|| Notice {
-            kind: NoticeKind::SlowShutdown,
-            description: format!("the controlled shutdown of {} took {}", model.name(host), seconds(micros(took))),
-            detail: "a broker waits for up to 5 minutes until an active controller has moved its leaderships, and every \
-                     other unfenced broker has learned of that"
+        self.found.extend((took >= LONG_SHUTDOWN && kind.is_controlled_shutdown() && !is_known).then(|| {
+            Notice {
+                kind: NoticeKind::SlowShutdown,
+                description: format!(
+                    "the controlled shutdown of {} took {}",
+                    model.name(host),
+                    seconds(micros(took))
+                ),
+                detail: match model.cluster().quorum() {
+                    MetadataQuorum::KRaft => {
+                        "a broker waits for up to 5 minutes until an active controller has moved its \
+                     leaderships, and every other unfenced broker has learned of that"
+                    }
+                    MetadataQuorum::ZooKeeper => {
+                        "a broker asks the controller to move its leaderships up to \
+                     controlled.shutdown.max.retries times, and then closes its ZooKeeper session"
+                    }
+                }
                 .to_owned(),
+            }
         }));
     }
 
     /// Ends the run and returns the notices, sorted by kind.
     pub fn finish(mut self, now: Instant, model: &Model) -> Vec<Notice> {
         self.end_quorum_loss(now);
-        self.found.extend(self.lost_quorum());
-        self.end_fencing(now);
+        self.found.extend(self.lost_quorum(model));
+        self.end_fencing(now, model);
         self.found.extend(
             [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC]
                 .iter()

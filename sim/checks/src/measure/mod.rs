@@ -598,6 +598,7 @@ fn isr_reason(
         {
             "log directory failed"
         }
+        (false, _) if model.cluster().is_zookeeper_mode() => "session expired",
         (false, _) => "fenced",
     }
 }

@@ -11,6 +11,7 @@ use super::{ContributingEvent, Model, PartitionStep, Step, UncleanElection, Uncl
 impl Model {
     pub(super) fn on_metadata_record(&mut self, event: &TraceEvent, data: &MetadataEvent, step: &mut Step) {
         match data {
+            MetadataEvent::BrokerRegistered { .. } if self.cluster.is_zookeeper_mode() => {}
             MetadataEvent::BrokerRegistered { broker, .. } => self.on_broker_registered(*broker),
             MetadataEvent::BrokerUnregistered { broker } => {
                 if let Some(host) = self.host_of(*broker) {
@@ -18,7 +19,9 @@ impl Model {
                 }
             }
             MetadataEvent::BrokerFenced { broker } => {
-                self.record_evidence(event, None, format!("broker {broker} is fenced"));
+                let state =
+                    if self.cluster.is_zookeeper_mode() { "has no ZooKeeper session" } else { "is fenced" };
+                self.record_evidence(event, None, format!("broker {broker} {state}"));
             }
             MetadataEvent::BrokerShuttingDown { broker } => {
                 self.record_evidence(event, None, format!("broker {broker} is shutting down"));
@@ -32,7 +35,10 @@ impl Model {
                 self.record_evidence(event, None, format!("feature {name} is at level {level}"));
             }
             MetadataEvent::BrokerUnfenced { broker } => {
-                self.record_evidence(event, None, format!("broker {broker} is unfenced"));
+                let is_kraft = !self.cluster.is_zookeeper_mode();
+                step.started_serving = is_kraft.then_some(*broker);
+                let state = if is_kraft { "is unfenced" } else { "is registered in ZooKeeper" };
+                self.record_evidence(event, None, format!("broker {broker} {state}"));
             }
             MetadataEvent::TopicDeleted { topic_id, topic } => {
                 self.configs_deleted(topic);
@@ -57,7 +63,7 @@ impl Model {
         }
     }
 
-    fn on_broker_registered(&mut self, broker: NodeId) {
+    pub(super) fn on_broker_registered(&mut self, broker: NodeId) {
         let Some(host) = self.host_of(broker) else { return };
         for log in &mut self.logs {
             let is_last = log.is_last_candidate(broker);

@@ -120,7 +120,7 @@ impl Model {
     fn can_delay(&self, id: &str, kind: &str, has_node: bool) -> bool {
         let config = &self.config;
         match kind {
-            "crash" | "restart" | "pause" | "heal" | "none" => false,
+            "crash" | "restart" | "pause" | "heal" | "none" | "backup_zookeeper" => false,
             // A broker stops serving requests before it exits.
             "shutdown" => has_node,
             "alter" => config

@@ -26,6 +26,9 @@ pub fn is_instant(fault_type: &str) -> bool {
         "reassign",
         "alter",
         "admin",
+        "expire_session",
+        "backup_zookeeper",
+        "restore_zookeeper",
     ]
     .contains(&fault_type)
 }

@@ -44,7 +44,13 @@ impl Model {
     }
 
     /// Returns whether a controller is degraded, or isolation leaves no majority of the voters.
+    /// In ZooKeeper mode every broker can be the controller, and the servers are the voters.
     pub fn is_quorum_impaired(&self) -> bool {
+        if self.cluster.is_zookeeper_mode() {
+            let mut hosts = self.quorum_hosts().chain(self.cluster.nodes().map(|(_, host)| host));
+            return hosts.any(|host| self.is_degraded(host))
+                || self.quorum_hosts().any(|host| self.is_impaired(host)) && self.lacks_zookeeper_majority();
+        }
         let lacks_majority = |host: HostId| {
             let voters = self.voters(host);
             let lost = voters.iter().filter(|voter| self.is_node_out_of_service(**voter)).count();
@@ -67,7 +73,7 @@ impl Model {
     /// Returns whether a permanent network, disk or clock fault affects one of these clients, any node or any
     /// producer. The clients may be waiting for that node or producer.
     pub fn are_clients_impaired(&self, clients: &[HostId]) -> bool {
-        let nodes = self.cluster.nodes().map(|(_, host)| host);
+        let nodes = self.cluster.nodes().map(|(_, host)| host).chain(self.config.zookeepers());
         let producers = self.config.producers.iter().map(|one| one.host);
         nodes.chain(producers).chain(clients.iter().copied()).any(|host| self.is_impaired(host))
     }

@@ -15,7 +15,7 @@ use broker::time::Instant;
 use broker::trace::{Load, Observation, QuorumRole, TruncationReason};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::HistoryEvent;
-use engine::plan::{HostId, HostKind};
+use engine::plan::{HostId, MetadataQuorum};
 use engine::trace::{Cluster, EventData, HostState, TraceEvent};
 
 mod aborted;
@@ -48,6 +48,7 @@ mod throttles;
 mod topics;
 mod transaction_owners;
 mod unclean;
+mod zookeeper;
 
 use crate::CheckerConfig;
 use activity::Activities;
@@ -77,6 +78,7 @@ pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, 
 pub use summary::{SUMMARISED, Summary};
 pub use throttles::is_throttle_config;
 pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, TopicDeletion};
+pub use zookeeper::UnnoticedRestart;
 
 /// The checker's model of the cluster, built from the trace and shared by all checks.
 #[derive(Debug, Clone)]
@@ -118,6 +120,7 @@ pub struct Model {
     offset_resets: offset_resets::OffsetResets,
     activities: Activities,
     transactional_ids: transaction_owners::TransactionalIds,
+    zookeeper_mode: zookeeper::ZooKeeperMode,
     /// The time of the last event.
     now: Instant,
     recent_events: VecDeque<(Option<usize>, EvidenceStep)>,
@@ -161,6 +164,7 @@ impl Model {
             offset_resets: offset_resets::OffsetResets::default(),
             activities: Activities::default(),
             transactional_ids: VecMap::new(),
+            zookeeper_mode: Default::default(),
             now: Instant::ZERO,
             recent_events: VecDeque::new(),
         }
@@ -361,10 +365,11 @@ impl Model {
         self.has_replaced_disks
     }
 
-    /// Returns whether a controller lacks metadata that was on its replaced disk.
+    /// Returns whether a controller or ZooKeeper server lacks metadata that was on its replaced disk.
     pub fn has_lost_metadata(&self, host: HostId) -> bool {
         let replica = self.metadata_log().and_then(|(_, log)| log.replica(host));
         replica.is_some_and(|one| one.is_disk_replaced && (one.lost.is_some() || one.power_loss.is_some()))
+            || self.cluster.ensemble().is_emptied(host)
     }
 
     /// Returns whether a stopped controller was the only voter, because an operator had removed all others.
@@ -394,11 +399,19 @@ impl Model {
         self.host(host).map_or(0, |host| host.lost_disks)
     }
 
-    /// Returns the hosts that can be voters of the metadata quorum.
+    /// Returns the hosts that can be voters of the KRaft quorum.
     pub fn controllers(&self) -> impl Iterator<Item = HostId> {
-        let hosts = self.config.hosts.iter().enumerate();
-        let can_vote = |kind: &HostKind| matches!(kind, HostKind::Node { is_controller: true, .. });
-        hosts.filter(move |(_, kind)| can_vote(kind)).map(|(index, _)| HostId(index as u32))
+        MetadataQuorum::KRaft.hosts(&self.config.hosts)
+    }
+
+    /// Returns the hosts that can be members of the quorum that keeps the metadata now.
+    pub fn quorum_hosts(&self) -> impl Iterator<Item = HostId> {
+        self.cluster.quorum().hosts(&self.config.hosts)
+    }
+
+    /// Returns whether ZooKeeper has a running leader that a majority of running servers follows.
+    pub fn has_zookeeper_quorum(&self) -> bool {
+        self.cluster.ensemble().has_quorum(|host| self.is_running(host))
     }
 
     /// Returns whether a broker is up, registered in its current incarnation, and not fenced.
@@ -450,6 +463,9 @@ impl Model {
         self.now = event.at;
         self.end_overdue_loads();
         self.track_failures(event);
+        if let (EventData::Node(observation), Some(host)) = (&event.data, event.host) {
+            step.started_serving = self.cluster.noticed_broker(host, observation);
+        }
         step.is_new_metadata = self.cluster.observe(event.host, &event.data);
         step.topic_deletion = self.topics.observe(event, step.is_new_metadata, &self.config);
         if step.is_new_metadata
@@ -463,7 +479,12 @@ impl Model {
             self.track_offset_resets(event, step);
         }
         match (&event.data, event.host) {
-            (EventData::Node(observation), Some(host)) => self.node(event, host, observation, step),
+            (EventData::Node(observation), Some(host)) => {
+                self.node(event, host, observation, step);
+                if self.cluster.is_zookeeper_mode() {
+                    self.track_zookeeper_mode(event, observation, step);
+                }
+            }
             (EventData::World(data), host) => {
                 self.on_world_event(event, host, data, step);
                 host.into_iter().for_each(|host| self.clients.on_world_event(event, host, data));

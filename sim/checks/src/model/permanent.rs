@@ -3,7 +3,7 @@
 use broker::ids::NodeId;
 use broker::time::Duration;
 use broker::trace::{Load, Observation};
-use engine::plan::HostId;
+use engine::plan::{HostId, MetadataQuorum};
 use engine::trace::{EventData, HostFailure, StopKind, TraceEvent, WorldEvent};
 use reports::model::ProcessExit;
 
@@ -29,7 +29,7 @@ pub enum PermanentOutage {
     /// Fewer replicas remain than this `min.insync.replicas`.
     BelowMinIsr(i32),
     /// The partition needs a new leader or ISR, and the metadata quorum is lost.
-    NoQuorum,
+    NoQuorum(MetadataQuorum),
 }
 
 impl Model {
@@ -54,7 +54,13 @@ impl Model {
                     }
             }
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { .. } }) => {
-                self.node_of(id).is_some() && !kind.is_controlled_shutdown()
+                // In ZooKeeper mode a broker cannot start while its previous session lasts.
+                let is_registered = |node| {
+                    self.cluster.has_stale_registration(node) && self.cluster.is_fenced(node) == Some(false)
+                };
+                let is_early =
+                    self.cluster.is_zookeeper_mode() && self.node_of(id).is_some_and(is_registered);
+                self.is_server(id) && !kind.is_controlled_shutdown() && !is_early
             }
             EventData::World(WorldEvent::Started { .. }) => {
                 if let Some(host) = self.hosts.get_mut(index) {
@@ -64,7 +70,9 @@ impl Model {
             }
             _ => return,
         };
-        let is_healthy = self.undisturbed_since().is_some() && self.cluster.controller().is_some();
+        let is_healthy = self.undisturbed_since().is_some()
+            && self.cluster.controller().is_some()
+            && (!self.cluster.is_zookeeper_mode() || self.has_zookeeper_quorum());
         let failures = &mut self.hosts[index].unexplained_failures;
         *failures = if is_overdue && is_healthy { *failures + 1 } else { 0 };
     }
@@ -89,9 +97,18 @@ impl Model {
         self.host_of(node).is_some_and(|host| self.out_of_service.contains_key(&host))
     }
 
+    /// Returns whether at least half of the ZooKeeper servers are out of service.
+    pub(super) fn lacks_zookeeper_majority(&self) -> bool {
+        let servers = self.cluster.ensemble().servers();
+        2 * servers.iter().filter(|host| self.out_of_service.contains_key(*host)).count() >= servers.len()
+    }
+
     /// Returns whether the metadata quorum has no leader and never will: for each remaining voter, at least
     /// half of the voters that it knows are out of service.
     pub fn is_quorum_lost_permanently(&self) -> bool {
+        if self.cluster.is_zookeeper_mode() {
+            return self.lacks_zookeeper_majority() && !self.has_zookeeper_quorum();
+        }
         let can_lead = |host: HostId| {
             let voters = self.voters(host);
             let lost = voters.iter().filter(|voter| self.is_node_out_of_service(**voter)).count();
@@ -115,6 +132,13 @@ impl Model {
     /// Returns whether a broker has learned that the record with a partition's newest leader epoch is committed.
     /// Until then it neither leads nor fetches in that epoch.
     fn knows_leader_epoch(&self, log: &LogModel, node: NodeId) -> bool {
+        if self.cluster.is_zookeeper_mode() {
+            let host = self.host_of(node);
+            return match host == self.leader_of(log) {
+                true => log.epoch_start.is_some(),
+                false => host.and_then(|host| log.replica(host)?.fetch_epoch) == Some(log.newest_epoch),
+            };
+        }
         let copy = self.metadata_log().and_then(|(_, metadata)| metadata.replica(self.host_of(node)?));
         copy.is_some_and(|copy| copy.high_watermark > log.epoch_record)
     }
@@ -128,7 +152,8 @@ impl Model {
                 self.is_serving(*node) && !is_lost(node) && self.knows_leader_epoch(log, *node)
             };
             let is_intact = state.isr.iter().all(works);
-            return (!is_intact || !self.is_writable(log)).then_some(PermanentOutage::NoQuorum);
+            return (!is_intact || !self.is_writable(log))
+                .then_some(PermanentOutage::NoQuorum(self.cluster.quorum()));
         }
         if state.leader.is_none() {
             let can_lead =

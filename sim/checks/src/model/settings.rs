@@ -224,6 +224,7 @@ impl Model {
                 .iter()
                 .all(|one| !matches!(one, ConfigChange::Alter { is_done: false, .. }))
             && self.cluster.controller().is_some()
+            && (!self.cluster.is_zookeeper_mode() || self.has_zookeeper_quorum())
             && self.cluster.nodes().all(is_following)
     }
 }

@@ -123,6 +123,8 @@ pub struct Step {
     /// The committed offsets that the current leader turned out to lack at this event, including those that a
     /// stale leader has just committed.
     pub fork: Option<Fork>,
+    /// The broker that starts to serve: it is unfenced, or in ZooKeeper mode the controller has noticed it.
+    pub started_serving: Option<broker::ids::NodeId>,
     /// Whether a new leader of the metadata quorum lacks committed records.
     pub is_quorum_incomplete: bool,
     /// The send time of the first record of a failed or retried batch.

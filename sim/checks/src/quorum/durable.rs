@@ -155,11 +155,15 @@ impl Check for QuorumHighWatermarkMonotone {
                     })
                 })
             }
-            EventData::Node(Observation::MetadataCommitted { offset, .. }) => check_monotone(
-                &mut reported_offsets.applied,
-                *offset,
-                "the metadata offset that its controller has applied",
-            ),
+            EventData::Node(Observation::MetadataCommitted { offset, .. })
+                if !model.cluster().is_zookeeper_mode() =>
+            {
+                check_monotone(
+                    &mut reported_offsets.applied,
+                    *offset,
+                    "the metadata offset that its controller has applied",
+                )
+            }
             EventData::Node(Observation::MetadataApplied { offset, .. }) => check_monotone(
                 &mut reported_offsets.digested,
                 *offset,

@@ -145,7 +145,7 @@ impl<'a> Selector<'a> {
             }
         }
         if hosts.is_empty() && evidence_kinds.contains(&EvidenceKind::Quorum) {
-            hosts.extend(plan.controllers());
+            hosts.extend(plan.quorum_hosts());
         } else if hosts.is_empty() {
             hosts.extend(plan.hosts().map(|(host, _)| host));
         }

@@ -27,6 +27,7 @@ use broker::node::SHUTTING_DOWN;
 
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 
 use self::settled::LastUnsettled;
@@ -390,10 +391,12 @@ impl ClusterView {
                 }
                 return Change::METADATA;
             }
-            Observation::ZooKeeper(event @ ZooKeeperEvent::RoleChanged { .. }) => {
-                self.is_metadata_lost |= self.cluster.is_incomplete_leader(event);
+            Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { .. }) => {
+                self.is_metadata_lost |= self.cluster.ensemble().has_lost_commits();
                 return Change::METADATA;
             }
+            // The first request after a registration puts a broker into service.
+            Observation::ZkMode(ZkModeEvent::ControlRequest { .. }) => return Change::METADATA,
             Observation::ControllerActive { .. } | Observation::BrokerReplaced => return Change::METADATA,
             Observation::MetadataCommitted { record, .. } if self.is_new_metadata => {
                 return self.metadata(record);

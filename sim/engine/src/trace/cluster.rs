@@ -7,9 +7,9 @@ use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::node::SHUTTING_DOWN;
 use broker::trace::{MetadataEvent, Observation};
-use broker::zookeeper::{ServerRole, ZooKeeperEvent};
+use broker::zk::ZkModeEvent;
 
-use super::{CrashMode, Ensemble, EventData, StopKind, WorldEvent, first_offset_of};
+use super::{CrashMode, Ensemble, EventData, StopKind, WorldEvent};
 use crate::plan::{HostId, HostKind, MetadataQuorum};
 
 /// The run state of a machine.
@@ -57,8 +57,9 @@ pub struct Broker {
     pub is_fenced: bool,
     /// Whether the broker is in controlled shutdown.
     pub is_shutting_down: bool,
-    /// The incarnation in which the broker registered.
-    incarnation: u32,
+    /// The incarnation in which the broker registered. In ZooKeeper mode it is `None` until the controller has
+    /// noticed the registration, and has sent its first request.
+    incarnation: Option<u32>,
     is_unregistered: bool,
 }
 
@@ -135,6 +136,10 @@ impl Cluster {
             (EventData::Node(Observation::ZooKeeper(event)), Some(host)) => {
                 self.ensemble.observe(host, event)
             }
+            (EventData::Node(event), Some(host)) if let Some(broker) = self.noticed_broker(host, event) => {
+                let incarnation = Some(self.incarnation(host));
+                self.change(broker, |one| one.incarnation = incarnation);
+            }
             // ZooKeeper does not record a controlled shutdown.
             (EventData::Node(Observation::BrokerState { state: SHUTTING_DOWN }), Some(host))
                 if self.is_zookeeper_mode() =>
@@ -168,6 +173,7 @@ impl Cluster {
             WorldEvent::Stopped { kind: StopKind::End } => return,
             WorldEvent::Stopped { kind } => {
                 if *kind == StopKind::Crash(CrashMode::Wipe) {
+                    self.ensemble.on_disk_replaced(host);
                     self.forgotten_vote = self.forgotten_vote.max(self.hosts[host.0 as usize].voted.take());
                 }
                 HostState::Down
@@ -199,6 +205,7 @@ impl Cluster {
         match data {
             MetadataEvent::BrokerRegistered { broker, .. } => {
                 let incarnation = self.host_of(*broker).map_or(0, |host| self.incarnation(host));
+                let incarnation = (!self.is_zookeeper_mode()).then_some(incarnation);
                 let new = Broker { is_fenced: true, incarnation, ..Broker::default() };
                 self.brokers.insert(*broker, new);
             }
@@ -226,7 +233,7 @@ impl Cluster {
 
     fn change(&mut self, broker: NodeId, change: impl FnOnce(&mut Broker)) {
         // A broker that was loaded from a snapshot has no registration event.
-        change(self.brokers.entry(broker).or_default());
+        change(self.brokers.entry(broker).or_insert(Broker { incarnation: Some(0), ..Broker::default() }));
     }
 
     /// Returns the node on a host.
@@ -254,10 +261,12 @@ impl Cluster {
         &self.ensemble
     }
 
-    /// Returns whether with this event a ZooKeeper server starts to lead without metadata that was committed.
-    pub fn is_incomplete_leader(&self, event: &ZooKeeperEvent) -> bool {
-        matches!(event, ZooKeeperEvent::RoleChanged { role: ServerRole::Leading, last_zxid, .. }
-            if first_offset_of(*last_zxid + 1) <= self.last_change)
+    /// Returns the broker on this host if the event, which has not been applied yet, is its first request from
+    /// the ZooKeeper controller since it registered.
+    pub fn noticed_broker(&self, host: HostId, event: &Observation) -> Option<NodeId> {
+        let Observation::ZkMode(ZkModeEvent::ControlRequest { error: None, .. }) = event else { return None };
+        self.node_of(host)
+            .filter(|node| self.broker(*node).is_some_and(|one| !one.is_fenced && one.incarnation.is_none()))
     }
 
     /// Returns the host of a node.
@@ -296,10 +305,10 @@ impl Cluster {
     }
 
     /// Returns whether the broker has rebooted since it registered, so that the metadata describes its
-    /// previous incarnation.
+    /// previous incarnation. In ZooKeeper mode a new registration counts once the controller has noticed it.
     pub fn has_stale_registration(&self, node: NodeId) -> bool {
         let boot = self.host_of(node).map(|host| self.incarnation(host));
-        self.brokers.get(&node).is_some_and(|broker| Some(broker.incarnation) != boot)
+        self.brokers.get(&node).is_some_and(|broker| broker.incarnation != boot)
     }
 
     /// Returns whether the broker knows that its registration was replaced or removed, or has a failed log

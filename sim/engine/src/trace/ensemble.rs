@@ -1,7 +1,7 @@
 //! The state of the ZooKeeper ensemble derived from the trace: the role of each server, and the session of
 //! each broker.
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::ids::Offset;
 use broker::zookeeper::{ServerRole, SessionId, ZooKeeperEvent, Zxid};
 
@@ -21,6 +21,13 @@ pub struct Ensemble {
     roles: VecMap<HostId, (ServerRole, i64)>,
     /// The last session of each broker's process.
     sessions: VecMap<HostId, SessionId>,
+    /// The last transaction that any server has applied.
+    committed: Zxid,
+    /// The newest epoch that has had a leader since a disk was last replaced.
+    newest_epoch: i64,
+    /// The servers that have not synchronized with a leader since their disks were replaced.
+    emptied: VecSet<HostId>,
+    has_lost_commits: bool,
 }
 
 impl Ensemble {
@@ -31,7 +38,18 @@ impl Ensemble {
     pub(super) fn observe(&mut self, host: HostId, event: &ZooKeeperEvent) {
         match event {
             ZooKeeperEvent::RoleChanged { role: ServerRole::Looking, .. } => _ = self.roles.remove(&host),
-            ZooKeeperEvent::RoleChanged { role, epoch, .. } => _ = self.roles.insert(host, (*role, *epoch)),
+            ZooKeeperEvent::RoleChanged { role, epoch, last_zxid, .. } => {
+                self.roles.insert(host, (*role, *epoch));
+                // A server that learns of its election after a newer epoch has begun is a stale leader.
+                if *role == ServerRole::Leading && *epoch >= self.newest_epoch {
+                    self.newest_epoch = *epoch;
+                    self.has_lost_commits |= *last_zxid < self.committed;
+                }
+                if !self.has_lost_commits {
+                    self.emptied.remove(&host);
+                }
+            }
+            ZooKeeperEvent::Applied { zxid, .. } => self.committed = self.committed.max(*zxid),
             ZooKeeperEvent::Connected { session, .. } => _ = self.sessions.insert(host, *session),
             ZooKeeperEvent::ExpiryNoticed { .. } => _ = self.sessions.remove(&host),
             _ => {}
@@ -41,6 +59,23 @@ impl Ensemble {
     pub(super) fn on_host_down(&mut self, host: HostId) {
         self.roles.remove(&host);
         self.sessions.remove(&host);
+    }
+
+    pub(super) fn on_disk_replaced(&mut self, host: HostId) {
+        if self.servers.contains(&host) {
+            self.emptied.insert(host);
+            self.newest_epoch = 0;
+        }
+    }
+
+    /// Returns whether a server has become the leader without a transaction that was committed.
+    pub fn has_lost_commits(&self) -> bool {
+        self.has_lost_commits
+    }
+
+    /// Returns whether a server has not synchronized with a leader since its disk was replaced or restored.
+    pub fn is_emptied(&self, host: HostId) -> bool {
+        self.emptied.contains(&host)
     }
 
     /// Returns the servers, in order of id.

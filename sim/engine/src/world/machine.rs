@@ -61,6 +61,9 @@ pub enum StartError {
     /// A Kafka node cannot open its logs.
     #[error(transparent)]
     Node(#[from] broker::node::BootError),
+    /// A ZooKeeper server cannot read its data directory.
+    #[error("{0}")]
+    ZooKeeper(String),
     /// A producer has restarted so often that its records would no longer get unique ids.
     #[error(
         "{client} starts more than {incarnation} times, which is the simulator's limit for a client that produces; restart it less often"

@@ -1,6 +1,7 @@
 //! Remedies for outages and failed sends.
 
 use broker::time::{Duration, Instant};
+use engine::plan::MetadataQuorum;
 use reports::model::{NoticeKind, OutageCause};
 
 use super::{Remedies, brokers, clients, topics};
@@ -53,9 +54,12 @@ impl Remedies<'_> {
             }
             symptoms.extend(self.explain_read_outage(index, partition));
         }
-        let is_explained = remedies
-            .iter()
-            .any(|one| matches!(one.cause, OutageCause::NoQuorum | OutageCause::NoEligibleReplica));
+        let is_explained = remedies.iter().any(|one| {
+            matches!(
+                one.cause,
+                OutageCause::NoQuorum | OutageCause::NoZookeeperQuorum | OutageCause::NoEligibleReplica
+            )
+        });
         notices.retain(|notice| notice.kind != NoticeKind::QuorumLost || !is_explained);
         remedies
     }
@@ -210,7 +214,15 @@ impl Remedies<'_> {
 
     pub(super) fn of_outage(&self, cause: OutageCause, topic: &str) -> Option<Remedy> {
         let suggest = |text: &str| Some(Remedy::suggest(text));
+        let quorum = self.model.cluster().quorum();
+        let hosts = quorum.host_name();
         match cause {
+            OutageCause::NoZookeeperQuorum if self.causes.outages.had_slow_majority => {
+                suggest("faster disks for the ZooKeeper servers, which sync every write")
+            }
+            OutageCause::ZombieLeader => suggest(
+                "stopping a broker that cannot reach ZooKeeper: it acts as the leader until it reconnects",
+            ),
             OutageCause::NoQuorum if self.causes.outages.had_slow_majority => suggest(
                 "faster disks for the controllers, or a controller.quorum.fetch.timeout.ms and \
                  controller.quorum.election.timeout.ms well above their fsync time",
@@ -223,18 +235,27 @@ impl Remedies<'_> {
             {
                 suggest("one replica in each rack: a partition has several in the same rack")
             }
-            OutageCause::NoQuorum if self.model.config().outline.targets_all_nodes => {
-                suggest("keeping a majority of the controllers running and connected to each other")
+            OutageCause::NoQuorum | OutageCause::NoZookeeperQuorum
+                if self.model.config().outline.targets_all_nodes =>
+            {
+                suggest(&format!("keeping a majority of the {hosts}s running and connected to each other"))
             }
-            OutageCause::NoQuorum if self.model.config().outline.has_majority_in_one_rack => {
-                suggest("controllers in three racks or sites: with fewer, one of them has the majority")
+            OutageCause::NoQuorum | OutageCause::NoZookeeperQuorum
+                if self.model.config().outline.has_majority_in_one_rack =>
+            {
+                suggest(&format!(
+                    "{hosts}s in three racks or sites: with fewer, one of them has the majority"
+                ))
             }
-            OutageCause::NoQuorum => suggest(&format!(
-                "more controllers or another placement, so that a majority stays running and connected{}",
+            OutageCause::NoQuorum | OutageCause::NoZookeeperQuorum => suggest(&format!(
+                "more {hosts}s or another placement, so that a majority stays running and connected{}",
                 self.too_few_replicas(topic).unwrap_or_default()
             )),
             OutageCause::NoEligibleReplica | OutageCause::BelowMinIsr => {
-                let pause = "writes still pause until a failed broker is fenced";
+                let pause = match quorum {
+                    MetadataQuorum::KRaft => "writes still pause until a failed broker is fenced",
+                    MetadataQuorum::ZooKeeper => "writes still pause until a failed broker's session expires",
+                };
                 let trade_off = self.causes.outages.has_unannounced_stop.then(|| pause.to_owned());
                 Some(Remedy::Changes { changes: vec![self.enough_replicas(topic)?], trade_off })
             }

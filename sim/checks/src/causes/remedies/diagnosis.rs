@@ -154,10 +154,13 @@ impl Remedies<'_> {
         let timeout = producers.iter().map(|one| one.limits.request_timeout).min()?;
         // librdkafka also stops waiting when the record expires.
         let wait = producers.iter().map(|one| one.limits.delivery_timeout).fold(timeout, Duration::min);
-        let has_waited =
-            self.causes.outages.elections(log).any(|at| from < at + NOTABLE && at + NOTABLE < to)
-                && to - from >= wait - wait / 10
-                && to < self.model.now();
+        let is_during = |at: Instant| from < at + NOTABLE && at + NOTABLE < to;
+        if self.causes.outages.zombie_elections.iter().any(|(own, at)| *own == log && is_during(*at)) {
+            return Some(RootCause::ZombieLeader);
+        }
+        let has_waited = self.causes.outages.elections(log).any(is_during)
+            && to - from >= wait - wait / 10
+            && to < self.model.now();
         (has_waited && producers.iter().all(|one| one.transactional_id.is_none()))
             .then_some(RootCause::FormerLeader(timeout))
     }

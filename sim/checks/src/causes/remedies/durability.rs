@@ -110,6 +110,7 @@ impl Remedies<'_> {
             }),
             LossReason::RequestedElection { .. } | LossReason::MinIsrRaised => None,
             LossReason::LastInSync { remedy, .. }
+            | LossReason::Unnoticed { remedy, .. }
             | LossReason::AllCopies { remedy, .. }
             | LossReason::LastKnownLeader { remedy, .. } => match remedy {
                 LossRemedy::Flush => Some(Remedy::of([topics("flush.messages", 1)])),
@@ -123,6 +124,12 @@ impl Remedies<'_> {
                 LossRemedy::Copies { .. } if outline.has_wiping_roll => Some(Remedy::suggest(
                     "persistent volumes, or several replicas and a full ISR before the next broker stops",
                 )),
+                LossRemedy::Copies { .. } if self.model.cluster().is_zookeeper_mode() => {
+                    Some(Remedy::suggest(
+                        "migrating to KRaft with eligible leader replicas (KIP-966), or electing another replica before \
+                     the broker returns: ZooKeeper mode elects any member of the ISR, whatever it has lost",
+                    ))
+                }
                 LossRemedy::Copies { log, copies } if unclean_requests == 0 => {
                     let changes = self.more_copies(log, copies, true)?;
                     Some(Remedy::Changes { trade_off: lost_tolerance(&changes), changes })
@@ -138,7 +145,7 @@ impl Remedies<'_> {
         let (model, config, log) = (self.model, self.model.config(), self.model.log(log));
         let (topic, replicas) = (log.id.partition.topic.to_string(), log.partition.as_ref()?.replicas.len());
         let is_configurable = config.topics.contains_key(&topic) || topic.starts_with("__");
-        if config.outline.changes_replication || !is_configurable {
+        if config.outline.changes_replication || !is_configurable || model.cluster().is_zookeeper_mode() {
             return None;
         }
         let copies =

@@ -17,7 +17,7 @@ mod procedures;
 
 use broker::time::{Duration, Instant};
 use engine::history::Acks;
-use engine::plan::Fix;
+use engine::plan::{Fix, MetadataQuorum};
 use reports::model::{OutageCause, Window};
 use streams::reference::DifferenceCause;
 
@@ -99,10 +99,10 @@ impl<'a> Remedies<'a> {
             Cause::CommittedSuffixLost(reason) => self.of_loss_affecting(*reason, topic),
             Cause::WeakAck(_) => Some(self.of_weak_ack(topic)),
             Cause::SentOnDroppedConnection(_) => self.shorter_idle_time(),
-            Cause::MetadataLost { .. } if self.model.config().outline.has_wiping_roll => {
-                Some(Remedy::suggest("persistent volumes for the controllers"))
+            Cause::MetadataLost { quorum, .. } if self.model.config().outline.has_wiping_roll => {
+                Some(Remedy::suggest(format!("persistent volumes for the {}s", quorum.host_name())))
             }
-            Cause::MetadataLost { controllers: 1, .. } => self.of_lost_metadata(),
+            Cause::MetadataLost { controllers: 1, quorum: MetadataQuorum::KRaft, .. } => self.of_lost_metadata(),
             Cause::SendFailed(failure) => self.of_failed_send(&failure.limit, topic),
             Cause::SequenceReset(ResetTrigger::After(cause)) => match &**cause {
                 // A batch that expires in any outage resets the sequences.

@@ -21,9 +21,11 @@ impl Remedies<'_> {
             LeaderUnreachable | BelowMinIsr { .. }
                 if keeps_leader && (root == LeaderUnreachable || !has_overlapping_shutdowns) =>
             {
-                "moving leadership off the broker with the network fault, which is not fenced while its \
-                 heartbeats arrive"
-                    .into()
+                let why = match model.cluster().is_zookeeper_mode() {
+                    true => "keeps its session while it reaches ZooKeeper",
+                    false => "is not fenced while its heartbeats arrive",
+                };
+                format!("moving leadership off the broker with the network fault, which {why}").into()
             }
             NoEligibleReplica | LeaderUnreachable
                 if replicas == 1
@@ -62,9 +64,13 @@ impl Remedies<'_> {
     }
 
     fn shorter_broker_session(&self) -> Option<Suggestion> {
-        let (config, timer) = (self.model.config(), Timer::BROKER_SESSION);
+        let config = self.model.config();
         let heartbeat = config.settings.nodes.iter().map(|node| node.heartbeat_interval).max()?;
-        timer.at_least(heartbeat * 3).lower(config.broker_session_timeout, self.longest_outage?)
+        let timer = match self.model.cluster().is_zookeeper_mode() {
+            true => Timer::ZOOKEEPER_SESSION,
+            false => Timer::BROKER_SESSION.at_least(heartbeat * 3),
+        };
+        timer.lower(config.broker_session_timeout, self.longest_outage?)
     }
 
     /// Returns a shorter `request.timeout.ms` for producers that have waited for a former leader.
@@ -91,7 +97,11 @@ impl Remedies<'_> {
         let (outages, outline) = (&self.causes.outages, &self.model.config().outline);
         if outages::brokers(self.model).count() < 3 {
             return Some(
-                format!("a cluster of 3 brokers and controllers, with 3 replicas of {topic}").into(),
+                format!(
+                    "a cluster of 3 brokers and {}s, with 3 replicas of {topic}",
+                    self.model.cluster().quorum().host_name()
+                )
+                .into(),
             );
         }
         let is_tolerated = outages.most_brokers_out().max(outline.max_stopped) <= 1

@@ -21,6 +21,9 @@ use crate::world::{DiskImpairment, EffectId};
 /// The delay, in microseconds, from which a slow disk counts as hung: its syncs also complete when the fault ends.
 const HANG_US: u64 = 10_000_000;
 
+/// The directories of KRaft's metadata log and of a ZooKeeper server, whose syncs no fault ignores.
+const METADATA_DIRS: [&str; 2] = [METADATA_TOPIC, "version-2"];
+
 /// One machine's disk: a [`MemoryDisk`] with sync latency and injectable faults.
 pub(crate) struct SimDisk {
     memory: MemoryDisk,
@@ -355,7 +358,10 @@ impl Disk for SimDisk {
     fn sync(&mut self, file: FileId) -> SyncToken {
         let dir = self.dir_of(file);
         let is_ignored = self.has_impairment(dir, DiskImpairment::IgnoresSyncs)
-            && self.memory.path_of(file).is_some_and(|path| !path.starts_with(METADATA_TOPIC));
+            && self
+                .memory
+                .path_of(file)
+                .is_some_and(|path| !METADATA_DIRS.iter().any(|dir| path.starts_with(dir)));
         let token = if is_ignored { self.memory.fake_sync() } else { self.memory.sync(file) };
         self.request_sync(token, dir, |backend, token| backend.sync(file, token))
     }

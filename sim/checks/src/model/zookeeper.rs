@@ -1,0 +1,126 @@
+//! What the model needs only in ZooKeeper mode, where the controller learns of a change after ZooKeeper has
+//! committed it, and brokers later still.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::NodeId;
+use broker::time::{Duration, Instant};
+use broker::trace::{Election, MetadataEvent, Observation};
+use broker::zk::ZkModeEvent;
+use engine::plan::HostId;
+use engine::trace::TraceEvent;
+
+use super::{LogModel, Model, Step};
+
+/// The time for the controller to handle a change once it is connected to ZooKeeper. Source: ours.
+const CONTROLLER_DELAY: Duration = Duration::from_secs(10);
+
+/// The reason why a replica that has lost records in a crash is in the ISR after its restart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UnnoticedRestart {
+    /// The controller took over after the crash, and found the broker registered again.
+    NewController,
+    /// The leader's proposal to add the replica concerned its previous process. Only KRaft compares the
+    /// broker epochs in AlterPartition (KIP-903).
+    StaleProposal,
+}
+
+/// The events at which a replica was last proposed for the ISR, and last joined it.
+#[derive(Debug, Clone, Copy, Default)]
+struct Expansion {
+    proposed: u64,
+    committed: u64,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct ZooKeeperMode {
+    /// The event at which a controller last became active.
+    controller_event: u64,
+    /// When the znode of each broker was last deleted.
+    expired_at: VecMap<NodeId, Instant>,
+    /// The event at which each broker last got its first request from the controller.
+    noticed: VecMap<NodeId, u64>,
+    /// The brokers that have applied UpdateMetadata since a broker, topic or partition last changed.
+    informed: VecSet<HostId>,
+    /// The last expansion of an ISR, by log and broker.
+    expansions: VecMap<(usize, NodeId), Expansion>,
+}
+
+impl Model {
+    /// Processes an event of a node or server, after the rest of the model.
+    pub(super) fn track_zookeeper_mode(&mut self, event: &TraceEvent, data: &Observation, step: &mut Step) {
+        let state = &mut self.zookeeper_mode;
+        match data {
+            Observation::ControllerActive { active: true, .. } => state.controller_event = event.event,
+            Observation::ZkMode(ZkModeEvent::ControlRequest { api, error: None, .. }) => {
+                state.informed.extend(event.host.filter(|_| *api == "UpdateMetadata"));
+                if let Some(broker) = step.started_serving {
+                    state.noticed.insert(broker, event.event);
+                    self.on_broker_registered(broker);
+                }
+            }
+            Observation::IsrProposed { from, to, .. } => {
+                for key in
+                    to.iter().filter(|node| !from.contains(node)).filter_map(|node| step.log.zip(Some(*node)))
+                {
+                    state.expansions.entry(key).or_default().proposed = event.event;
+                }
+            }
+            Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
+                state.on_metadata_record(event, record, step)
+            }
+            Observation::ZooKeeper(_) => {
+                step.is_quorum_incomplete = self.cluster.ensemble().has_lost_commits()
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether a broker has been sent metadata since the last change that the controller announces.
+    pub(super) fn is_informed(&self, host: HostId) -> bool {
+        self.zookeeper_mode.informed.contains(&host)
+    }
+
+    /// Returns whether the ZooKeeper controller may still treat a broker as live whose znode is gone. It learns of
+    /// the deletion through a watch, and may first have to find a working server, which takes up to a session.
+    pub fn may_seem_live(&self, broker: NodeId) -> bool {
+        let bound = self.config.broker_session_timeout + self.nodes_clock_loss() + CONTROLLER_DELAY;
+        let expired_at = self.zookeeper_mode.expired_at.get(&broker);
+        expired_at.is_some_and(|at| self.now - *at <= bound || !self.is_fault_free_for(bound, &[]))
+    }
+
+    /// Returns why a replica that has lost records is in the ISR without having fetched them again, if ZooKeeper
+    /// mode allows that.
+    pub fn unnoticed_restart(&self, log: &LogModel, host: HostId) -> Option<UnnoticedRestart> {
+        let (state, node) =
+            (&self.zookeeper_mode, self.node_of(host).filter(|_| self.cluster.is_zookeeper_mode())?);
+        let crash = log.replica(host)?.lost.as_ref()?.event;
+        let expansion = state.expansions.get(&(self.index_of(&log.id)?, node)).copied().unwrap_or_default();
+        let restart = state.noticed.get(&node).copied().filter(|noticed| *noticed > crash);
+        if !log.partition.as_ref()?.isr.contains(&node) || restart.is_some_and(|at| expansion.proposed > at) {
+            return None;
+        }
+        match () {
+            () if expansion.committed > crash => Some(UnnoticedRestart::StaleProposal),
+            () => (state.controller_event > crash).then_some(UnnoticedRestart::NewController),
+        }
+    }
+}
+
+impl ZooKeeperMode {
+    fn on_metadata_record(&mut self, event: &TraceEvent, record: &MetadataEvent, step: &Step) {
+        match record {
+            MetadataEvent::ConfigChanged { .. } | MetadataEvent::ProducerIdsAllocated { .. } => return,
+            MetadataEvent::BrokerFenced { broker } => _ = self.expired_at.insert(*broker, event.at),
+            MetadataEvent::PartitionChanged { election: Election::None, state, .. } => {
+                let before = step.partition.as_ref().and_then(|change| change.before.as_ref());
+                let joined =
+                    state.isr.iter().filter(|node| before.is_some_and(|before| !before.isr.contains(node)));
+                for key in joined.filter_map(|node| step.log.zip(Some(*node))) {
+                    self.expansions.entry(key).or_default().committed = event.event;
+                }
+            }
+            _ => {}
+        }
+        self.informed.clear();
+    }
+}

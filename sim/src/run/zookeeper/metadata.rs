@@ -1,0 +1,210 @@
+//! Translates committed changes of Kafka's znodes into the metadata events that a KRaft quorum would commit.
+//!
+//! | znode | event |
+//! |---|---|
+//! | `/cluster/id` | the feature levels of Kafka 3.9 |
+//! | `/brokers/ids/N` | registered and unfenced when it is created, fenced when it is deleted |
+//! | `/brokers/topics/T` | the topic and its configs; later, each partition whose replicas change |
+//! | `.../partitions/P/state` | the partition |
+//! | `/admin/delete_topics/T` | the deletion of the topic, whose later changes are not reported |
+//! | `/config/TYPE/NAME` | each config or quota that changes |
+//! | `/latest_producer_id_block` | the block |
+
+use broker::config::{BrokerConfig, TopicConfig};
+use broker::ids::{LogId, NodeId, TopicPartition};
+use broker::metadata::ResourceType;
+use broker::release::Release;
+use broker::trace::{Election, MetadataEvent, PartitionSnapshot};
+use broker::zk::Entity;
+use broker::zk::znodes::{self, EntityConfig, NO_LEADER, PartitionState, ProducerIdBlock, TopicAssignment};
+use broker::zookeeper::Stat;
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use zookeeper::{Change, DataTree};
+
+/// Returns the events of one change. `tree` is the state after its transaction, and `broker` has the defaults
+/// of topics.
+pub(super) fn events(change: &Change, tree: &DataTree, broker: &BrokerConfig) -> Vec<MetadataEvent> {
+    let znodes = Znodes { tree, broker };
+    let is_created = change.before.is_none();
+    let events = match change.path.split('/').collect::<Vec<_>>()[1..] {
+        ["cluster", "id"] if is_created => Some(features()),
+        ["brokers", "ids", id] => id.parse().ok().map(|id| registration(NodeId(id), change)),
+        ["brokers", "topics", topic] => znodes.assignment_changed(topic, change),
+        ["brokers", "topics", topic, "partitions", number, "state"] => number
+            .parse()
+            .ok()
+            .and_then(|number| znodes.state_changed(TopicPartition::new(topic, number), change)),
+        ["admin", "delete_topics", topic] if is_created => {
+            znodes.read(&znodes::topic(topic)).map(|assignment| deleted(topic, &assignment))
+        }
+        ["config", ..] => znodes.config_changed(change),
+        ["latest_producer_id_block"] => decode(&change.after).map(producer_ids),
+        _ => None,
+    };
+    events.unwrap_or_default()
+}
+
+fn decode<T: DeserializeOwned>(znode: &Option<(Bytes, Stat)>) -> Option<T> {
+    znodes::decode(&znode.as_ref()?.0)
+}
+
+fn features() -> Vec<MetadataEvent> {
+    let levels = Release::ZooKeeper.fixed_features().iter();
+    levels
+        .map(|(name, level)| MetadataEvent::FeatureChanged { name: (*name).to_owned(), level: *level })
+        .collect()
+}
+
+fn registration(broker: NodeId, change: &Change) -> Vec<MetadataEvent> {
+    let [before, after] = [&change.before, &change.after].map(|znode| Some(znode.as_ref()?.1.czxid));
+    let mut events = Vec::new();
+    if before != after {
+        events.extend(before.map(|_| MetadataEvent::BrokerFenced { broker }));
+        events.extend(after.map(|broker_epoch| MetadataEvent::BrokerRegistered { broker, broker_epoch }));
+        events.extend(after.map(|_| MetadataEvent::BrokerUnfenced { broker }));
+    }
+    events
+}
+
+fn deleted(topic: &str, assignment: &TopicAssignment) -> Vec<MetadataEvent> {
+    vec![MetadataEvent::TopicDeleted { topic: topic.to_owned(), topic_id: assignment.topic_id }]
+}
+
+fn producer_ids(block: ProducerIdBlock) -> Vec<MetadataEvent> {
+    let size = i32::try_from(block.block_end - block.block_start + 1).unwrap_or(i32::MAX);
+    vec![MetadataEvent::ProducerIdsAllocated { broker: block.broker, first: block.block_start, size }]
+}
+
+fn configs(entity: &Entity, before: &EntityConfig, after: &EntityConfig) -> Vec<MetadataEvent> {
+    let resource = match entity {
+        Entity::Resource(kind, name) => format!("{} {name}", kind.name()).trim_end().to_owned(),
+        Entity::Quota(entity) => entity.to_string(),
+    };
+    let changes = entity.records(before, after).into_iter().filter_map(|record| Entity::changed_by(&record));
+    changes
+        .map(|(_, name, value)| MetadataEvent::ConfigChanged { resource: resource.clone(), name, value })
+        .collect()
+}
+
+/// Returns the replicas of a partition, and those of them that a reassignment adds and removes.
+fn replicas(assignment: &TopicAssignment, number: i32) -> [Vec<NodeId>; 3] {
+    [&assignment.partitions, &assignment.adding_replicas, &assignment.removing_replicas]
+        .map(|lists| lists.get(&number).cloned().unwrap_or_default())
+}
+
+fn election(before: Option<&PartitionState>, after: &PartitionState) -> Election {
+    match before {
+        _ if after.leader == NO_LEADER => Election::None,
+        Some(before) if before.leader == after.leader => Election::None,
+        Some(before) if !before.isr.contains(&after.leader) => Election::Unclean,
+        _ => Election::Clean,
+    }
+}
+
+struct Znodes<'a> {
+    tree: &'a DataTree,
+    broker: &'a BrokerConfig,
+}
+
+impl Znodes<'_> {
+    fn read<T: DeserializeOwned>(&self, path: &str) -> Option<T> {
+        znodes::decode(self.tree.get(path)?.0)
+    }
+
+    /// Returns whether the topic whose znode has this metadata is marked for deletion.
+    fn is_marked(&self, topic: &str, stat: &Stat) -> bool {
+        self.tree.get(&znodes::delete_topic(topic)).is_some_and(|(_, marker)| marker.czxid > stat.czxid)
+    }
+
+    /// Returns the assignment of a topic that exists and is not marked for deletion.
+    fn assignment(&self, topic: &str) -> Option<TopicAssignment> {
+        let (data, stat) = self.tree.get(&znodes::topic(topic))?;
+        znodes::decode(data).filter(|_| !self.is_marked(topic, stat))
+    }
+
+    fn topic_config(&self, topic: &str) -> EntityConfig {
+        self.read(&znodes::topic_config(topic)).unwrap_or_default()
+    }
+
+    fn min_isr(&self, topic: &str) -> i32 {
+        let path = Entity::Resource(ResourceType::Broker, String::new()).relative_path().unwrap_or_default();
+        let shared: EntityConfig = self.read(&format!("{}/{path}", znodes::CONFIG)).unwrap_or_default();
+        let broker = self.broker.with_overrides([&shared.config]);
+        let config = TopicConfig::resolve(&broker, &self.topic_config(topic).config);
+        config.map_or(broker.min_insync_replicas, |config| config.min_insync_replicas)
+    }
+
+    /// Reports a topic's config only while the topic exists, although its znode is written before and removed
+    /// after that of the topic.
+    fn config_changed(&self, change: &Change) -> Option<Vec<MetadataEvent>> {
+        let entity = Entity::at(&change.path)?;
+        if let Entity::Resource(ResourceType::Topic, topic) = &entity {
+            self.assignment(topic)?;
+        }
+        let [before, after] = [&change.before, &change.after].map(|znode| decode(znode).unwrap_or_default());
+        Some(configs(&entity, &before, &after))
+    }
+
+    fn assignment_changed(&self, topic: &str, change: &Change) -> Option<Vec<MetadataEvent>> {
+        if change.before.as_ref().is_some_and(|(_, stat)| self.is_marked(topic, stat)) {
+            return None;
+        }
+        match (decode::<TopicAssignment>(&change.before), decode::<TopicAssignment>(&change.after)) {
+            (None, after) => {
+                let created =
+                    MetadataEvent::TopicCreated { topic: topic.to_owned(), topic_id: after?.topic_id };
+                let entity = Entity::Resource(ResourceType::Topic, topic.to_owned());
+                Some(
+                    [vec![created], configs(&entity, &EntityConfig::default(), &self.topic_config(topic))]
+                        .concat(),
+                )
+            }
+            (Some(before), None) => Some(deleted(topic, &before)),
+            (Some(before), Some(after)) => {
+                let moved =
+                    after.partitions.keys().filter(|one| replicas(&before, **one) != replicas(&after, **one));
+                let event = |number: &i32| {
+                    let partition = TopicPartition::new(topic, *number);
+                    let (data, stat) = self.tree.get(&znodes::partition_state(&partition))?;
+                    Some(self.partition(partition, &after, (znodes::decode(data)?, stat), Election::None))
+                };
+                Some(moved.filter_map(event).collect())
+            }
+        }
+    }
+
+    fn state_changed(&self, partition: TopicPartition, change: &Change) -> Option<Vec<MetadataEvent>> {
+        let (assignment, state) = (self.assignment(&partition.topic)?, decode(&change.after)?);
+        let election = election(decode(&change.before).as_ref(), &state);
+        Some(vec![self.partition(partition, &assignment, (state, &change.after.as_ref()?.1), election)])
+    }
+
+    fn partition(
+        &self,
+        partition: TopicPartition,
+        assignment: &TopicAssignment,
+        (state, stat): (PartitionState, &Stat),
+        election: Election,
+    ) -> MetadataEvent {
+        let [replicas, adding, removing] = replicas(assignment, partition.partition);
+        let state = PartitionSnapshot {
+            leader: Some(state.leader).filter(|leader| *leader != NO_LEADER),
+            leader_epoch: state.leader_epoch,
+            partition_epoch: stat.version,
+            replicas,
+            isr: state.isr,
+            min_isr: self.min_isr(&partition.topic),
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            adding,
+            removing,
+            is_recovering: state.leader_recovery_state != 0,
+        };
+        MetadataEvent::PartitionChanged {
+            log: LogId { partition, topic_id: assignment.topic_id },
+            election,
+            state,
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! ZooKeeper servers as programs. Each reports the transactions that it commits as Kafka's metadata.
+
+mod metadata;
+
+use broker::config::BrokerConfig;
+use broker::io::{Address, Disk, Effects, Input, Listener};
+use broker::time::Instant;
+use broker::trace::Observation;
+use broker::zookeeper::Zxid;
+use zookeeper::{Change, DataTree, Server, ServerConfig};
+
+use crate::nemesis::requested_expiry;
+use crate::plan::{HostId, Plan, ZOOKEEPER_TICK};
+use crate::trace::first_offset_of;
+use crate::world::{Boot, Machine, Outputs, Program, StartError};
+
+struct ServerProgram {
+    config: ServerConfig,
+    /// The settings from which topics get their defaults.
+    broker: BrokerConfig,
+}
+
+struct ServerMachine(Server);
+
+impl Program for ServerProgram {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
+        let broker = self.broker.clone();
+        let listener = Box::new(move |zxid: Zxid, changes: &[Change], tree: &DataTree, out: &mut Effects| {
+            let records = changes.iter().flat_map(|change| metadata::events(change, tree, &broker));
+            for (record, offset) in records.zip(first_offset_of(zxid)..) {
+                out.observe(Observation::MetadataCommitted { offset, record });
+            }
+        });
+        let server = Server::boot(
+            self.config.clone(),
+            listener,
+            boot.disk,
+            boot.now,
+            boot.seed,
+            &mut boot.out.effects,
+        );
+        Ok(Box::new(ServerMachine(server.map_err(|error| StartError::ZooKeeper(error.to_string()))?)))
+    }
+}
+
+impl Machine for ServerMachine {
+    fn step(&mut self, now: Instant, input: Input, disk: &mut dyn Disk, out: &mut Outputs) {
+        match requested_expiry(&input) {
+            Some(session) => self.0.expire_session(session, now, disk, &mut out.effects),
+            None => self.0.step(now, input, disk, &mut out.effects),
+        }
+    }
+
+    fn next_deadline(&self) -> Option<Instant> {
+        self.0.next_deadline()
+    }
+}
+
+/// Returns the address of one listener of every server, in order of id.
+pub(super) fn addresses(plan: &Plan, listener: Listener) -> Vec<Address> {
+    let address = |host: HostId| Address::new(plan.host_name(host), listener.port());
+    plan.zookeepers().into_iter().map(address).collect()
+}
+
+/// Creates the program of the ZooKeeper server with this id.
+pub(super) fn server_program(plan: &Plan, id: u32) -> Box<dyn Program> {
+    let peers = (0..).zip(addresses(plan, Listener::ZooKeeperPeer)).collect();
+    let config = ServerConfig {
+        tick_time: ZOOKEEPER_TICK,
+        defects: plan.defect_set(),
+        ..ServerConfig::new(id, peers)
+    };
+    Box::new(ServerProgram { config, broker: plan.first_broker_config().clone() })
+}
