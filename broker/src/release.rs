@@ -3,8 +3,9 @@
 //!
 //! Source: the message schemas and config definitions of Kafka 3.9.2 and 4.4.0.
 
+use crate::io::Listener;
 use crate::metadata::{ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, STREAMS_VERSION};
-use crate::wire::{self, ApiKey};
+use crate::wire::{self, ApiKey, Component};
 
 /// A Kafka release, named after its control plane.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,11 +106,11 @@ impl Release {
     /// Differs from Kafka: brokers in ZooKeeper mode also accept the newer versions of Kafka 4.4, which the
     /// simulated clients and brokers send because they do not negotiate versions.
     pub fn max_version(self, api: ApiKey) -> Option<i16> {
-        let is_control = wire::handled_by(crate::io::Listener::Controller, api);
-        match (self, ZOOKEEPER_APIS.iter().find(|(key, _)| *key == api)) {
-            (Release::KRaft, _) if is_control == Some(wire::Component::ZooKeeperMode) => None,
-            (Release::ZooKeeper, Some((_, version))) => *version,
-            _ => Some(wire::versions(api).1),
+        let latest = Some(wire::versions(api).1);
+        match self {
+            Release::KRaft => latest
+                .filter(|_| wire::handled_by(Listener::Controller, api) != Some(Component::ZooKeeperMode)),
+            Release::ZooKeeper => ZOOKEEPER_APIS.iter().find(|row| row.0 == api).map_or(latest, |row| row.1),
         }
     }
 }

@@ -8,6 +8,8 @@ use crate::io::Listener;
 use crate::metadata::{
     BrokerRegistration, FEATURES, KRAFT_VERSION, MetadataImage, PartitionRegistration, TopicImage,
 };
+use crate::release::Release;
+use crate::rpc::ReplyTo;
 use crate::transaction::TRANSACTION_STATE_TOPIC;
 use crate::wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use crate::wire::messages::describe_cluster_response::DescribeClusterBroker;
@@ -42,24 +44,22 @@ pub(super) fn ids(nodes: &[NodeId]) -> Vec<BrokerId> {
 /// version 3, the supported and finalized features (KIP-584). Before version 4, features whose minimum level
 /// is 0 are omitted from the supported ones (KAFKA-17011).
 pub(super) fn api_versions(
-    listener: Listener,
-    version: i16,
+    to: ReplyTo,
+    release: Release,
     image: Option<&MetadataImage>,
 ) -> ApiVersionsResponse {
-    let offered = wire::SUPPORTED
-        .iter()
-        .filter(|&&key| {
-            wire::handled_by(listener, key).is_some_and(|by| by != wire::Component::ZooKeeperMode)
-        })
-        .map(|&key| {
-            let (min, max) = wire::versions(key);
-            // Produce v0 is advertised although unsupported: otherwise librdkafka assumes that the broker
-            // does not support compression (KAFKA-18659).
-            let min = if key == ApiKey::Produce { 0 } else { min };
-            ApiVersion::default().with_api_key(key as i16).with_min_version(min).with_max_version(max)
-        });
+    let version = to.api_version;
+    let offered = wire::SUPPORTED.iter().filter_map(|&key| {
+        let max = wire::handled_by(to.listener, key).and(release.max_version(key))?;
+        // Produce v0 is advertised although unsupported: otherwise librdkafka assumes that the broker does not
+        // support compression (KAFKA-18659).
+        let min = if key == ApiKey::Produce { 0 } else { wire::versions(key).0 };
+        Some(ApiVersion::default().with_api_key(key as i16).with_min_version(min).with_max_version(max))
+    });
     let response = ApiVersionsResponse::default().with_api_keys(offered.collect());
-    let Some(image) = image.filter(|_| version >= FEATURES_VERSION) else { return response };
+    let Some(image) = image.filter(|_| version >= FEATURES_VERSION && release == Release::KRaft) else {
+        return response;
+    };
     let supported = FEATURES
         .iter()
         .chain([&KRAFT_VERSION])

@@ -1,7 +1,8 @@
 //! The time that log recovery takes after an unclean stop (`LogManager.loadLogs`).
 //!
-//! The broker registers first, and stays fenced until it has recovered. Recovery does not advance the recovery
-//! points, so a broker that is stopped meanwhile starts again from the beginning (`LogLoader.recoverLog`).
+//! With KRaft the broker registers first, and stays fenced until it has recovered. With ZooKeeper it registers
+//! afterwards. Recovery does not advance the recovery points, so a broker that is stopped meanwhile starts again
+//! from the beginning (`LogLoader.recoverLog`).
 //!
 //! Differs from Kafka: the logs are repaired at boot, and the broker then waits. The number of threads is that
 //! of the static config.
@@ -42,7 +43,7 @@ impl LogRecovery {
         Some(LogRecovery { bytes, time, ends_at: None })
     }
 
-    /// Starts the recovery, once the broker has registered.
+    /// Starts the recovery.
     pub fn start(&mut self, now: Instant, out: &mut Outbox) {
         self.ends_at = Some(now + self.time);
         out.emit(Observation::LoadStarted { load: Load::Logs, bytes: self.bytes, time: self.time });

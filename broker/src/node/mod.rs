@@ -1,9 +1,9 @@
 //! One Kafka process. It routes each input to one component and processes the outputs in a fixed order.
 //!
 //! ```text
-//! Input ──▶ Node ──▶ server (accepted connections)   ──▶ api · replica · controller · raft
+//! Input ──▶ Node ──▶ server (accepted connections)   ──▶ api · replica · control plane
 //!            │  └──▶ channels (opened connections)   ──▶ the calling component
-//!            └─ drain: replies, calls, events ─▶ Effects;  raft events ─▶ controller, then broker image ─▶ replica
+//!            └─ drain: replies, calls, events ─▶ Effects;  control plane ─▶ broker image ─▶ replica
 //! ```
 //!
 //! | file | responsibility |
@@ -14,8 +14,8 @@
 //! | `channels.rs` | outgoing connections: correlation ids, timeouts |
 //! | `throttle.rs` | mutes clients that exceed their quota (QUO-1) |
 //! | `broker_role.rs` | the components of a node with the broker role |
-//! | `metadata_flow.rs` | passes committed metadata and snapshots from Raft to the roles |
-//! | `lifecycle.rs` | registration and heartbeats (CTL-2, CTL-3) |
+//! | `control_plane.rs` | the interface to the control plane |
+//! | `kraft/` | the KRaft control plane |
 //! | `log_recovery.rs`, `coordinator_loads.rs`, `slow_appends.rs` | the time that reading and writing take |
 //! | `auto_topic_creation.rs` | automatic topic creation |
 //! | `producer_ids.rs` | producer id blocks (IDM-5) |
@@ -37,6 +37,7 @@ mod api;
 mod auto_topic_creation;
 mod broker_role;
 mod channels;
+mod control_plane;
 mod coordinator_loads;
 mod coordinators;
 mod describe_client_quotas;
@@ -46,10 +47,9 @@ mod describe_topics;
 mod find_coordinator;
 mod forward;
 mod groups;
-mod lifecycle;
+mod kraft;
 mod log_recovery;
 mod metadata_cache;
-mod metadata_flow;
 #[expect(clippy::module_inception, reason = "the file is named for its main type")]
 mod node;
 mod producer_ids;
@@ -61,5 +61,5 @@ mod throttle;
 mod transactions;
 mod verification;
 
-pub use lifecycle::{CONTROLLED_SHUTDOWN_TIMEOUT, SHUTTING_DOWN};
+pub use kraft::{CONTROLLED_SHUTDOWN_TIMEOUT, SHUTTING_DOWN};
 pub use node::{BootError, Node};

@@ -4,19 +4,17 @@ use bytes::Bytes;
 
 use super::broker_role::BrokerRole;
 use super::channels::{Channels, CompletedCall};
+use super::control_plane::{Context, ControlPlane};
+use super::kraft::KRaftPlane;
 use super::server::{NextRequest, Server};
 use super::slow_appends::SlowAppends;
 use crate::config::NodeConfig;
-use crate::controller::Controller;
 use crate::ids::NodeId;
-use crate::io::{
-    Address, ConnectionId, Disk, DiskError, Effect, Effects, ExitReason, Input, Listener, SyncToken,
-};
+use crate::io::{Address, ConnectionId, Disk, DiskError, Effect, Effects, Input, Listener, SyncToken};
 use crate::log::LogError;
-use crate::raft::{Raft, RaftError, RaftEvent};
-use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
+use crate::raft::RaftError;
+use crate::rpc::{Caller, Outbox, Outgoing};
 use crate::time::{Duration, Instant, earliest};
-use crate::wire::Request;
 
 /// Why a node cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -34,14 +32,12 @@ pub struct Node {
     pub(super) config: NodeConfig,
     pub(super) server: Server,
     pub(super) channels: Channels,
-    pub(super) raft: Raft,
-    pub(super) controller: Option<Controller>,
+    pub(super) control: Box<dyn ControlPlane>,
     pub(super) broker: Option<BrokerRole>,
     pub(super) outbox: Outbox,
     pub(super) slow_appends: SlowAppends,
     is_halted: bool,
-    /// Whether the broker has not yet seen itself unfenced. Until then it does not serve clients, since it
-    /// could report existing topics as unknown.
+    /// Whether the broker has not started yet. Until then it does not serve clients.
     is_booting: bool,
 }
 
@@ -59,20 +55,14 @@ impl Node {
         out: &mut Effects,
     ) -> Result<Node, BootError> {
         let mut outbox = Outbox::default();
-        let raft = Raft::boot(&config, seed, now, disk, &mut outbox)?;
-        let controller = config.is_controller.then(|| Controller::new(&config, seed));
-        let broker = match config.is_broker {
-            true => Some(BrokerRole::boot(&config, seed, now, disk, &mut outbox)?),
-            false => None,
-        };
+        let (control, broker) = KRaftPlane::boot(&config, seed, now, disk, &mut outbox)?;
         let channels = Channels::new(format!("node-{}", config.node_id));
         let mut node = Node {
             is_booting: config.is_broker,
             config,
             server: Server::default(),
             channels,
-            raft,
-            controller,
+            control: Box::new(control),
             broker,
             outbox,
             slow_appends: SlowAppends::default(),
@@ -88,6 +78,25 @@ impl Node {
             return;
         }
         self.release_slow_appends(now, disk);
+        if let Some(input) = self.control.take_input(input, now) {
+            self.handle_input(input, now, disk, out);
+        }
+        self.with_control(now, disk, |control, cx| control.halt_if_stopped(cx));
+        self.drain(now, disk, out);
+        if self.is_booting
+            && !self.is_halted
+            && self.broker.as_ref().is_some_and(|broker| self.control.has_started(broker))
+        {
+            self.is_booting = false;
+            for connection in self.server.release() {
+                let next = self.server.next(connection, out);
+                self.dispatch_next(next, now, disk);
+            }
+            self.drain(now, disk, out);
+        }
+    }
+
+    fn handle_input(&mut self, input: Input, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         match input {
             Input::ConnectionAccepted { connection, listener } => self.accepted(connection, listener, out),
             Input::ConnectionOpened { connection } => self.channels.opened(connection, out),
@@ -101,28 +110,19 @@ impl Node {
             }
             Input::TimerDue => self.timer_due(now, disk, out),
             Input::DiskSynced { token, result } => self.disk_synced(token, &result, now, disk),
-            Input::ShutdownRequested => {
-                // Shut down the broker role first: a controlled shutdown needs a controller, possibly this
-                // node.
-                let broker = self.broker.as_mut();
-                if !broker.is_some_and(|broker| broker.lifecycle.shut_down(now, &mut self.outbox)) {
-                    self.raft.shut_down(now, disk, &mut self.outbox);
-                }
-            }
+            Input::ShutdownRequested => self.with_control(now, disk, |control, cx| control.shut_down(cx)),
         }
-        self.halt_if_stopped(now, disk);
-        self.drain(now, disk, out);
-        if self.is_booting
-            && !self.is_halted
-            && self.broker.as_ref().is_some_and(|broker| broker.is_unfenced(self.config.node_id))
-        {
-            self.is_booting = false;
-            for connection in self.server.release() {
-                let next = self.server.next(connection, out);
-                self.dispatch_next(next, now, disk);
-            }
-            self.drain(now, disk, out);
-        }
+    }
+
+    /// Runs `call` with this node's control plane.
+    pub(super) fn with_control<R>(
+        &mut self,
+        now: Instant,
+        disk: &mut dyn Disk,
+        call: impl FnOnce(&mut dyn ControlPlane, &mut Context<'_>) -> R,
+    ) -> R {
+        let (config, broker, out) = (&self.config, self.broker.as_mut(), &mut self.outbox);
+        call(&mut *self.control, &mut Context { config, broker, now, disk, out })
     }
 
     /// Sets how far the wall clock lags the monotonic clock in total. Logs use the wall clock to timestamp,
@@ -140,11 +140,10 @@ impl Node {
         if self.is_halted {
             return None;
         }
-        let controller = self.controller.as_ref().and_then(Controller::next_deadline);
         let broker = self.broker.as_ref().and_then(BrokerRole::next_deadline);
-        let own = earliest(self.raft.next_deadline(), self.channels.next_deadline());
+        let own = earliest(self.control.next_deadline(), self.channels.next_deadline());
         let own = earliest(own, earliest(self.server.next_deadline(), self.slow_appends.due_at));
-        earliest(own, earliest(controller, broker))
+        earliest(own, broker)
     }
 
     /// Handles an incoming connection. A booting broker refuses clients, as its port is not open yet
@@ -178,12 +177,6 @@ impl Node {
         }
     }
 
-    pub(super) fn dispatch(&mut self, to: ReplyTo, request: Request, now: Instant, disk: &mut dyn Disk) {
-        let mut outbox = std::mem::take(&mut self.outbox);
-        self.route(to, request, now, disk, &mut outbox);
-        self.outbox = outbox;
-    }
-
     fn connection_closed(&mut self, connection: ConnectionId, now: Instant, disk: &mut dyn Disk) {
         if connection.is_outgoing() {
             let finished = self.channels.closed(connection);
@@ -199,26 +192,7 @@ impl Node {
         let late = self.channels.expire(now, out);
         self.finish_calls(late, now, disk);
         self.unmute_throttled(now, disk, out);
-        if self.raft.next_deadline().is_some_and(|at| at <= now) {
-            self.raft.handle_timer(now, disk, &mut self.outbox);
-        }
-        if let Some(controller) = &mut self.controller
-            && controller.next_deadline().is_some_and(|at| at <= now)
-        {
-            controller.handle_timer(now, &mut self.raft, &mut self.outbox);
-        }
-        if self.broker.as_ref().is_some_and(|broker| broker.backlog.is_due(now)) {
-            self.load_backlog(now, disk);
-            self.publish(now, disk);
-        }
-        if let Some(broker) = &mut self.broker
-            && broker.next_deadline().is_some_and(|at| at <= now)
-        {
-            broker.handle_timer(now, disk, &mut self.outbox);
-            if broker.lifecycle.take_shutdown_due(now) {
-                broker.replica.shutdown(disk, &mut self.outbox);
-            }
-        }
+        self.with_control(now, disk, |control, cx| control.handle_timer(cx));
     }
 
     fn disk_synced(
@@ -228,31 +202,12 @@ impl Node {
         now: Instant,
         disk: &mut dyn Disk,
     ) {
-        if self.raft.handle_synced(token, result, now, disk, &mut self.outbox) {
+        if self.with_control(now, disk, |control, cx| control.handle_synced(token, result, cx)) {
             return;
         }
         if let Some(broker) = &mut self.broker {
             broker.with_replica(now, disk, &mut self.outbox, |replica, scope| {
                 replica.handle_synced(token, result, scope)
-            });
-        }
-    }
-
-    /// Halts the node if its shutdown is complete. A broker waits until its checkpoints and clean-shutdown
-    /// marker are durable, and a controller until the quorum has another leader. A broker that is stopped
-    /// while booting writes no marker.
-    fn halt_if_stopped(&mut self, now: Instant, disk: &mut dyn Disk) {
-        let is_clean = self.broker.as_ref().is_none_or(|broker| broker.replica.is_stopped());
-        if is_clean && self.broker.is_some() {
-            self.raft.shut_down(now, disk, &mut self.outbox);
-        }
-        if self.raft.is_shut_down(now) {
-            let all_dirs_online =
-                self.broker.as_ref().is_none_or(|broker| !broker.replica.has_failed_log_dir());
-            self.outbox.halt(match (is_clean, all_dirs_online) {
-                (true, true) => ExitReason::ControlledShutdown,
-                (true, false) => ExitReason::fatal("shutdown with a failed log directory"),
-                (false, _) => ExitReason::ShutdownDuringStartup,
             });
         }
     }
@@ -266,17 +221,15 @@ impl Node {
     }
 
     pub(super) fn finish_call(&mut self, call: CompletedCall, now: Instant, disk: &mut dyn Disk) {
-        if call.caller == Caller::Raft {
-            self.raft.handle_result(call.id, call.from, call.result, now, disk, &mut self.outbox);
-        } else if let Some(broker) = &mut self.broker
-            && broker.handle_result(call, now, disk, &mut self.outbox)
-        {
-            broker.replica.shutdown(disk, &mut self.outbox);
+        if matches!(call.caller, Caller::Raft | Caller::Lifecycle | Caller::ControllerChannel) {
+            self.with_control(now, disk, |control, cx| control.handle_result(call, cx));
+        } else if let Some(broker) = &mut self.broker {
+            broker.handle_result(call, now, disk, &mut self.outbox);
         }
     }
 
-    /// Processes the components' outputs in order, then the Raft events. Repeats until nothing is left, since
-    /// each round may cause more.
+    /// Processes the components' outputs in order, then the control plane's events. Repeats until nothing is
+    /// left, since each round may cause more.
     fn drain(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         loop {
             if let Some(broker) = &mut self.broker {
@@ -287,14 +240,9 @@ impl Node {
             for outgoing in outbox.list {
                 self.send(outgoing, now, disk, out);
             }
-            let events = self.raft.take_events();
-            if was_quiet && events.is_empty() {
+            if !self.with_control(now, disk, |control, cx| control.poll(was_quiet, cx)) {
                 return;
             }
-            for event in events {
-                self.handle_raft_event(event, now, disk);
-            }
-            self.publish(now, disk);
         }
     }
 
@@ -336,8 +284,8 @@ impl Node {
                     broker.with_replica(now, disk, &mut self.outbox, |replica, scope| {
                         replica.fail_log_dir(log_dir, reason.to_string(), scope)
                     });
-                    broker.report_log_dirs(now);
                 }
+                self.with_control(now, disk, |control, cx| control.report_failed_log_dir(cx));
             }
             Outgoing::Halt { reason } => {
                 self.is_halted = true;
@@ -346,34 +294,10 @@ impl Node {
         }
     }
 
-    fn handle_raft_event(&mut self, event: RaftEvent, now: Instant, disk: &mut dyn Disk) {
-        match event {
-            RaftEvent::Committed(batch) => self.on_batch_committed(batch, now, disk),
-            RaftEvent::SnapshotLoaded(snapshot) => self.snapshot_loaded(&snapshot, now, disk),
-            RaftEvent::BecameLeader { epoch } => {
-                if let Some(controller) = &mut self.controller {
-                    controller.on_election(epoch, now, &mut self.raft, &mut self.outbox);
-                }
-            }
-            RaftEvent::Resigned { .. } => {
-                if let Some(controller) = &mut self.controller {
-                    controller.on_resignation(now, &mut self.outbox);
-                }
-            }
-            RaftEvent::LeaderChanged { leader, .. } => {
-                if let Some(broker) = &mut self.broker {
-                    broker.set_controller(leader, now, &mut self.outbox);
-                }
-            }
-        }
-    }
-
-    /// Returns the address of a peer's listener. Voters are looked up in the metadata log or the config, and
-    /// brokers in their registration.
+    /// Returns the address of a peer's listener. A broker's is in its registration.
     fn address(&self, to: NodeId, listener: Listener) -> Option<Address> {
-        if listener == Listener::Controller {
-            return self.raft.address_of(to).or_else(|| self.config.voters.get(&to)).cloned();
-        }
-        self.broker.as_ref()?.image.broker(to)?.address(listener)
+        let known =
+            (listener == Listener::Controller).then(|| self.control.controller_address(to, &self.config));
+        known.flatten().or_else(|| self.broker.as_ref()?.image.broker(to)?.address(listener))
     }
 }

@@ -9,97 +9,42 @@ use super::describe_topics::describe_topic_partitions;
 use super::find_coordinator::{find_coordinator, missing_topic};
 use super::node::Node;
 use crate::config::NodeConfig;
-use crate::controller::Controller;
 use crate::io::Disk;
-use crate::metadata::{MetadataImage, MetadataLog, NotLeader};
-use crate::raft::Raft;
-use crate::rpc::{Outbox, Outgoing, ReplyTo};
+use crate::rpc::{Outgoing, ReplyTo};
 use crate::time::Instant;
 use crate::wire::messages::TopicName;
 use crate::wire::{self, Component, Request, Response, StrBytes};
-use bytes::Bytes;
-
-impl MetadataLog for Raft {
-    fn append(&mut self, epoch: i32, records: Vec<Bytes>, now: Instant) -> Result<i64, NotLeader> {
-        Raft::append(self, epoch, records, now)
-    }
-
-    fn next_offset(&self) -> Option<i64> {
-        Raft::next_offset(self)
-    }
-}
 
 impl Node {
     /// Dispatches a request to the component that handles it: see `apis!` in [`crate::wire`]. If the listener
     /// does not offer the API, or this node lacks the component, the connection is closed (as in Kafka's
     /// `SocketServer`).
-    pub(super) fn route(
-        &mut self,
-        to: ReplyTo,
-        request: Request,
-        now: Instant,
-        disk: &mut dyn Disk,
-        out: &mut Outbox,
-    ) {
-        let component = wire::handled_by(to.listener, to.api_key);
-        match (component, &mut self.controller, &mut self.broker) {
-            (Some(Component::Quorum), ..) => self.handle_quorum_request(to, request, now, disk, out),
-            (Some(Component::Controller), Some(controller), _) => {
-                controller.handle_request(to, request, now, &mut self.raft, out);
+    pub(super) fn dispatch(&mut self, to: ReplyTo, request: Request, now: Instant, disk: &mut dyn Disk) {
+        let is_offered = self.config.release().max_version(to.api_key).is_some();
+        let out = &mut self.outbox;
+        match (wire::handled_by(to.listener, to.api_key).filter(|_| is_offered), &mut self.broker) {
+            (Some(component @ (Component::Quorum | Component::Controller | Component::ZooKeeperMode)), _) => {
+                self.with_control(now, disk, |control, cx| control.handle_request(component, to, request, cx))
             }
-            (Some(Component::Broker), _, Some(_)) => self.handle_broker_request(to, request, now, disk, out),
-            (Some(Component::Groups), _, Some(broker)) => {
+            (Some(Component::Broker), Some(_)) => self.handle_broker_request(to, request, now, disk),
+            (Some(Component::Groups), Some(broker)) => {
                 let client = self.server.client_id(to.connection);
                 let missing = broker.handle_group_request(to, request, client, now, disk, out);
                 broker.topics.create_for_streams(&missing, broker.controller, &self.config.broker, out);
             }
-            (Some(Component::Transactions), _, Some(broker)) => {
+            (Some(Component::Transactions), Some(broker)) => {
                 broker.handle_transaction_request(to, request, now, disk, out);
                 broker.poll(now, out);
             }
-            (Some(Component::Relay), _, Some(broker)) => {
+            (Some(Component::Relay), Some(broker)) => {
                 broker.forwarder.forward(to, request, broker.controller, out);
             }
             _ => out.list.push(Outgoing::Disconnect { to }),
         }
     }
 
-    fn handle_quorum_request(
-        &mut self,
-        to: ReplyTo,
-        request: Request,
-        now: Instant,
-        disk: &mut dyn Disk,
-        out: &mut Outbox,
-    ) {
-        match request {
-            Request::ApiVersions(_) => {
-                out.reply(to, api::api_versions(to.listener, to.api_version, self.image()))
-            }
-            Request::DescribeQuorum(request) => {
-                let mut response = self.raft.describe_quorum(&request, &self.config.voters, now);
-                if to.api_version < 2 {
-                    super::forward::clear_v2_quorum_fields(&mut response);
-                }
-                out.reply(to, response);
-            }
-            request => self.raft.handle_request(to, request, now, disk, out),
-        }
-    }
-
-    /// Returns this node's image of the committed metadata.
-    pub(super) fn image(&self) -> Option<&MetadataImage> {
-        self.controller.as_ref().map(Controller::image).or_else(|| self.broker.as_ref().map(|b| &b.image))
-    }
-
-    fn handle_broker_request(
-        &mut self,
-        to: ReplyTo,
-        request: Request,
-        now: Instant,
-        disk: &mut dyn Disk,
-        out: &mut Outbox,
-    ) {
+    fn handle_broker_request(&mut self, to: ReplyTo, request: Request, now: Instant, disk: &mut dyn Disk) {
+        let out = &mut self.outbox;
         let Some(broker) = &mut self.broker else { return out.list.push(Outgoing::Disconnect { to }) };
         match request {
             Request::Produce(request) => broker.produce(to, *request, now, disk, out),
@@ -116,7 +61,7 @@ impl Node {
                 broker.replica.offset_for_leader_epoch(to, *request, &broker.image, out);
             }
             Request::ApiVersions(_) => {
-                out.reply(to, api::api_versions(to.listener, to.api_version, Some(&broker.image)));
+                out.reply(to, api::api_versions(to, self.config.release(), Some(&broker.image)));
             }
             Request::Metadata(request) => {
                 let (image, config) = (&broker.image, &self.config.broker);

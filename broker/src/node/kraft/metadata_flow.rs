@@ -3,10 +3,10 @@
 
 use rand_chacha::ChaCha8Rng;
 
-use super::node::Node;
+use super::KRaftPlane;
 use crate::config::Delay;
-use crate::io::Disk;
 use crate::metadata::{CommittedBatch, MetadataImage, MetadataSnapshot};
+use crate::node::control_plane::Context;
 use crate::time::Instant;
 use crate::trace::Observation;
 
@@ -51,64 +51,57 @@ impl MetadataBacklog {
     }
 }
 
-impl Node {
+impl KRaftPlane {
     /// Passes a committed batch to the controller immediately, and to the broker after its loading delay.
-    pub(super) fn on_batch_committed(&mut self, batch: CommittedBatch, now: Instant, disk: &mut dyn Disk) {
+    pub(super) fn on_batch_committed(&mut self, batch: CommittedBatch, cx: &mut Context<'_>) {
         if let Some(controller) = &mut self.controller {
-            controller.handle_commit(&batch, now, &mut self.outbox);
-            self.on_batch_applied(&batch, now, disk);
+            controller.handle_commit(&batch, cx.now, cx.out);
+            self.on_batch_applied(&batch, cx);
         }
-        if let Some(broker) = &mut self.broker {
-            broker.backlog.push(batch, now);
-            if broker.backlog.is_due(now) {
-                self.load_backlog(now, disk);
+        if let Some(link) = &mut self.link {
+            link.backlog.push(batch, cx.now);
+            if link.backlog.is_due(cx.now) {
+                self.load_backlog(cx);
             }
         }
     }
 
     /// Loads all batches in the backlog into the broker's image.
-    pub(super) fn load_backlog(&mut self, now: Instant, disk: &mut dyn Disk) {
-        for batch in self.broker.as_mut().map(|broker| broker.backlog.take()).unwrap_or_default() {
-            if let Some(Err(reason)) = self.broker.as_mut().map(|broker| broker.load(&batch)) {
-                return self.outbox.halt(reason);
+    pub(super) fn load_backlog(&mut self, cx: &mut Context<'_>) {
+        for batch in self.link.as_mut().map(|link| link.backlog.take()).unwrap_or_default() {
+            if let (Some(link), Some(broker)) = (&mut self.link, &mut cx.broker)
+                && let Err(reason) = link.load(&batch, broker)
+            {
+                return cx.out.halt(reason);
             }
             if self.controller.is_none() {
-                self.on_batch_applied(&batch, now, disk);
+                self.on_batch_applied(&batch, cx);
             }
         }
     }
 
     /// Reports the metadata digest and writes a snapshot, if either is due after applying `batch`.
-    fn on_batch_applied(&mut self, batch: &CommittedBatch, now: Instant, disk: &mut dyn Disk) {
+    fn on_batch_applied(&mut self, batch: &CommittedBatch, cx: &mut Context<'_>) {
         let is_due = |image: &&MetadataImage| is_digest_due(batch, image.partition_count());
-        if let Some(digest) = self.image().filter(is_due).map(MetadataImage::digest) {
-            self.outbox.emit(Observation::MetadataApplied { offset: batch.last_offset + 1, digest });
+        if let Some(digest) = self.image(cx).filter(is_due).map(MetadataImage::digest) {
+            cx.out.emit(Observation::MetadataApplied { offset: batch.last_offset + 1, digest });
         }
-        if self.raft.is_snapshot_due(now)
-            && let Some(snapshot) = self.image().map(|image| image.to_snapshot())
+        if self.raft.is_snapshot_due(cx.now)
+            && let Some(snapshot) = self.image(cx).map(|image| image.to_snapshot())
         {
-            self.raft.write_snapshot(snapshot, now, disk, &mut self.outbox);
-        }
-    }
-
-    /// Publishes the loaded metadata changes to the broker's components.
-    pub(super) fn publish(&mut self, now: Instant, disk: &mut dyn Disk) {
-        if let Some(broker) = &mut self.broker {
-            broker.publish(now, disk, &mut self.outbox);
+            self.raft.write_snapshot(snapshot, cx.now, cx.disk, cx.out);
         }
     }
 
     /// Replaces the controller's and the broker's images with a snapshot.
-    pub(super) fn snapshot_loaded(&mut self, snapshot: &MetadataSnapshot, now: Instant, disk: &mut dyn Disk) {
-        self.load_backlog(now, disk);
+    pub(super) fn snapshot_loaded(&mut self, snapshot: &MetadataSnapshot, cx: &mut Context<'_>) {
+        self.load_backlog(cx);
         if let Some(controller) = &mut self.controller {
-            controller.load_snapshot(snapshot, now, &mut self.outbox);
+            controller.load_snapshot(snapshot, cx.now, cx.out);
         }
-        if let Some(broker) = &mut self.broker
-            && let Err(reason) = broker.load_snapshot(snapshot, now, disk, &mut self.outbox)
-        {
-            self.outbox.halt(reason);
-        }
+        self.with_link(cx, |link, broker, now, disk, out| {
+            link.load_snapshot(snapshot, broker, now, disk, out)
+        });
     }
 }
 

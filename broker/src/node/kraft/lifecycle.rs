@@ -144,11 +144,6 @@ impl LifecycleManager {
         }
     }
 
-    /// Returns the broker epoch of the current registration, or -1 before registering.
-    pub fn broker_epoch(&self) -> BrokerEpoch {
-        self.broker_epoch
-    }
-
     /// Updates the state of the log directories. A change triggers an immediate heartbeat (KIP-858).
     pub fn set_log_dirs(&mut self, log_dirs: LogDirIds, now: Instant) {
         if log_dirs.offline != self.log_dirs.offline {
