@@ -18,7 +18,9 @@ use std::collections::BTreeMap;
 use crate::collections::VecMap;
 use crate::defects::DefectSet;
 use crate::ids::NodeId;
-use crate::io::Address;
+use crate::io::{Address, Listener};
+use crate::metadata::{Endpoint, listener_name};
+use crate::release::Release;
 use crate::time::Duration;
 
 pub use catalogue::{ConfigDef, InvalidConfig, check_configs, split_list};
@@ -84,11 +86,19 @@ pub struct NodeConfig {
 }
 
 impl NodeConfig {
+    /// Returns the address under which this node registers one of its listeners.
+    pub fn endpoint(&self, listener: Listener) -> Endpoint {
+        let advertised = self.advertised.clone().filter(|_| listener == Listener::Client);
+        let Address { host, port } =
+            advertised.unwrap_or_else(|| Address::new(self.host.clone(), listener.port()));
+        Endpoint { name: listener_name(listener).to_owned(), host, port, security_protocol: 0 }
+    }
+
     /// Returns the Kafka release that this node behaves like.
-    pub fn release(&self) -> crate::release::Release {
+    pub fn release(&self) -> Release {
         match self.is_broker && !self.zookeeper.is_empty() {
-            true => crate::release::Release::ZooKeeper,
-            false => crate::release::Release::KRaft,
+            true => Release::ZooKeeper,
+            false => Release::KRaft,
         }
     }
 }

@@ -8,7 +8,7 @@
 use bytes::Bytes;
 
 use crate::ids::NodeId;
-use crate::io::{ConnectionId, ExitReason, Listener};
+use crate::io::{ConnectionId, Effect, ExitReason, Listener};
 use crate::log::LogDir;
 use crate::time::Duration;
 use crate::trace::Observation;
@@ -105,6 +105,8 @@ pub enum Outgoing {
     CloseChannel { caller: Caller, to: NodeId },
     /// Emit an event to observers.
     Event(Observation),
+    /// Perform an action of the ZooKeeper client, which has its own connections.
+    Effect(Effect),
     /// Halt the node after a fatal error (disk failure, inconsistent quorum).
     Halt { reason: ExitReason },
     /// Take one of several log directories offline (`LogDirFailureChannel`).

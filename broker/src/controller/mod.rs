@@ -66,20 +66,39 @@ pub use quorum_controller::Controller;
 use crate::config::BrokerConfig;
 use crate::defects::DefectSet;
 use crate::metadata::{MetadataImage, MetadataRecord};
-use crate::wire::Response;
+use crate::wire::{Request, Response};
 
 /// The inputs for handling a request: the uncommitted metadata image, the static config, and the enabled
 /// defects (deliberately reintroduced Kafka bugs).
 #[derive(Debug, Clone, Copy)]
-struct ControllerContext<'a> {
-    image: &'a MetadataImage,
-    settings: &'a BrokerConfig,
-    defects: &'a DefectSet,
+pub(crate) struct ControllerContext<'a> {
+    pub image: &'a MetadataImage,
+    pub settings: &'a BrokerConfig,
+    pub defects: &'a DefectSet,
 }
 
 /// The result of handling a request: the records to write, and the response to send once they are committed.
 #[derive(Debug)]
-struct ControllerResult {
-    records: Vec<MetadataRecord>,
-    response: Response,
+pub(crate) struct ControllerResult {
+    pub records: Vec<MetadataRecord>,
+    pub response: Response,
+}
+
+/// Evaluates a request that changes topics, partitions, configs or quotas, whose rules are the same in
+/// ZooKeeper mode. Returns `None` for any other request.
+pub(crate) fn evaluate_admin_request(
+    context: ControllerContext<'_>,
+    rng: &mut impl rand::Rng,
+    version: i16,
+    request: &Request,
+) -> Option<ControllerResult> {
+    Some(match request {
+        Request::CreateTopics(r) => topics::create_topics(context.image, context.settings, rng, r),
+        Request::DeleteTopics(r) => topics::delete_topics(context.image, version, r),
+        Request::CreatePartitions(r) => partitions::create_partitions(context, rng, r),
+        Request::AlterConfigs(r) => legacy_configs::replace_configs(context, r),
+        Request::IncrementalAlterConfigs(r) => configs::alter_configs(context, r),
+        Request::AlterClientQuotas(r) => client_quotas::alter_client_quotas(context, r),
+        _ => return None,
+    })
 }

@@ -5,7 +5,6 @@ use rand_chacha::ChaCha8Rng;
 
 use super::alter_partition::alter_partition;
 use super::brokers::{self, HeartbeatResult};
-use super::client_quotas::alter_client_quotas;
 use super::deferred::DeferredQueue;
 use super::elect_leaders::elect_leaders;
 use super::preferred::balance_leaders;
@@ -13,8 +12,7 @@ use super::producer_ids::allocate_producer_ids;
 use super::sessions::Sessions;
 use super::unclean::elect_unclean_leaders;
 use super::{
-    ControllerContext, ControllerResult, configs, features, legacy_configs, log_dirs, partitions,
-    reassignment, topics, unregister,
+    ControllerContext, ControllerResult, evaluate_admin_request, features, log_dirs, reassignment, unregister,
 };
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::defects::{Defect, DefectSet};
@@ -209,28 +207,23 @@ impl Term {
             Request::BrokerHeartbeat(r) => return self.heartbeat(to, r, error_response, now, log, out),
             Request::AlterPartition(r) => alter_partition(self.context(), to.api_version, r),
             Request::ElectLeaders(r) => elect_leaders(self.context(), to.api_version, r),
-            Request::CreateTopics(r) => {
-                topics::create_topics(&self.current, &self.settings, &mut self.rng, r)
-            }
-            Request::DeleteTopics(r) => topics::delete_topics(&self.current, to.api_version, r),
-            Request::CreatePartitions(r) => {
+            Request::AssignReplicasToDirs(r) => log_dirs::assign(self.context(), r),
+            Request::UnregisterBroker(r) => unregister::unregister_broker(self.context(), r),
+            Request::UpdateFeatures(r) => features::update_features(&self.current, to.api_version, r),
+            Request::AlterPartitionReassignments(r) => reassignment::alter_reassignments(self.context(), r),
+            Request::ListPartitionReassignments(r) => reassignment::list_reassignments(&self.current, r),
+            Request::AllocateProducerIds(r) => allocate_producer_ids(&self.current, r),
+            _ => {
                 let context = ControllerContext {
                     image: &self.current,
                     settings: &self.settings,
                     defects: &self.defects,
                 };
-                partitions::create_partitions(context, &mut self.rng, r)
+                match evaluate_admin_request(context, &mut self.rng, to.api_version, &request) {
+                    Some(result) => result,
+                    None => return out.reply(to, error_response),
+                }
             }
-            Request::AssignReplicasToDirs(r) => log_dirs::assign(self.context(), r),
-            Request::UnregisterBroker(r) => unregister::unregister_broker(self.context(), r),
-            Request::AlterConfigs(r) => legacy_configs::replace_configs(self.context(), r),
-            Request::IncrementalAlterConfigs(r) => configs::alter_configs(self.context(), r),
-            Request::AlterClientQuotas(r) => alter_client_quotas(self.context(), r),
-            Request::UpdateFeatures(r) => features::update_features(&self.current, to.api_version, r),
-            Request::AlterPartitionReassignments(r) => reassignment::alter_reassignments(self.context(), r),
-            Request::ListPartitionReassignments(r) => reassignment::list_reassignments(&self.current, r),
-            Request::AllocateProducerIds(r) => allocate_producer_ids(&self.current, r),
-            _ => return out.reply(to, error_response),
         };
         self.write_and_respond(to, result, error_response, now, log, out);
     }

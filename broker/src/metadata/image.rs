@@ -50,7 +50,9 @@ pub struct MetadataImage {
     pub client_quotas: ClientQuotas,
     /// The first id of the next producer id block.
     pub next_producer_id: ProducerId,
-    /// Offset of the last applied record, -1 at first.
+    /// The broker that is the controller in ZooKeeper mode, if it is known.
+    pub zookeeper_controller: Option<NodeId>,
+    /// Offset of the last applied record, -1 at first. In ZooKeeper mode it counts the changes.
     pub applied_offset: Offset,
     /// Epoch of the last applied batch, -1 at first.
     pub applied_epoch: LeaderEpoch,
@@ -66,6 +68,7 @@ impl Default for MetadataImage {
             features: VecMap::new(),
             client_quotas: ClientQuotas::new(),
             next_producer_id: 0,
+            zookeeper_controller: None,
             applied_offset: -1,
             applied_epoch: -1,
         }

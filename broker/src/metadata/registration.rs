@@ -47,7 +47,8 @@ pub struct SupportedLevels {
 pub struct BrokerRegistration {
     /// `node.id`.
     pub id: NodeId,
-    /// The offset of the register record that began this incarnation's registration.
+    /// The offset of the register record that began this incarnation's registration, or -1 in ZooKeeper mode,
+    /// where only the controller knows the epochs of other brokers.
     pub broker_epoch: BrokerEpoch,
     /// The offset of the latest register record. The broker is caught up once it has applied it (CTL-3).
     pub registration_offset: Offset,
@@ -134,7 +135,7 @@ impl LeaderRecoveryState {
 }
 
 /// A partition's state in the metadata.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PartitionRegistration {
     /// Assigned replicas, the preferred leader first.
     pub replicas: Vec<NodeId>,

@@ -56,6 +56,7 @@ impl MetadataImage {
             next_producer_id,
             applied_offset: _,
             applied_epoch: _,
+            zookeeper_controller: _,
         } = self;
         let mut records: Vec<MetadataRecord> = Vec::new();
         let feature =

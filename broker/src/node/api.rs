@@ -119,7 +119,7 @@ pub(super) fn metadata(
         )
         .with_brokers(brokers.collect())
         .with_cluster_id(Some(text(cluster_id)))
-        .with_controller_id(BrokerId(any_unfenced_broker(image)))
+        .with_controller_id(BrokerId(reported_controller(image)))
         .with_topics(topics)
 }
 
@@ -135,10 +135,11 @@ fn distinct<T: Ord + Copy>(all: impl Iterator<Item = T>) -> impl Iterator<Item =
     all.filter(move |one| seen.insert(*one))
 }
 
-/// Returns an unfenced broker to report as the controller. KRaft does this because any broker forwards admin
-/// requests (KIP-590).
-fn any_unfenced_broker(image: &MetadataImage) -> i32 {
-    image.brokers.values().find(|b| !b.fenced).map_or(NO_NODE, |b| b.id.0)
+/// Returns the broker to report as the controller. With KRaft it is any unfenced one, because each forwards
+/// admin requests (KIP-590).
+fn reported_controller(image: &MetadataImage) -> i32 {
+    let unfenced = || image.brokers.values().find(|b| !b.fenced).map(|b| b.id);
+    image.zookeeper_controller.or_else(unfenced).map_or(NO_NODE, |id| id.0)
 }
 
 fn topic_by_name(name: &TopicName, image: &MetadataImage) -> MetadataResponseTopic {
@@ -237,6 +238,6 @@ pub(super) fn describe_cluster(
         )
         .with_endpoint_type(BROKER_ENDPOINTS)
         .with_cluster_id(text(&config.cluster_id))
-        .with_controller_id(BrokerId(controller.map_or(NO_NODE, |_| any_unfenced_broker(image))))
+        .with_controller_id(BrokerId(controller.map_or(NO_NODE, |_| reported_controller(image))))
         .with_brokers(shown.filter_map(describe).collect())
 }

@@ -15,7 +15,7 @@
 //! | `throttle.rs` | mutes clients that exceed their quota (QUO-1) |
 //! | `broker_role.rs` | the components of a node with the broker role |
 //! | `control_plane.rs` | the interface to the control plane |
-//! | `kraft/` | the KRaft control plane |
+//! | `kraft/`, `zk_mode/` | the two control planes |
 //! | `log_recovery.rs`, `coordinator_loads.rs`, `slow_appends.rs` | the time that reading and writing take |
 //! | `auto_topic_creation.rs` | automatic topic creation |
 //! | `producer_ids.rs` | producer id blocks (IDM-5) |
@@ -60,6 +60,7 @@ mod slow_appends;
 mod throttle;
 mod transactions;
 mod verification;
+mod zk_mode;
 
 pub use kraft::{CONTROLLED_SHUTDOWN_TIMEOUT, SHUTTING_DOWN};
 pub use node::{BootError, Node};

@@ -8,11 +8,13 @@ use super::control_plane::{Context, ControlPlane};
 use super::kraft::KRaftPlane;
 use super::server::{NextRequest, Server};
 use super::slow_appends::SlowAppends;
+use super::zk_mode::ZooKeeperPlane;
 use crate::config::NodeConfig;
 use crate::ids::NodeId;
 use crate::io::{Address, ConnectionId, Disk, DiskError, Effect, Effects, Input, Listener, SyncToken};
 use crate::log::LogError;
 use crate::raft::RaftError;
+use crate::release::Release;
 use crate::rpc::{Caller, Outbox, Outgoing};
 use crate::time::{Duration, Instant, earliest};
 
@@ -55,14 +57,23 @@ impl Node {
         out: &mut Effects,
     ) -> Result<Node, BootError> {
         let mut outbox = Outbox::default();
-        let (control, broker) = KRaftPlane::boot(&config, seed, now, disk, &mut outbox)?;
+        let (control, broker): (Box<dyn ControlPlane>, _) = match config.release() {
+            Release::KRaft => {
+                let (plane, broker) = KRaftPlane::boot(&config, seed, now, disk, &mut outbox)?;
+                (Box::new(plane), broker)
+            }
+            Release::ZooKeeper => {
+                let (plane, broker) = ZooKeeperPlane::boot(&config, seed, now, disk, &mut outbox)?;
+                (Box::new(plane), Some(broker))
+            }
+        };
         let channels = Channels::new(format!("node-{}", config.node_id));
         let mut node = Node {
             is_booting: config.is_broker,
             config,
             server: Server::default(),
             channels,
-            control: Box::new(control),
+            control,
             broker,
             outbox,
             slow_appends: SlowAppends::default(),
@@ -249,6 +260,7 @@ impl Node {
     fn send(&mut self, outgoing: Outgoing, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         match outgoing {
             Outgoing::Event(observation) => out.observe(observation),
+            Outgoing::Effect(effect) => out.push(effect),
             Outgoing::Reply { to, mut response } => {
                 self.throttle(to, Some(&mut response), now, out);
                 self.server.reply(to, &response, out);

@@ -1,5 +1,7 @@
 //! Applies metadata changes to this broker's partitions (REP-1, REP-2).
 
+use std::sync::Arc;
+
 use crate::defects::Defect;
 use crate::io::Disk;
 use crate::log::{LogDir, LogError, PartitionLog};
@@ -66,16 +68,23 @@ impl Reconciler<'_> {
         if !registration.replicas.contains(&self.partitions.rules().me) {
             return self.drop_partition(&key, scope.disk, scope.out);
         }
+        self.host(key, &topic.name, registration, scope);
+    }
+
+    /// Gives a replica the role in its registration, after creating its log if necessary.
+    pub fn host(
+        &mut self,
+        key: PartitionKey,
+        topic: &Arc<str>,
+        registration: &PartitionRegistration,
+        scope: &mut Scope<'_>,
+    ) {
         if self.partitions.get(&key).is_none() && !self.partitions.is_offline(&key) {
             self.partitions.create_partition(key, topic, scope);
         }
         if let Err(error) = self.apply_role(key, registration, scope) {
             let log_dir = self.partitions[&key].log.log_dir();
-            scope.out.fail_log_dir(
-                log_dir,
-                format!("failed to change the role of {}-{}", topic.name, key.1),
-                error,
-            );
+            scope.out.fail_log_dir(log_dir, format!("failed to change the role of {topic}-{}", key.1), error);
         }
     }
 
@@ -129,7 +138,7 @@ impl Reconciler<'_> {
     }
 
     /// Removes a partition from this broker: deletes its log and wakes the requests that wait on it.
-    fn drop_partition(&mut self, key: &PartitionKey, disk: &mut dyn Disk, out: &mut Outbox) {
+    pub fn drop_partition(&mut self, key: &PartitionKey, disk: &mut dyn Disk, out: &mut Outbox) {
         self.moves.remove_partition(self.partitions, key, disk, out);
         self.partitions.remove_offline(key, out);
         let Some(log) = self.stop_serving(key, out) else { return };

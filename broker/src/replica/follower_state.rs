@@ -86,10 +86,11 @@ impl FollowerState {
     }
 
     /// Returns whether the metadata allows the follower in the ISR: its broker is unfenced, is not in
-    /// controlled shutdown, and has the broker epoch that it fetched with (REP-8, KIP-841, KIP-903).
+    /// controlled shutdown, and has the broker epoch that it fetched with (REP-8, KIP-841, KIP-903). In
+    /// ZooKeeper mode the metadata has no broker epochs.
     pub fn is_eligible(&self, image: &MetadataImage) -> bool {
         image.broker(self.id).is_some_and(|broker| {
-            !broker.fenced && !broker.in_controlled_shutdown && self.broker_epoch == Some(broker.broker_epoch)
+            broker.is_active() && (broker.broker_epoch < 0 || self.broker_epoch == Some(broker.broker_epoch))
         })
     }
 }

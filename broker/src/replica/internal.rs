@@ -18,9 +18,14 @@ pub(super) struct InternalTopics {
 }
 
 impl InternalTopics {
-    pub(super) fn update_topic_ids(&mut self, image: &MetadataImage) {
+    /// Learns the ids of the internal topics. In ZooKeeper mode their partitions can have roles before that.
+    pub(super) fn update_topic_ids(&mut self, image: &MetadataImage, partitions: &Partitions) {
         for name in [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC] {
-            self.names.extend(image.topic_id(name).map(|id| (id, name)));
+            if let Some(id) = image.topic_id(name)
+                && self.names.insert(id, name).is_none()
+            {
+                self.changed.extend(partitions.of_topic(id));
+            }
         }
     }
 

@@ -7,6 +7,7 @@ use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId
 use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
 use crate::log::{LogDir, LogError, PartitionLog};
 use crate::metadata::{MetadataDelta, MetadataImage};
+use crate::release::Release;
 use crate::replica::alter_partition::AlterPartitionManager;
 use crate::replica::apply::Reconciler;
 use crate::replica::cleaner::LogCleaner;
@@ -28,6 +29,9 @@ use crate::replica::{PartitionKey, Scope, markers, offsets, produce, verificatio
 use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
 use crate::time::{Duration, Instant, TimerQueue, earliest};
 use crate::wire::ErrorCode;
+use crate::wire::control::{
+    LeaderAndIsrRequest, LeaderAndIsrResponse, StopReplicaRequest, StopReplicaResponse,
+};
 use crate::wire::messages::{
     AlterReplicaLogDirsRequest, DeleteRecordsRequest, DescribeLogDirsRequest, DescribeLogDirsResponse,
     FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest, ProduceRequest,
@@ -109,7 +113,8 @@ impl ReplicaManager {
         Ok(ReplicaManager {
             partitions,
             previous_broker_epoch: clean_shutdown.unwrap_or(-1),
-            is_caught_up: false,
+            // In ZooKeeper mode the roles come from requests, so there is no metadata log to catch up with.
+            is_caught_up: config.release() == Release::ZooKeeper,
             fetchers: ReplicaFetcherManager::default(),
             proposals: AlterPartitionManager::new(&config.defects),
             reads: FetchManager::new(&config.broker, now),
@@ -120,7 +125,7 @@ impl ReplicaManager {
             flushing: FlushManager::default(),
             cleaner: LogCleaner::default(),
             moves,
-            assignments: AssignmentsManager::default(),
+            assignments: AssignmentsManager::new(config.release()),
         })
     }
 
@@ -149,7 +154,7 @@ impl ReplicaManager {
         if self.partitions.is_stopping() {
             return;
         }
-        self.internal.update_topic_ids(scope.image);
+        self.internal.update_topic_ids(scope.image, &self.partitions);
         if self.is_caught_up {
             self.reconciler().apply_delta(delta, scope);
             self.assignments.schedule_check(&self.partitions, scope.now);
@@ -170,6 +175,38 @@ impl ReplicaManager {
         }
         self.send_fetches(scope.now, scope.out);
         self.process_events(scope);
+    }
+
+    /// Returns whether the partition has a log on this broker, even if it has no role or is offline.
+    pub fn has_log(&self, key: &PartitionKey) -> bool {
+        self.partitions.has_log(key)
+    }
+
+    /// Handles a LeaderAndIsr request from the current controller (ZooKeeper mode).
+    pub fn leader_and_isr(
+        &mut self,
+        request: &LeaderAndIsrRequest,
+        scope: &mut Scope<'_>,
+    ) -> LeaderAndIsrResponse {
+        if self.partitions.is_stopping() {
+            return LeaderAndIsrResponse::default();
+        }
+        let response = self.reconciler().leader_and_isr(request, scope);
+        self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
+        self.send_fetches(scope.now, scope.out);
+        self.process_events(scope);
+        response
+    }
+
+    /// Handles a StopReplica request from the current controller (ZooKeeper mode).
+    pub fn stop_replicas(
+        &mut self,
+        request: &StopReplicaRequest,
+        scope: &mut Scope<'_>,
+    ) -> StopReplicaResponse {
+        let response = self.reconciler().stop_replicas(request, scope);
+        self.process_events(scope);
+        response
     }
 
     /// Handles a ListOffsets request.

@@ -28,7 +28,7 @@
 //! | `Partitions` (`partitions.rs`) | all partitions, with their configs and events |
 //! | [`Partition`] (`partition.rs`) | role, epochs, ISR shrink and expansion, high watermark |
 //! | [`Isr`] (`isr.rs`), [`FollowerState`] (`follower_state.rs`) | ISR state, and each follower's progress |
-//! | `Reconciler` (`apply.rs`) | applies metadata changes to roles, logs and fetchers |
+//! | `Reconciler` (`apply.rs`, `control_requests.rs`) | applies metadata changes, or the controller's requests, to roles, logs and fetchers |
 //! | `AlterPartitions` (`alter_partition.rs`) | sends ISR proposals to the controller |
 //! | `produce.rs`, `DelayedProduces` (`delayed_produce.rs`) | leader appends; waiting for replication |
 //! | `verification.rs`, `markers.rs` | transaction verification and markers (KIP-890, KIP-98) |
@@ -52,6 +52,7 @@ mod alter_partition;
 mod apply;
 mod checkpoints;
 mod cleaner;
+mod control_requests;
 mod delayed_produce;
 mod delete_records;
 mod fetch;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Index;
+use std::sync::Arc;
 
 use crate::collections::VecMap;
 use crate::config::{BrokerConfig, NodeConfig, TopicConfig};
@@ -175,6 +176,16 @@ impl Partitions {
         self.offline.contains_key(key)
     }
 
+    /// Returns whether a log with this name is in a failed log directory.
+    pub fn has_offline_log(&self, partition: &TopicPartition) -> bool {
+        self.offline.values().any(|(log, _)| log.partition == *partition)
+    }
+
+    /// Returns whether the partition has a log on this broker: hosted, found at boot, or offline.
+    pub fn has_log(&self, key: &PartitionKey) -> bool {
+        self.hosted.contains_key(key) || self.found.contains_key(key) || self.is_offline(key)
+    }
+
     /// Removes an offline replica from this broker. Its files are deleted at the next boot that can access
     /// them.
     pub fn remove_offline(&mut self, key: &PartitionKey, out: &mut Outbox) {
@@ -344,8 +355,8 @@ impl Partitions {
 
     /// Creates this broker's replica of a partition, using the log found at boot or a new one. If the log
     /// cannot be created, its log directory fails and the replica is offline.
-    pub fn create_partition(&mut self, key: PartitionKey, topic: &TopicImage, scope: &mut Scope<'_>) {
-        let config = topic_config(&self.config, scope.image.topic_config(&topic.name));
+    pub fn create_partition(&mut self, key: PartitionKey, topic: &Arc<str>, scope: &mut Scope<'_>) {
+        let config = topic_config(&self.config, scope.image.topic_config(topic));
         let settings = log_settings(&self.config, &config, &self.rules.defects, self.wall_clock_lag);
         let log = match self.found.remove(&key) {
             Some(mut log) => {
@@ -353,7 +364,7 @@ impl Partitions {
                 log
             }
             None => {
-                let partition = TopicPartition::new(topic.name.clone(), key.1);
+                let partition = TopicPartition::new(topic.clone(), key.1);
                 let id = LogId { partition, topic_id: key.0 };
                 let (location, hints) = (self.choose_location(&key, scope), RecoveryHints::default());
                 match PartitionLog::open_at(
@@ -370,7 +381,7 @@ impl Partitions {
                         self.offline.insert(key, (id, self.log_dirs.get(location.log_dir).id));
                         return scope.out.fail_log_dir(
                             location.log_dir,
-                            format!("failed to open {}-{}", topic.name, key.1),
+                            format!("failed to open {topic}-{}", key.1),
                             error,
                         );
                     }

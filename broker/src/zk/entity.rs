@@ -62,6 +62,11 @@ impl Entity {
         }
     }
 
+    /// Returns the absolute path of the config, or `None` as [`Entity::relative_path`] does.
+    pub fn path(&self) -> Option<String> {
+        Some(format!("{}/{}", znodes::CONFIG, self.relative_path()?))
+    }
+
     /// Returns the entity whose config is at this absolute path.
     pub fn at(path: &str) -> Option<Entity> {
         Entity::parse(path.strip_prefix(znodes::CONFIG)?.strip_prefix('/')?)

@@ -12,8 +12,8 @@
 
 use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, Offset, Uuid};
-use crate::io::{Address, ExitReason, Listener};
-use crate::metadata::{CORDONED_TAG, FEATURES, listener_name};
+use crate::io::{ExitReason, Listener};
+use crate::metadata::{CORDONED_TAG, Endpoint, FEATURES};
 use crate::records::tagged;
 use crate::replica::LogDirIds;
 use crate::rpc::{Call, CallResult, Caller, Outbox};
@@ -76,8 +76,7 @@ pub struct LifecycleManager {
     node_id: NodeId,
     cluster_id: StrBytes,
     incarnation_id: Uuid,
-    host: StrBytes,
-    advertised: Option<Address>,
+    endpoints: [Endpoint; 2],
     rack: Option<StrBytes>,
     heartbeat_interval: Duration,
     request_timeout: Duration,
@@ -121,8 +120,7 @@ impl LifecycleManager {
             node_id: config.node_id,
             cluster_id: StrBytes::from_string(config.cluster_id.clone()),
             incarnation_id,
-            host: StrBytes::from_string(config.host.to_string()),
-            advertised: config.advertised.clone(),
+            endpoints: [Listener::Client, Listener::Replication].map(|listener| config.endpoint(listener)),
             rack: config.rack.clone().map(StrBytes::from_string),
             heartbeat_interval: config.broker.heartbeat_interval,
             request_timeout: config.broker.session_timeout / 2,
@@ -316,23 +314,18 @@ impl LifecycleManager {
     }
 
     fn registration(&self) -> Request {
-        let listener = |listener: Listener| {
-            let advertised = self.advertised.as_ref().filter(|_| listener == Listener::Client);
-            let (host, port) = match advertised {
-                Some(address) => (StrBytes::from_string(address.host.to_string()), address.port),
-                None => (self.host.clone(), listener.port()),
-            };
+        let listener = |endpoint: &Endpoint| {
             WireListener::default()
-                .with_name(StrBytes::from_static_str(listener_name(listener)))
-                .with_host(host)
-                .with_port(port)
-                .with_security_protocol(0)
+                .with_name(StrBytes::from_string(endpoint.name.clone()))
+                .with_host(StrBytes::from_string(endpoint.host.to_string()))
+                .with_port(endpoint.port)
+                .with_security_protocol(endpoint.security_protocol)
         };
         BrokerRegistrationRequest::default()
             .with_broker_id(BrokerId(self.node_id.0))
             .with_cluster_id(self.cluster_id.clone())
             .with_incarnation_id(self.incarnation_id)
-            .with_listeners(vec![listener(Listener::Client), listener(Listener::Replication)])
+            .with_listeners(self.endpoints.iter().map(listener).collect())
             .with_features(
                 FEATURES
                     .iter()

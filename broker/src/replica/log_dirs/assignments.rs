@@ -5,6 +5,7 @@ use crate::collections::VecMap;
 use crate::ids::{NodeId, TopicId, Uuid};
 use crate::io::Listener;
 use crate::metadata::MetadataImage;
+use crate::release::Release;
 use crate::replica::Scope;
 use crate::replica::partitions::Partitions;
 use crate::rpc::{Call, Caller};
@@ -19,14 +20,20 @@ const RECHECK_DELAY: Duration = Duration::from_millis(250);
 #[derive(Debug, Default)]
 pub(in crate::replica) struct AssignmentsManager {
     pub controller: Option<NodeId>,
+    /// Whether the metadata records log directories, which it does only with KRaft.
+    is_enabled: bool,
     is_in_flight: bool,
     next: Option<Instant>,
 }
 
 impl AssignmentsManager {
+    pub fn new(release: Release) -> Self {
+        AssignmentsManager { is_enabled: release == Release::KRaft, ..Self::default() }
+    }
+
     /// Schedules a comparison of the replicas' actual log directories with those in the metadata.
     pub fn schedule_check(&mut self, partitions: &Partitions, now: Instant) {
-        if partitions.log_dirs().is_jbod() {
+        if self.is_enabled && partitions.log_dirs().is_jbod() {
             self.next.get_or_insert(now);
         }
     }

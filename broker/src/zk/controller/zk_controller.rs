@@ -10,7 +10,7 @@ use super::leaders::unclean_override;
 use crate::collections::VecSet;
 use crate::config::NodeConfig;
 use crate::controller::not_controller::not_controller;
-use crate::ids::{BrokerEpoch, NodeId};
+use crate::ids::NodeId;
 use crate::io::Address;
 use crate::metadata::{MetadataImage, ResourceType};
 use crate::rpc::{CallResult, Outbox, Outgoing, ReplyTo};
@@ -47,7 +47,7 @@ pub struct ZkController {
 
 impl ZkController {
     /// Creates the controller of a broker. It does nothing before [`ZkController::on_registered`].
-    pub fn new(config: &NodeConfig, zk: Zk, _seed: u64) -> ZkController {
+    pub fn new(config: &NodeConfig, zk: Zk) -> ZkController {
         let host = Host {
             node_id: config.node_id,
             zk,
@@ -72,7 +72,7 @@ impl ZkController {
     }
 
     /// Watches `/controller` and runs for election. Call it after every registration of the broker.
-    pub fn on_registered(&mut self, _broker_epoch: BrokerEpoch) {
+    pub fn on_registered(&mut self) {
         self.enqueue(Event::Reelect);
     }
 

@@ -1,0 +1,175 @@
+//! The requests that a broker receives from the controller. LeaderAndIsr sets the roles of its replicas, and
+//! UpdateMetadata what it tells clients, so the two can disagree.
+
+use std::collections::VecDeque;
+
+use super::metadata_cache;
+use crate::ids::{BrokerEpoch, NodeId};
+use crate::metadata::ResourceType;
+use crate::node::broker_role::BrokerRole;
+use crate::node::control_plane::Context;
+use crate::rpc::ReplyTo;
+use crate::trace::Observation;
+use crate::wire::control::{
+    LeaderAndIsrRequest, LeaderAndIsrResponse, StopReplicaResponse, UpdateMetadataRequest,
+    UpdateMetadataResponse,
+};
+use crate::wire::{ErrorCode, Request, Response};
+use crate::zk::{ConfigWatcher, Entity, ZkModeEvent};
+
+/// The sender and the addressee of a control request.
+#[derive(Clone, Copy)]
+struct Header {
+    api: &'static str,
+    controller: NodeId,
+    controller_epoch: i32,
+    broker_epoch: BrokerEpoch,
+}
+
+/// The control requests that have not been applied yet, and the state that fences them.
+#[derive(Default)]
+pub(super) struct ControlRequests {
+    /// The highest controller epoch that this process has seen.
+    controller_epoch: i32,
+    received: VecDeque<(ReplyTo, Request)>,
+    /// The LeaderAndIsr requests that wait for the configs of their new logs, which Kafka reads from ZooKeeper
+    /// on the request's thread.
+    awaiting_configs: Vec<(ReplyTo, Request)>,
+}
+
+impl ControlRequests {
+    pub fn submit(&mut self, to: ReplyTo, request: Request) {
+        self.received.push_back((to, request));
+    }
+
+    /// Applies the requests that need not wait.
+    pub fn poll(&mut self, configs: &mut ConfigWatcher, broker: &mut BrokerRole, cx: &mut Context<'_>) {
+        if configs.is_idle() {
+            for (to, request) in std::mem::take(&mut self.awaiting_configs) {
+                self.respond(to, &request, configs, broker, cx);
+            }
+        }
+        while let Some((to, request)) = self.received.pop_front() {
+            let new_topics = match &request {
+                Request::LeaderAndIsr(request) => topics_without_logs(request, broker),
+                _ => Vec::new(),
+            };
+            if new_topics.is_empty() {
+                self.respond(to, &request, configs, broker, cx);
+            } else {
+                new_topics.into_iter().for_each(|topic| configs.load(topic));
+                self.awaiting_configs.push((to, request));
+            }
+        }
+    }
+
+    fn respond(
+        &mut self,
+        to: ReplyTo,
+        request: &Request,
+        configs: &mut ConfigWatcher,
+        broker: &mut BrokerRole,
+        cx: &mut Context<'_>,
+    ) {
+        let Some((header, refuse)) = describe(request) else { return };
+        let error = self.check(header, broker.broker_epoch).err();
+        let Header { api, controller, controller_epoch, broker_epoch } = header;
+        let name = error.map(|(_, name)| name);
+        let event =
+            ZkModeEvent::ControlRequest { api, controller, controller_epoch, broker_epoch, error: name };
+        cx.out.emit(Observation::ZkMode(event));
+        if let Some((error, _)) = error {
+            return cx.out.reply(to, refuse(error.code()));
+        }
+        match request {
+            Request::UpdateMetadata(request) => {
+                update_metadata(request, configs, broker, cx);
+                cx.out.reply(to, UpdateMetadataResponse::default());
+            }
+            Request::LeaderAndIsr(request) => {
+                broker.with_replica(cx.now, cx.disk, cx.out, |replica, scope| {
+                    let response = replica.leader_and_isr(request, scope);
+                    scope.out.reply(to, response);
+                })
+            }
+            Request::StopReplica(request) => {
+                broker.with_replica(cx.now, cx.disk, cx.out, |replica, scope| {
+                    let response = replica.stop_replicas(request, scope);
+                    scope.out.reply(to, response);
+                })
+            }
+            _ => {}
+        }
+    }
+
+    /// Rejects a request for an earlier registration of this broker (KIP-380), or from a deposed controller.
+    /// Returns the error with its name.
+    fn check(&mut self, header: Header, broker_epoch: BrokerEpoch) -> Result<(), (ErrorCode, &'static str)> {
+        if header.broker_epoch < broker_epoch {
+            return Err((ErrorCode::StaleBrokerEpoch, "STALE_BROKER_EPOCH"));
+        }
+        if header.controller_epoch < self.controller_epoch {
+            return Err((ErrorCode::StaleControllerEpoch, "STALE_CONTROLLER_EPOCH"));
+        }
+        self.controller_epoch = header.controller_epoch;
+        Ok(())
+    }
+}
+
+/// Builds the response that rejects a whole request with an error code.
+type Refusal = fn(i16) -> Response;
+
+/// Returns the header of a control request, and how to reject it.
+fn describe(request: &Request) -> Option<(Header, Refusal)> {
+    macro_rules! parts {
+        ($api:literal, $request:ident, $response:ident) => {{
+            let (controller, controller_epoch) = ($request.controller_id, $request.controller_epoch);
+            let refuse: Refusal = |error_code| {
+                let mut response = $response::default();
+                response.error_code = error_code;
+                response.into()
+            };
+            Some((
+                Header { api: $api, controller, controller_epoch, broker_epoch: $request.broker_epoch },
+                refuse,
+            ))
+        }};
+    }
+    match request {
+        Request::LeaderAndIsr(request) => parts!("LeaderAndIsr", request, LeaderAndIsrResponse),
+        Request::UpdateMetadata(request) => parts!("UpdateMetadata", request, UpdateMetadataResponse),
+        Request::StopReplica(request) => parts!("StopReplica", request, StopReplicaResponse),
+        _ => None,
+    }
+}
+
+fn config_of(topic: &str) -> Entity {
+    Entity::Resource(ResourceType::Topic, topic.to_owned())
+}
+
+/// Returns the topics of the partitions for which the broker has to create a log.
+fn topics_without_logs(request: &LeaderAndIsrRequest, broker: &BrokerRole) -> Vec<Entity> {
+    let lacks_log = |id, number| !broker.replica.has_log(&(id, number));
+    let topics = request.topic_states.iter();
+    topics
+        .filter(|topic| {
+            topic.partition_states.iter().any(|one| lacks_log(topic.topic_id, one.partition_index))
+        })
+        .map(|topic| config_of(&topic.topic_name))
+        .collect()
+}
+
+fn update_metadata(
+    request: &UpdateMetadataRequest,
+    configs: &mut ConfigWatcher,
+    broker: &mut BrokerRole,
+    cx: &mut Context<'_>,
+) {
+    let mut delta = metadata_cache::update(&mut broker.image, request);
+    delta.changed_configs.iter().for_each(|topic| configs.load(config_of(topic)));
+    broker.topics_changed(&delta, cx.now, cx.disk, cx.out);
+    // Only StopReplica deletes logs.
+    delta.deleted_topics.clear();
+    broker.with_replica(cx.now, cx.disk, cx.out, |replica, scope| replica.apply(&delta, scope));
+    broker.set_controller(broker.image.zookeeper_controller, cx.now, cx.out);
+}

@@ -1,0 +1,88 @@
+//! Applies UpdateMetadata requests to a broker's metadata image (`ZkMetadataCache`).
+
+use crate::collections::VecMap;
+use crate::ids::{NodeId, TopicId, Uuid};
+use crate::metadata::{
+    BrokerRegistration, Endpoint, LOST_DIR, MetadataDelta, MetadataImage, PartitionRegistration, TopicImage,
+    UNASSIGNED_DIR,
+};
+use crate::wire::control::{
+    LEADER_DURING_DELETE, LiveBroker, UpdateMetadataPartition, UpdateMetadataRequest, UpdateMetadataTopic,
+};
+
+/// Replaces the brokers, and updates the partitions that the request names. The returned delta has the changed
+/// brokers, the deleted topics, and the new topics as `changed_configs`. It has no partitions, because their
+/// roles do not come from this request.
+pub(super) fn update(image: &mut MetadataImage, request: &UpdateMetadataRequest) -> MetadataDelta {
+    let mut delta = MetadataDelta::default();
+    let brokers: VecMap<_, _> = request.live_brokers.iter().map(|one| (one.id, registration(one))).collect();
+    let all = image.brokers.keys().chain(brokers.keys());
+    delta.changed_brokers = all.filter(|id| image.brokers.get(id) != brokers.get(id)).copied().collect();
+    image.zookeeper_controller = Some(request.controller_id).filter(|id| brokers.contains_key(id));
+    image.brokers = brokers;
+    for topic in &request.topic_states {
+        update_topic(image, topic, &mut delta);
+    }
+    image.applied_offset += 1;
+    delta
+}
+
+fn update_topic(image: &mut MetadataImage, update: &UpdateMetadataTopic, delta: &mut MetadataDelta) {
+    let (name, id) = (&update.topic_name, update.topic_id);
+    let is_deleted = |state: &UpdateMetadataPartition| state.leader == LEADER_DURING_DELETE;
+    // A broker that was not registered during a deletion learns only of the next topic with that name.
+    if let Some(known) = image.topic_id(name)
+        && (known != id || update.partition_states.iter().any(is_deleted))
+    {
+        remove_topic(image, known, delta);
+    }
+    for state in update.partition_states.iter().filter(|state| !is_deleted(state)) {
+        if image.topic_ids.insert(name.clone(), id).is_none() {
+            delta.changed_configs.insert(name.clone());
+        }
+        let new = || TopicImage { name: name.clone(), id, partitions: VecMap::new() };
+        image.topics.entry(id).or_insert_with(new).partitions.insert(state.partition_index, partition(state));
+    }
+}
+
+fn remove_topic(image: &mut MetadataImage, id: TopicId, delta: &mut MetadataDelta) {
+    if let Some(topic) = image.topics.remove(&id) {
+        image.topic_ids.remove(&topic.name);
+        delta.deleted_topics.push((id, topic.name));
+    }
+}
+
+/// Converts a partition's state. An offline replica is described as being in a lost log directory.
+fn partition(state: &UpdateMetadataPartition) -> PartitionRegistration {
+    let directory = |id: &NodeId| if state.offline_replicas.contains(id) { LOST_DIR } else { UNASSIGNED_DIR };
+    PartitionRegistration {
+        replicas: state.replicas.clone(),
+        isr: state.isr.clone(),
+        leader: Some(state.leader).filter(|leader| leader.0 >= 0),
+        leader_epoch: state.leader_epoch,
+        partition_epoch: state.partition_epoch,
+        directories: state.replicas.iter().map(directory).collect(),
+        ..Default::default()
+    }
+}
+
+/// Converts a live broker. The request does not say what its broker epoch is.
+fn registration(broker: &LiveBroker) -> BrokerRegistration {
+    let endpoints = broker.endpoints.iter().filter_map(|one| {
+        let (name, host, port) = (one.listener.to_string(), one.host.clone(), one.port.try_into().ok()?);
+        Some(Endpoint { name, host, port, security_protocol: one.security_protocol })
+    });
+    BrokerRegistration {
+        id: broker.id,
+        broker_epoch: -1,
+        registration_offset: -1,
+        incarnation_id: Uuid::nil(),
+        fenced: false,
+        in_controlled_shutdown: false,
+        rack: broker.rack.as_deref().map(str::to_owned),
+        endpoints: endpoints.collect(),
+        features: VecMap::new(),
+        log_dirs: vec![UNASSIGNED_DIR],
+        cordoned_log_dirs: Vec::new(),
+    }
+}

@@ -1,0 +1,250 @@
+//! The ZooKeeper control plane of a broker (`KafkaServer`).
+//!
+//! A broker never fences itself: without ZooKeeper it keeps its roles and its metadata, however long that lasts.
+//!
+//! | file | responsibility |
+//! |---|---|
+//! | `lifecycle.rs` | startup, registration in each session, and shutdown |
+//! | `controlled_shutdown.rs` | asks the controller to move this broker's leaderships away |
+//! | `control_requests.rs` | fences and applies LeaderAndIsr, UpdateMetadata and StopReplica |
+//! | `metadata_cache.rs` | applies UpdateMetadata to the broker's image |
+
+mod control_requests;
+mod controlled_shutdown;
+mod lifecycle;
+mod metadata_cache;
+
+use rand::RngCore;
+
+use super::broker_role::BrokerRole;
+use super::channels::CompletedCall;
+use super::control_plane::{Context, ControlPlane};
+use super::node::BootError;
+use crate::config::NodeConfig;
+use crate::controller::not_controller::not_controller;
+use crate::ids::NodeId;
+use crate::io::{Address, Disk, DiskError, Input, SyncToken};
+use crate::metadata::MetadataDelta;
+use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
+use crate::time::{Instant, earliest};
+use crate::wire::{ApiKey, Component, Request};
+use crate::zk::znodes::{self, LogDirEvent};
+use crate::zk::{AdminManager, ConfigWatcher, Session, SessionEvent, Task, Zk, ZkController};
+use crate::zookeeper::{Client, CreateMode};
+use control_requests::ControlRequests;
+use lifecycle::Lifecycle;
+
+/// The control plane of a broker in ZooKeeper mode. Every such broker can be the controller.
+pub(super) struct ZooKeeperPlane {
+    zk: Zk,
+    session: Session,
+    lifecycle: Lifecycle,
+    configs: ConfigWatcher,
+    requests: ControlRequests,
+    controller: ZkController,
+    admin: AdminManager,
+    /// The notifications of failed log directories that are being written.
+    notifications: Vec<Task<()>>,
+    /// Whether a component may be able to continue.
+    has_work: bool,
+}
+
+impl ZooKeeperPlane {
+    /// Opens the broker's logs and starts to connect to ZooKeeper.
+    pub fn boot(
+        config: &NodeConfig,
+        seed: u64,
+        now: Instant,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) -> Result<(ZooKeeperPlane, BrokerRole), BootError> {
+        let (broker, mut rng) = BrokerRole::boot(config, seed, now, disk, out)?;
+        let zk = Zk::default();
+        let plane = ZooKeeperPlane {
+            session: Session::new(config, zk.clone(), rng.next_u64(), now),
+            lifecycle: Lifecycle::new(config, zk.clone(), now),
+            configs: ConfigWatcher::new(zk.clone()),
+            requests: ControlRequests::default(),
+            controller: ZkController::new(config, zk.clone()),
+            admin: AdminManager::new(zk.clone(), rng.next_u64()),
+            notifications: Vec::new(),
+            has_work: false,
+            zk,
+        };
+        Ok((plane, broker))
+    }
+
+    fn handle_session_event(&mut self, event: SessionEvent, out: &mut Outbox) {
+        match event {
+            SessionEvent::Opened => self.configs.load_all(),
+            SessionEvent::Expired => {
+                self.controller.on_session_expired(out);
+                self.lifecycle.on_session_expired();
+            }
+            SessionEvent::Closed => self.lifecycle.on_session_closed(out),
+            SessionEvent::Watch(event) => {
+                self.configs.on_watch(&event);
+                self.controller.on_watch(&event);
+            }
+            SessionEvent::Completed => {}
+        }
+    }
+
+    /// Applies the configs that have been read from ZooKeeper.
+    fn apply_configs(&mut self, broker: &mut BrokerRole, cx: &mut Context<'_>) {
+        let mut delta = MetadataDelta::default();
+        for record in self.configs.poll() {
+            broker.image.apply(broker.image.applied_offset + 1, &record, &mut delta);
+        }
+        if !delta.is_empty() {
+            broker.with_replica(cx.now, cx.disk, cx.out, |replica, scope| replica.apply(&delta, scope));
+            self.controller.on_configs_changed(&broker.image);
+        }
+    }
+
+    /// Lets every component continue, each after those that it waits for.
+    fn run_components(&mut self, broker: &mut BrokerRole, cx: &mut Context<'_>) {
+        self.apply_configs(broker, cx);
+        self.requests.poll(&mut self.configs, broker, cx);
+        self.admin.poll(cx.config, &broker.image, &mut self.configs, cx.now, cx.out);
+        self.apply_configs(broker, cx);
+        if self.lifecycle.poll(self.configs.is_idle(), broker, cx) {
+            self.controller.on_registered();
+        }
+        if self.lifecycle.must_close_session() && !self.session.is_closing() {
+            self.controller.shut_down(cx.out);
+            self.session.close(cx.now);
+            self.has_work = true;
+        }
+        self.controller.poll(cx.now, cx.out);
+        self.notifications.retain_mut(|task| task.poll().is_none());
+    }
+}
+
+/// Runs `call` with the broker role, which a node in ZooKeeper mode always has.
+fn with_broker(cx: &mut Context<'_>, call: impl FnOnce(&mut BrokerRole, &mut Context<'_>)) {
+    if let Some(broker) = cx.broker.take() {
+        call(broker, cx);
+        cx.broker = Some(broker);
+    }
+}
+
+impl ControlPlane for ZooKeeperPlane {
+    fn take_input(&mut self, input: Input, now: Instant) -> Option<Input> {
+        match input {
+            Input::ConnectionOpened { connection }
+            | Input::ConnectionClosed { connection }
+            | Input::FrameReceived { connection, .. }
+                if Client::owns(connection) =>
+            {
+                self.session.step(now, input);
+                self.has_work = true;
+                None
+            }
+            other => Some(other),
+        }
+    }
+
+    fn handle_request(&mut self, component: Component, to: ReplyTo, request: Request, cx: &mut Context<'_>) {
+        self.has_work = true;
+        let refusal = || not_controller(to.api_version, &request);
+        match component {
+            // The port is closed until the broker has registered.
+            _ if !self.lifecycle.is_serving() => cx.out.list.push(Outgoing::Disconnect { to }),
+            Component::Controller if AdminManager::handles(&request) => {
+                match refusal().filter(|_| !self.controller.is_active()) {
+                    Some(refusal) => cx.out.reply(to, refusal),
+                    None => self.admin.submit(to, request),
+                }
+            }
+            Component::ZooKeeperMode if to.api_key != ApiKey::ControlledShutdown => {
+                self.requests.submit(to, request)
+            }
+            Component::Controller | Component::ZooKeeperMode => {
+                self.controller.handle_request(to, request, cx.out)
+            }
+            _ => cx.out.list.push(Outgoing::Disconnect { to }),
+        }
+    }
+
+    fn handle_result(&mut self, call: CompletedCall, cx: &mut Context<'_>) {
+        self.has_work = true;
+        match call.caller {
+            Caller::ControllerChannel => {
+                self.controller.handle_result(call.id, call.from, call.result, cx.now)
+            }
+            _ => self.lifecycle.handle_result(call.result, cx.now),
+        }
+    }
+
+    fn handle_timer(&mut self, cx: &mut Context<'_>) {
+        if self.next_deadline().is_some_and(|at| at <= cx.now) {
+            self.session.step(cx.now, Input::TimerDue);
+            self.has_work = true;
+        }
+        with_broker(cx, |broker, cx| {
+            if broker.next_deadline().is_some_and(|at| at <= cx.now) {
+                self.has_work |= broker.finish_recovery(cx.now, cx.out);
+                broker.handle_timer(cx.now, cx.disk, cx.out);
+                broker.poll(cx.now, cx.out);
+            }
+        });
+    }
+
+    fn handle_synced(&mut self, _: SyncToken, _: &Result<(), DiskError>, _: &mut Context<'_>) -> bool {
+        false
+    }
+
+    /// Differs from Kafka: a broker halts if its first log directory fails, as with KRaft.
+    fn report_failed_log_dir(&mut self, cx: &mut Context<'_>) {
+        let (zk, event) = (self.zk.clone(), znodes::encode(&LogDirEvent { broker: cx.config.node_id }));
+        self.notifications.push(Task::new(async move {
+            let path = format!("{}/log_dir_event_", znodes::LOG_DIR_EVENTS);
+            // After an expiry the controller learns of the directory when the broker registers again.
+            _ = zk.create(&path, event, CreateMode::PersistentSequential).await;
+        }));
+        self.has_work = true;
+    }
+
+    fn shut_down(&mut self, cx: &mut Context<'_>) {
+        self.lifecycle.shut_down(cx);
+        self.has_work = true;
+    }
+
+    fn halt_if_stopped(&mut self, _: &mut Context<'_>) {
+        self.has_work |= self.lifecycle.is_closing_logs();
+    }
+
+    fn poll(&mut self, is_quiet: bool, cx: &mut Context<'_>) -> bool {
+        if !std::mem::take(&mut self.has_work) {
+            return !is_quiet;
+        }
+        // A task must see each result before a later event, such as the expiry of its session.
+        loop {
+            let event = self.session.next_event(cx.now);
+            let is_last = event.is_none();
+            event.into_iter().for_each(|event| self.handle_session_event(event, cx.out));
+            with_broker(cx, |broker, cx| self.run_components(broker, cx));
+            if is_last {
+                break;
+            }
+        }
+        self.session.send_requests(cx.now);
+        cx.out.list.extend(self.session.effects.list.drain(..).map(Outgoing::Effect));
+        true
+    }
+
+    fn next_deadline(&self) -> Option<Instant> {
+        let own = earliest(self.session.next_deadline(), self.lifecycle.next_deadline());
+        earliest(own, earliest(self.controller.next_deadline(), self.admin.next_deadline()))
+    }
+
+    /// A broker accepts clients as soon as it has registered, before it has any metadata.
+    fn has_started(&self, _: &BrokerRole) -> bool {
+        self.lifecycle.is_serving()
+    }
+
+    fn controller_address(&self, node: NodeId, _: &NodeConfig) -> Option<Address> {
+        self.controller.address_of(node)
+    }
+}
