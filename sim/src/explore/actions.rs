@@ -180,6 +180,30 @@ const VOTERS: &[ActionKind] = &[
     (1, INTERCEPT_IN_FLIGHT),
 ];
 
+/// Actions that end sessions and move the controller in ZooKeeper mode, while broker requests are pending.
+const SESSIONS: &[ActionKind] = &[
+    (
+        3,
+        &[
+            |_| Some(faults::expire_session(Target::ActiveController)),
+            |pick| pick.host(Broker).map(faults::expire_session),
+        ],
+    ),
+    (3, &[FENCE, |_| Some(faults::fence(Target::ActiveController))]),
+    (
+        2,
+        &[
+            |_| Some(faults::crash(Target::ActiveController)),
+            |_| Some(faults::pause(Target::ActiveController)),
+        ],
+    ),
+    (2, FAIL_CONTROLLER),
+    (2, HOLD_ALTER_PARTITION),
+    (2, &[BLOCK_REPLICATION, CRASH, METADATA_LAG]),
+    (1, INTERCEPT_IN_FLIGHT),
+    (1, &[HEAL]),
+];
+
 /// The actions available to one run. They share a theme, as unrelated ones rarely combine into a failure.
 /// Some kinds are left out, because one kind can undo what another needs (swarm testing, Groce et al. 2012).
 #[derive(Debug, Clone)]
@@ -200,6 +224,9 @@ impl ActionSet {
         ];
         if plan.controllers().len() > 1 {
             themes.extend([CONTROLLERS, VOTERS].repeat(4));
+        }
+        if plan.is_zookeeper_mode() {
+            themes.extend([SESSIONS].repeat(6));
         }
         if !plan.members.is_empty() {
             themes.extend([CLIENTS, REBALANCES].repeat(4));

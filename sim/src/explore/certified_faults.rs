@@ -10,7 +10,7 @@ use super::base::{BaseScenario, BaseScenarioError};
 use super::script::Step;
 use super::targets::{applications, brokers, host_target, may_lose_disk, micros, requests};
 use crate::language::response;
-use crate::plan::{HostId, Plan};
+use crate::plan::{HostId, Plan, ZOOKEEPER_TICK};
 use crate::seed::Seed;
 
 /// The maximum number of machines of one kind that are targeted. In a larger cluster the others are assumed
@@ -91,7 +91,7 @@ impl FaultType {
         let has = |action| original_types.contains(&action);
         let some = |hosts: Vec<HostId>| hosts.into_iter().take(MAX_TARGETS).collect::<Vec<_>>();
         let (servers, clients) = (some(brokers(plan)), some(applications(plan)));
-        let mut machines = [servers.clone(), some(plan.voters())].concat();
+        let mut machines = [servers.clone(), some(plan.quorum_members())].concat();
         sort(&mut machines);
         machines.dedup();
         let disks: Vec<HostId> = machines.iter().copied().filter(|host| may_lose_disk(plan, *host)).collect();
@@ -124,7 +124,13 @@ impl FaultType {
             ),
             (has("pause"), "any 1 machine paused", Move, each(&machines, faults::pause)),
             (has("pause"), "any 1 application paused", Stay, each(&clients, faults::pause)),
-            (has("fence"), "any 1 broker fenced", MoveLater, each(&servers, faults::fence)),
+            // A broker that loses only ZooKeeper keeps leading.
+            (
+                has("fence") || plan.is_zookeeper_mode(),
+                "any 1 broker fenced",
+                MoveLater,
+                each(&servers, faults::fence),
+            ),
             (
                 has("metadata_lag"),
                 "any 1 broker with stale metadata",
@@ -171,7 +177,8 @@ fn is_nonstandard(action: &FaultAction) -> bool {
 fn may_be_several(target: &Target) -> bool {
     use Target::*;
     match target {
-        Broker(_) | Controller(_) | Client(_) | ActiveController => false,
+        Broker(_) | Controller(_) | Zookeeper(_) | Client(_) => false,
+        ActiveController | ZookeeperLeader => false,
         Coordinator(_) | TransactionCoordinator(_) => false,
         Leader(of) | PreferredLeader(of) | Replica(of, _) => of.partition == PartitionIndex::All,
         Random { count, .. } => *count > 1,
@@ -206,5 +213,6 @@ pub(super) fn replication_delay() -> Step {
 
 /// Returns how long a node must be down for other nodes to detect it.
 pub(super) fn detection_time(plan: &Plan) -> Duration {
-    plan.first_controller_config().session_timeout * 5 / 4
+    let rounding = if plan.is_zookeeper_mode() { ZOOKEEPER_TICK } else { Duration::ZERO };
+    plan.broker_session_timeout() * 5 / 4 + rounding
 }

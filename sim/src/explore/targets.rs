@@ -32,6 +32,7 @@ pub(super) enum Role {
     Broker,
     /// A follower of the partition that the run focuses on.
     Follower,
+    /// A KRaft controller or a ZooKeeper server.
     Controller,
     Voter,
     /// A controller that is not a voter.
@@ -95,7 +96,7 @@ impl TargetPicker<'_> {
             Role::Follower => {
                 state.map_or(Vec::new(), |one| except(hosts(&one.replicas), hosts(one.leader.as_slice())))
             }
-            Role::Controller => plan.controllers(),
+            Role::Controller => plan.quorum_hosts(),
             Role::Voter => hosts(view.voters()),
             Role::Observer => except(plan.controllers(), hosts(view.voters())),
             Role::Client => applications(plan),
@@ -104,7 +105,7 @@ impl TargetPicker<'_> {
                 let members = plan.members.iter().filter(|one| Some(one.group.as_str()) == self.group);
                 members.map(|one| one.host).collect()
             }
-            Role::Any => [brokers(plan), plan.voters(), applications(plan)].concat(),
+            Role::Any => [brokers(plan), plan.quorum_members(), applications(plan)].concat(),
         }
     }
 
@@ -154,7 +155,7 @@ pub(super) fn any<T: Clone>(all: &[T], rng: &mut SimRng) -> Option<T> {
 
 /// Returns the time unit of steps, a "tick": a tenth of the broker session timeout.
 pub(super) fn tick(plan: &Plan) -> Duration {
-    plan.first_controller_config().session_timeout / 10
+    plan.broker_session_timeout() / 10
 }
 
 /// Converts a duration to the scenario language's type.
@@ -168,7 +169,8 @@ pub(super) fn host_target(plan: &Plan, host: HostId) -> Option<Target> {
         || applications(plan).contains(&host).then(|| Target::Client(plan.host_name(host).to_owned()));
     let index = |all: Vec<HostId>| Some(all.iter().position(|one| *one == host)? as u32);
     let controller = || index(plan.controllers()).map(Target::Controller);
-    index(plan.brokers()).map(Target::Broker).or_else(controller).or_else(client)
+    let zookeeper = || index(plan.zookeepers()).map(Target::Zookeeper);
+    index(plan.brokers()).map(Target::Broker).or_else(controller).or_else(zookeeper).or_else(client)
 }
 
 /// Returns the brokers that are in service, excluding standby brokers.
@@ -182,10 +184,10 @@ pub(super) fn applications(plan: &Plan) -> Vec<HostId> {
     plan.clients().into_iter().filter(|host| !is_verifier(host)).collect()
 }
 
-/// Returns whether the host's disk may be wiped. Controllers are excluded: a voter that forgets its vote
-/// breaks the quorum's safety.
+/// Returns whether the host's disk may be wiped. Controllers and ZooKeeper servers are excluded: one that
+/// forgets its vote breaks the quorum's safety.
 pub(super) fn may_lose_disk(plan: &Plan, host: HostId) -> bool {
-    !plan.controllers().contains(&host)
+    !plan.quorum_hosts().contains(&host)
 }
 
 /// Returns the kinds of messages that this plan's clients cause.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use broker::collections::{sort_by, sort_by_key};
+use broker::config::split_list;
 use broker::io::Address;
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION};
 use broker::wire::messages::metadata_response::MetadataResponseTopic;
@@ -145,6 +146,10 @@ fn broker_config(
             continue;
         }
         let value = entry.value.unwrap_or_default().to_string();
+        if name == "zookeeper.connect" && description.voters.is_empty() && !value.is_empty() {
+            (description.uses_zookeeper, description.hints.controllers) = (true, split_list(&value).count());
+            continue;
+        }
         let imported = import_value(Section::Broker, &name, &value).ok();
         if let Some(imported) =
             imported.as_ref().filter(|_| entry.config_source == DYNAMIC_DEFAULT_BROKER_CONFIG)

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use broker::config::BrokerConfig;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use broker::release::Release;
 use scenarios::catalogue::{ConfigKind, ConfigRole, Effect, Section};
 use scenarios::model::ConfigMap;
 
 use super::FileError;
 use super::formats::yaml;
-use super::nodes::Hints;
+use super::nodes::{Hints, OLD_VERSION};
 use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::language::LANGUAGE;
 
@@ -41,6 +42,8 @@ const INVALID: &str = "with a value that is not understood";
 pub struct ClusterDescription {
     pub(super) brokers: BTreeMap<i32, Broker>,
     pub(super) voters: BTreeSet<i32>,
+    /// Whether the brokers run in ZooKeeper mode. `hints.controllers` is then the number of servers.
+    pub(super) uses_zookeeper: bool,
     /// The configs of dedicated controllers.
     pub(super) controller: ConfigMap,
     pub(super) features: BTreeMap<String, i16>,
@@ -111,15 +114,18 @@ impl ClusterDescription {
     /// Fills in defaults for whatever is unknown, and drops configs that Kafka ignores. `topics` names the
     /// topics to include; empty means all. Requires at least one broker.
     pub fn complete(&mut self, topics: &[String]) {
-        if self.voters.is_empty() {
+        if self.voters.is_empty() && !self.uses_zookeeper {
             self.voters = (-3..0).collect();
             self.note("the controllers are not known: 3 separate ones are assumed");
         }
         self.complete_topics(topics);
-        if !self.is_combined() {
+        if self.uses_zookeeper {
+            self.complete_zookeeper_mode();
+        } else if !self.is_combined() {
             self.assume_controller_configs();
             self.separate_roles();
         }
+        self.drop_configs_of_other_mode();
         let racks = self.brokers.values().filter(|broker| broker.rack.is_some()).count();
         if (1..self.brokers.len()).contains(&racks) {
             self.brokers.values_mut().for_each(|broker| broker.rack = None);
@@ -144,6 +150,39 @@ impl ClusterDescription {
                 "the variants, and clients whose topic is not known, use {}, the first topic; choose another with --topic",
                 self.topics[0].name
             ));
+        }
+    }
+
+    /// Drops what only KRaft has: controllers, features and the newer group protocols.
+    fn complete_zookeeper_mode(&mut self) {
+        self.notes.retain(|note| note != OLD_VERSION);
+        self.note("the brokers use ZooKeeper, and are assumed to behave as in Kafka 3.9");
+        if self.hints.controllers == 0 {
+            self.hints.controllers = 3;
+            self.note("the ZooKeeper servers are not known: 3 are assumed");
+        }
+        if !std::mem::take(&mut self.voters).is_empty() {
+            self.note("the KRaft controllers are left out: the scenario is the cluster before its migration");
+        }
+        self.controller.clear();
+        self.features.clear();
+        let is_classic = |protocol: &String| protocol == "classic";
+        let protocols = self.groups.iter_mut().filter_map(|group| group.config.remove("group.protocol"));
+        if protocols.filter(|protocol| !is_classic(protocol)).count() > 0 {
+            self.skip("without effect in ZooKeeper mode", "group.protocol");
+        }
+    }
+
+    fn drop_configs_of_other_mode(&mut self) {
+        let (release, why) = match self.uses_zookeeper {
+            true => (Release::ZooKeeper, "without effect in ZooKeeper mode"),
+            false => (Release::KRaft, "without effect with KRaft"),
+        };
+        let configs =
+            self.brokers.values_mut().map(|broker| &mut broker.config).chain([&mut self.controller]);
+        let lacking = |name: &String, _: &mut String| release.lacks_config(name).is_some();
+        for (name, _) in Vec::from_iter(configs.flat_map(|config| config.extract_if(.., lacking))) {
+            self.skip(why, &name);
         }
     }
 

@@ -17,6 +17,9 @@ pub const SINGLE_REPLICA: [(&str, &str); 3] = [
     ("transaction.state.log.min.isr", "1"),
 ];
 
+/// The note for a KRaft cluster whose version has no eligible leader replicas.
+pub const OLD_VERSION: &str = "the version is before Kafka 4.1: eligible leader replicas are off, and the rest is assumed to behave as in 4.4";
+
 /// What the files reveal about nodes that have no file.
 #[derive(Debug, Default)]
 pub struct Hints {
@@ -88,11 +91,7 @@ pub fn add_node(description: &mut ClusterDescription, mut settings: ConfigMap) -
     let is_controller = roles.as_ref().is_some_and(|roles| roles.contains("controller"));
     let is_broker = roles.as_ref().is_none_or(|roles| roles.contains("broker"));
     let zookeeper = take("zookeeper.connect").filter(|_| !is_controller);
-    if zookeeper.is_some() || roles.is_none() && names_zookeeper {
-        description.features.insert(ELIGIBLE_LEADER_REPLICAS.into(), 0);
-        description
-            .note("ZooKeeper is not simulated: KRaft controllers with the brokers' configs replace it");
-    }
+    description.uses_zookeeper |= zookeeper.is_some() || roles.is_none() && names_zookeeper;
     if roles.is_none() && zookeeper.is_none() {
         description.note("a managed cluster is assumed, whose configs also apply to its controllers. Other configs have Kafka's defaults, not the service's: check unclean.leader.election.enable and min.insync.replicas");
     }
@@ -150,7 +149,7 @@ pub fn set_version(description: &mut ClusterDescription, image: &str, tag: Optio
     let first_with_elr = if image.contains("confluentinc/") { (8, 1) } else { (4, 1) };
     if numbers.next().is_some_and(|major| (major, numbers.next().unwrap_or(0)) < first_with_elr) {
         description.features.insert(ELIGIBLE_LEADER_REPLICAS.into(), 0);
-        description.note("the version is before Kafka 4.1: eligible leader replicas are off, and the rest is assumed to behave as in 4.4");
+        description.note(OLD_VERSION);
     }
 }
 
@@ -173,7 +172,7 @@ pub fn assume_nodes(
 ) -> Result<(), ImportError> {
     let files = description.brokers.len();
     let template = Broker { rack: None, ..description.brokers.values().next().cloned().unwrap_or_default() };
-    while description.voters.len() < description.hints.controllers {
+    while !description.uses_zookeeper && description.voters.len() < description.hints.controllers {
         description.voters.insert(free_id(description, description.hints.has_combined_file));
     }
     let hints = &description.hints;

@@ -5,6 +5,7 @@ use broker::config::BrokerConfig;
 
 use super::ClusterDescription;
 use super::write::sanitize;
+use crate::plan::MetadataQuorum;
 use crate::remote::in_scenario_order;
 
 /// A variant of the scenario that `init` generates, which adds one common failure such as a leader crash.
@@ -24,7 +25,8 @@ pub fn fault_variants(description: &ClusterDescription) -> [FaultVariant; 5] {
         let default = || BrokerConfig::ROWS.iter().find(|row| row.name == name)?.default.parse().ok();
         description.highest(name).or_else(default).unwrap_or(0).div_ceil(1_000)
     };
-    let down = seconds("broker.session.timeout.ms") + 10;
+    let quorum = if description.uses_zookeeper { MetadataQuorum::ZooKeeper } else { MetadataQuorum::KRaft };
+    let down = seconds(quorum.session_config()) + 10;
     // The leader checks for lagging followers every half of `replica.lag.time.max.ms`.
     let shrink_time = seconds("replica.lag.time.max.ms") * 3 / 2 + 10;
     let topic = &description.topics[0];

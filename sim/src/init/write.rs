@@ -51,9 +51,13 @@ fn table(title: &str, settings: impl IntoIterator<Item = (impl ToString, impl To
 
 fn cluster(description: &ClusterDescription, ids: &[i32]) -> String {
     let brokers = || ids.iter().map(|id| &description.brokers[id]).enumerate();
-    let mode = if description.is_combined() { "combined" } else { "isolated" };
+    let mode = if description.is_combined() && !description.uses_zookeeper { "combined" } else { "isolated" };
     let mut out = format!("\n[cluster]\nbrokers = {}  # counted from 0; their node.id: {ids:?}\n", ids.len());
-    out += &format!("controllers = {}\nmode = \"{mode}\"\n", description.voters.len());
+    out += &match description.uses_zookeeper {
+        true => format!("coordination = \"zookeeper\"\nzookeepers = {}\n", description.hints.controllers),
+        false => format!("controllers = {}\n", description.voters.len()),
+    };
+    out += &format!("mode = \"{mode}\"\n");
     let mut racks: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (number, broker) in brokers() {
         broker.rack.iter().for_each(|rack| racks.entry(sanitize(rack)).or_default().push(number));

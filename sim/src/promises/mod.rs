@@ -15,6 +15,7 @@
 //! | `recovery.rs` | rules for restart policies, replication throttles and checkpoints |
 //! | `idle.rs` | rules for idle connections that the network drops |
 //! | `removal.rs` | rules for nodes that are shut down for good |
+//! | `zookeeper.rs` | rules for the ZooKeeper ensemble |
 //! | `remedy.rs` | adds the remedies that other remedies make necessary |
 //! | `operator.rs` | the effect of admin operations on the configuration |
 
@@ -27,12 +28,13 @@ mod removal;
 mod rules;
 mod settings;
 mod storage;
+mod zookeeper;
 
 use broker::collections::VecSet;
 use reports::model::{FailureMode, Guarantee, GuaranteeDetails, GuaranteeSubject};
 use scenarios::model::FaultAction;
 
-use crate::plan::{Plan, PlannedTopic};
+use crate::plan::{MetadataQuorum, Plan, PlannedTopic};
 use rules::BrokenRule;
 use settings::{Group, Log, Quorum, Writer};
 use storage::Storage;
@@ -84,10 +86,13 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
             promise(&subject, failure_mode, of_logs.chain(of_group).collect())
         }));
     }
+    let tables = match plan.quorum() {
+        MetadataQuorum::KRaft => &[rules::QUORUM, racks::QUORUM, removal::QUORUM][..],
+        MetadataQuorum::ZooKeeper => &[zookeeper::ENSEMBLE],
+    };
     let of_quorum = |failure_mode| {
-        let broken = [rules::QUORUM, racks::QUORUM, removal::QUORUM]
-            .map(|all| rules::broken(all, &Quorum::of(plan), failure_mode));
-        promise(&GuaranteeSubject::Cluster, failure_mode, broken.concat())
+        let broken = tables.iter().flat_map(|all| rules::broken(all, &Quorum::of(plan), failure_mode));
+        promise(&GuaranteeSubject::Cluster, failure_mode, broken.collect())
     };
     all.extend([FailureMode::DiskLoss, FailureMode::NodeOutage].map(of_quorum));
     all.extend(racks::FAILURE_MODES.map(of_quorum));

@@ -93,11 +93,12 @@ fn placement(log: &Log) -> String {
 }
 
 /// Returns the placement of the controllers if the loss of one rack can leave them without a majority.
-fn voters_in_one_rack(quorum: &Quorum) -> Option<Setting> {
-    let Quorum { voters, most_in_rack, without_rack, .. } = *quorum;
+pub(super) fn voters_in_one_rack(quorum: &Quorum) -> Option<Setting> {
+    let Quorum { voters, most_in_rack, without_rack, noun, .. } = *quorum;
     let because = match most_in_rack * 2 >= voters {
-        true => format!("{most_in_rack} of {voters} controllers in one rack"),
-        false => "controllers without a rack in [cluster] controller_racks".to_owned(),
+        true => format!("{most_in_rack} of {voters} {noun}s in one rack"),
+        false => format!("{noun}s without a rack in [cluster] controller_racks"),
     };
-    ((most_in_rack + without_rack) * 2 >= voters).then(|| with_remedy(because, "3 controllers in 3 racks"))
+    ((most_in_rack + without_rack) * 2 >= voters)
+        .then(|| with_remedy(because, format!("3 {noun}s in 3 racks")))
 }

@@ -75,7 +75,7 @@ pub(super) fn failing_restart(plan: &Plan) -> Option<Setting> {
         broker.effective_log_dirs().len() as u64 * u64::from(broker.recovery_threads.unsigned_abs());
     let recovery = (plan.data.unflushed / threads.max(1)).div_ceil(plan.data.recovery_rate).max(1);
     // The broker cannot register until its previous session has expired.
-    let delay = recovery * 2 + plan.first_controller_config().session_timeout.as_secs();
+    let delay = recovery * 2 + plan.broker_session_timeout().as_secs();
     (allowed <= recovery).then(|| {
         let because = format!("a liveness probe that allows {allowed}s for a start of {recovery}s");
         with_remedy(because, format!("probe.initial_delay={delay}s"))
@@ -142,7 +142,7 @@ pub(super) fn short_transaction_timeout(plan: &Plan, producer: &PlannedProducer)
     let open_ms = transactions.longest_open_us()? / 1_000;
     let waits = 1 + DroppedConnections::of(plan, producer).map_or(0, |dropped| dropped.connections);
     let needed = |response: Duration| {
-        u128::from(open_ms) + (plan.first_controller_config().session_timeout + response * waits).as_millis()
+        u128::from(open_ms) + (plan.broker_session_timeout() + response * waits).as_millis()
     };
     let own = config.transaction_timeout.as_millis();
     if own > needed(config.response_timeout()) {

@@ -39,7 +39,7 @@ impl Removed {
             matches!(fault.action, FaultAction::Operate { operation: Operation::RemoveVoter { .. }, .. })
         });
         let mut hosts = removed_hosts(plan);
-        hosts.retain(|host| !is_changed && plan.voters().contains(host));
+        hosts.retain(|host| !is_changed && plan.quorum_members().contains(host));
         Removed::new(hosts.len(), &hosts, plan)
     }
 
@@ -96,16 +96,17 @@ pub(super) const LOGS: &[Rule<Log>] = &[
 pub(super) const QUORUM: &[Rule<Quorum>] = &[Rule {
     modes: &[NodeOutage, RackOutage],
     effect: "cannot change while a controller is down, so no leader can be elected",
-    setting: |quorum| {
-        let Removed { count, names } = quorum.removed.as_ref()?;
-        let left = quorum.voters.saturating_sub(*count as usize + 1);
-        (left * 2 <= quorum.voters).then(|| {
-            with_remedy(format!("the removal of {names}"), "replacing a voter before its node is removed")
-        })
-    },
+    setting: |quorum| too_few_voters(quorum, "replacing a voter before its node is removed"),
     causes: &[],
     source: "KIP-853",
 }];
+
+/// Returns the removed members of the quorum, if the others have no majority once one more is down.
+pub(super) fn too_few_voters(quorum: &Quorum, remedy: &str) -> Option<Setting> {
+    let Removed { count, names } = quorum.removed.as_ref()?;
+    let left = quorum.voters.saturating_sub(*count as usize + 1);
+    (left * 2 <= quorum.voters).then(|| with_remedy(format!("the removal of {names}"), remedy))
+}
 
 /// Returns the number of running replicas that a write needs.
 fn needed_replicas(log: &Log) -> u32 {

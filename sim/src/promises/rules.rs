@@ -12,6 +12,7 @@ use reports::model::FailureMode::{
     ProducerRetry, RackLoss, RackOutage, Rebalance,
 };
 use reports::model::Guarantee;
+use reports::render::counted;
 
 use super::recovery::INTERRUPTIONS;
 use super::remedy::Change;
@@ -426,21 +427,24 @@ pub(super) const QUORUM: &[Rule<Quorum>] = &[
     Rule {
         modes: &[DiskLoss],
         effect: "is lost with the controller's disk, and all topics with it",
-        setting: |quorum| (quorum.voters == 1).then(|| with_remedy("1 controller", "3 controllers")),
+        setting: |quorum| fewer_voters_than(2, quorum),
         causes: &[MetadataLost],
         source: "KIP-853",
     },
     Rule {
         modes: &[NodeOutage],
         effect: "cannot change while a controller is down, so no leader can be elected",
-        setting: |quorum| {
-            let because = if quorum.voters == 1 { "1 controller" } else { "2 controllers" };
-            (quorum.voters <= 2).then(|| with_remedy(because, "3 controllers"))
-        },
+        setting: |quorum| fewer_voters_than(3, quorum),
         causes: &[],
         source: "KIP-595",
     },
 ];
+
+/// Returns the number of controllers or ZooKeeper servers, if it is below `needed`.
+pub(super) fn fewer_voters_than(needed: usize, quorum: &Quorum) -> Option<Setting> {
+    (quorum.voters < needed)
+        .then(|| with_remedy(counted(quorum.voters as u64, quorum.noun), counted(3, quorum.noun)))
+}
 
 /// Returns a setting whose remedy is a single change.
 pub(super) fn with_remedy(because: impl Into<String>, remedy: impl Into<Change>) -> Setting {
@@ -479,8 +483,11 @@ fn single_copy(log: &Log) -> Option<Setting> {
 /// loses data.
 fn elr_disabled(log: &Log) -> Option<Setting> {
     let is_stuck = !log.has_elr && log.replicas > 1;
-    is_stuck.then(|| {
-        with_remedy(format!("{ELIGIBLE_LEADER_REPLICAS}=0"), format!("{ELIGIBLE_LEADER_REPLICAS}=1"))
+    is_stuck.then(|| match log.is_zookeeper_mode {
+        true => with_remedy("ZooKeeper mode has no eligible leader replicas", "cluster.coordination=kraft"),
+        false => {
+            with_remedy(format!("{ELIGIBLE_LEADER_REPLICAS}=0"), format!("{ELIGIBLE_LEADER_REPLICAS}=1"))
+        }
     })
 }
 

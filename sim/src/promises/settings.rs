@@ -107,6 +107,8 @@ pub(super) struct Log {
     pub ignores_fsync: bool,
     /// Whether eligible leader replicas are enabled (KIP-966).
     pub has_elr: bool,
+    /// Whether the cluster runs with ZooKeeper, where they cannot be.
+    pub is_zookeeper_mode: bool,
     /// `segment.bytes`.
     pub segment_bytes: i64,
     /// `max.message.bytes`.
@@ -141,6 +143,7 @@ impl Log {
                 .iter()
                 .any(|fault| matches!(&fault.action, FaultAction::Disk(disk) if disk.mode == DiskMode::Lost)),
             has_elr: level.or(find_feature(ELIGIBLE_LEADER_REPLICAS).map(|known| known.initial)) > Some(0),
+            is_zookeeper_mode: plan.is_zookeeper_mode(),
             segment_bytes: i64::from(config.segment_bytes),
             max_message_bytes: i64::from(config.max_message_bytes),
             writer,
@@ -283,8 +286,10 @@ fn shortest_retention(plan: &Plan, topics: &[String]) -> Option<Duration> {
     deleting.filter_map(|config| config.retention_ms.try_into().ok()).min().map(Duration::from_millis)
 }
 
-/// The settings of the controller quorum.
+/// The settings of the controller quorum or the ZooKeeper ensemble.
 pub(super) struct Quorum {
+    /// What one member is called.
+    pub noun: &'static str,
     /// The number of voters.
     pub voters: usize,
     /// The most voters that share a rack.
@@ -298,8 +303,9 @@ pub(super) struct Quorum {
 impl Quorum {
     /// Returns the quorum settings of a plan.
     pub fn of(plan: &Plan) -> Quorum {
-        let voters = plan.voters();
+        let voters = plan.quorum_members();
         Quorum {
+            noun: plan.quorum().host_name(),
             voters: voters.len(),
             most_in_rack: racks::most_in_one_rack(plan, &voters),
             without_rack: racks::without_rack(plan, &voters),

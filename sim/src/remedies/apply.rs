@@ -98,7 +98,7 @@ impl<'a> Editor<'a> {
                 if self.plan.voters().iter().any(|voter| self.plan.brokers().contains(voter)) {
                     self.grow_to(*count);
                 }
-                self.set("cluster.controllers", *count);
+                self.set(self.plan.quorum().size_key(), *count);
             }
             Change::Feature(name) => self.enable_feature(name),
             Change::NoQuota(name) => self.overwrite(&format!(".quota.{name}"), &0.into()),
@@ -259,7 +259,7 @@ impl<'a> Editor<'a> {
     fn grow_to(&mut self, brokers: usize) {
         if brokers > self.plan.initial_broker_count() {
             self.set("cluster.brokers", brokers);
-            self.set("cluster.controllers", self.plan.voters().len());
+            self.set(self.plan.quorum().size_key(), self.plan.quorum_members().len());
         }
     }
 

@@ -67,7 +67,7 @@ impl DataDir {
         plan: &Plan,
         arrivals: &Sender<ExternalInput>,
     ) -> Result<Vec<PersistentDisk>, ServeError> {
-        let nodes = plan.hosts().filter(|(host, _)| plan.node_id(*host).is_some());
+        let nodes = plan.hosts().filter(|(host, _)| plan.is_server(*host));
         let disks = nodes.map(|(host, _)| self.disk(plan, host, arrivals)).collect();
         // Synced files are durable only if their directory's own entry is.
         let named = File::open(&self.root).and_then(|root| root.sync_all());
@@ -97,7 +97,11 @@ fn describe(plan: &Plan) -> String {
         ids.map(|id| id.0.to_string()).collect::<Vec<_>>().join(",")
     };
     let (brokers, controllers) = (ids(plan.brokers()), ids(plan.controllers()));
-    format!("cluster {} with brokers {brokers} and controllers {controllers}\n", plan.cluster_id())
+    let quorum = match plan.zookeepers().len() {
+        0 => format!("controllers {controllers}"),
+        count => reports::render::counted(count as u64, "ZooKeeper server"),
+    };
+    format!("cluster {} with brokers {brokers} and {quorum}\n", plan.cluster_id())
 }
 
 /// Lists the files of a disk. Their contents are loaded only if the plan has a power loss or disk damage.

@@ -107,10 +107,23 @@ provisioning: {{ enabled: true, topics: [{{ name: t, partitions: 6 }}] }}"
 }
 
 #[test]
+fn zookeeper_connect_selects_zookeeper_mode() {
+    let file = "broker.id=1\nzookeeper.connect=a:2181,b:2181,c:2181,d:2181,e:2181/kafka
+        zookeeper.session.timeout.ms=6000\nbroker.session.timeout.ms=5000\nunclean.leader.election.enable=true";
+    let expected =
+        "cluster.coordination=zookeeper cluster.zookeepers=5 cluster.controllers=- cluster.features=-
+        broker.config.zookeeper.session.timeout.ms=6000 broker.config.unclean.leader.election.enable=true";
+    let text = assert_imports(&[("a", file)], &[], expected);
+    assert!(text.contains("without effect in ZooKeeper mode: broker.session.timeout.ms"), "{text}");
+    assert_imports(&[("a", MANAGED)], &[], "cluster.zookeepers=3 broker.config.min.insync.replicas=2");
+}
+
+#[test]
 fn an_assumption_keeps_risky_settings() {
     let unclean = "controller.config.unclean.leader.election.enable=true";
+    let managed = MANAGED.replace("zookeeper.session.timeout.ms=18000\n", "");
     let text =
-        assert_imports(&[("a", MANAGED)], &[], &format!("{unclean} broker.config.min.insync.replicas=2"));
+        assert_imports(&[("a", &managed)], &[], &format!("{unclean} broker.config.min.insync.replicas=2"));
     assert!(!text.contains("NO EFFECT"));
     let broker = format!("{MANAGED}process.roles=broker\nremote.log.storage.system.enable=true");
     let expected =

@@ -79,6 +79,14 @@ impl MetadataQuorum {
         }
     }
 
+    /// Returns the path of the scenario key that sets the number of its hosts.
+    pub fn size_key(self) -> &'static str {
+        match self {
+            MetadataQuorum::KRaft => "cluster.controllers",
+            MetadataQuorum::ZooKeeper => "cluster.zookeepers",
+        }
+    }
+
     /// Returns the config that sets how long a broker may be silent before it counts as failed.
     pub fn session_config(self) -> &'static str {
         match self {

@@ -153,7 +153,7 @@ impl ConfigChanges {
         if replicas as usize > plan.initial_broker_count() {
             description += ", on a new broker that no fault targets";
             self.add(&description, "cluster.brokers", replicas);
-            self.add(&description, "cluster.controllers", plan.voters().len());
+            self.add(&description, plan.quorum().size_key(), plan.quorum_members().len());
         }
         if let Some(mut assignment) = topic.assignment.clone() {
             for brokers in &mut assignment {
@@ -192,15 +192,15 @@ impl ConfigChanges {
     }
 
     fn of_cluster(&mut self, plan: &Plan, check: &str) {
-        let mut features = plan.features.clone();
-        let level = i16::from(features.get(ELIGIBLE_LEADER_REPLICAS) == Some(&0));
-        features.insert(ELIGIBLE_LEADER_REPLICAS.to_owned(), level);
-        let features: Vec<String> =
-            features.iter().map(|(name, level)| format!("{name} = {level}")).collect();
-        let description = format!("with {ELIGIBLE_LEADER_REPLICAS}={level}");
-        self.add(description, "cluster.features", format!("{{ {} }}", features.join(", ")));
+        let table = if plan.is_zookeeper_mode() {
+            self.add("with KRaft", "cluster.coordination", quoted("kraft"));
+            "broker"
+        } else {
+            self.toggle_elr(plan);
+            "controller"
+        };
         for (table, name, current) in [
-            ("controller", "broker.session.timeout.ms", plan.first_controller_config().session_timeout),
+            (table, plan.quorum().session_config(), plan.broker_session_timeout()),
             ("broker", "replica.lag.time.max.ms", plan.first_broker_config().replica_lag_time_max),
         ] {
             // Do not try a longer timeout against a bound on outage length: detecting the outage later would
@@ -210,6 +210,16 @@ impl ConfigChanges {
                 false => self.halve_and_double(table, name, current),
             }
         }
+    }
+
+    fn toggle_elr(&mut self, plan: &Plan) {
+        let mut features = plan.features.clone();
+        let level = i16::from(features.get(ELIGIBLE_LEADER_REPLICAS) == Some(&0));
+        features.insert(ELIGIBLE_LEADER_REPLICAS.to_owned(), level);
+        let features: Vec<String> =
+            features.iter().map(|(name, level)| format!("{name} = {level}")).collect();
+        let description = format!("with {ELIGIBLE_LEADER_REPLICAS}={level}");
+        self.add(description, "cluster.features", format!("{{ {} }}", features.join(", ")));
     }
 
     fn halve_and_double(&mut self, table: &str, name: &str, current: Duration) {

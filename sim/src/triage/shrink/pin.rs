@@ -39,7 +39,7 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
     let clients =
         |name: &str| (0..).take_while(|n| plan.client(&format!("{name}-{n}")).is_some()).count() as u64;
     let mut counts = vec![
-        ("cluster.controllers".to_owned(), plan.voters().len() as u64),
+        (plan.quorum().size_key().to_owned(), plan.quorum_members().len() as u64),
         ("cluster.brokers".to_owned(), plan.initial_broker_count() as u64),
     ];
     for (n, topic) in plan.topics.iter().take(scenario.topics.len()).enumerate() {
