@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{CauseKind, Offset};
 
+/// The location of an anomaly of the metadata in ZooKeeper, in place of a partition.
+pub const ZNODES: &str = "znodes of ZooKeeper";
+
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

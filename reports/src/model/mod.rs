@@ -71,7 +71,7 @@ pub use cause::CauseKind;
 pub use certificate::{Certificate, FaultTypeResult};
 pub use check::{
     Anomaly, Check, CheckLevel, CheckResult, Panic, PermittedAnomaly, ResponsibleEvent, Skipped, Step,
-    Witness,
+    Witness, ZNODES,
 };
 pub use clients::{Clients, Config, Coverage, Group, Lag};
 pub use cluster::{Availability, ControllerElection, Elections, Failover, IsrChange, Window};

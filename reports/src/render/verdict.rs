@@ -6,7 +6,7 @@ use super::style::{Style, Tone, counted, printable};
 use super::{application, guarantees, operations, outage, witness};
 use crate::model::{
     Advice, Anomaly, CauseKind, Check, CheckLevel, CheckResult, EndReason, FailureMode, Outcome, Report,
-    ResponsibleEvent, UnfiredReason, Verdict,
+    ResponsibleEvent, UnfiredReason, Verdict, ZNODES,
 };
 use crate::time::seconds;
 
@@ -35,6 +35,8 @@ pub(super) fn section(report: &Report, style: &Style) -> String {
 
 /// The partition of the KRaft metadata log.
 const METADATA: &str = "__cluster_metadata/0";
+
+const ZNODES_LOST: &str = "ZooKeeper lost committed metadata";
 
 pub(super) const EXPECTED_LOSS: &str = "EXPECTED LOSS";
 pub(super) const EXPECTED_ANOMALY: &str = "EXPECTED ANOMALY";
@@ -221,6 +223,9 @@ fn permission(report: &Report) -> &'static str {
 
 /// Summarises the permitted anomalies: `61 records were lost, 3 duplicated`.
 pub(super) fn counts(report: &Report) -> String {
+    if let Some(loss) = report.permitted_anomalies.iter().find(|loss| loss.partition == ZNODES) {
+        return format!("{ZNODES_LOST} ({})", loss.reason);
+    }
     if let Some(loss) = report.permitted_anomalies.iter().find(|loss| loss.partition == METADATA) {
         return format!("{} ({})", metadata_failure(report, loss.anomaly), loss.reason);
     }
@@ -271,7 +276,7 @@ pub(super) fn is_internal(name: &str) -> bool {
 fn record_noun(location: &str) -> &'static str {
     match location {
         group if group.starts_with("group ") => COMMITTED_OFFSET,
-        partition if is_internal(partition) => INTERNAL_RECORD,
+        partition if is_internal(partition) || partition == ZNODES => INTERNAL_RECORD,
         _ => RECORD,
     }
 }
@@ -352,6 +357,7 @@ impl AnomalyTotal<'_> {
                 &Vec::from_iter(self.partitions.iter().copied()),
                 self.partitions.len(),
             ),
+            _ if self.first.partition == ZNODES => ZNODES_LOST.to_owned(),
             0 => metadata_failure(report, self.anomaly),
             count => {
                 format!(

@@ -5,9 +5,9 @@ use std::ops::Range;
 use broker::collections::{VecMap, VecSet, sort};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use engine::plan::HostId;
+use engine::plan::{HostId, MetadataQuorum};
 use engine::trace::TraceEvent;
-use reports::model::{Anomaly as Harm, CauseKind, CheckResult};
+use reports::model::{Anomaly as Harm, CauseKind, CheckResult, ZNODES};
 use scenarios::model::Level;
 
 use crate::anomaly::Anomaly;
@@ -123,6 +123,9 @@ impl PermittedLoss {
     /// Returns the partition as `topic/index`, or only the topic if the whole topic is concerned.
     pub fn partition_label(&self) -> String {
         match self.partition.partition {
+            _ if matches!(self.cause, Cause::MetadataLost { quorum: MetadataQuorum::ZooKeeper, .. }) => {
+                ZNODES.to_owned()
+            }
             WHOLE_TOPIC => self.partition.topic.to_string(),
             _ => self.partition.to_string(),
         }

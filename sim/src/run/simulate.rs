@@ -221,7 +221,7 @@ pub(super) fn build_outcome(
     let plan = recorder.plan;
     explain_exits(&mut operations.exits, &check_results, &plan);
     let mut warnings = approximation_warnings(&plan);
-    warnings.extend(is_quorum_lost.then(|| liveness_warning(unsettled.first())));
+    warnings.extend(is_quorum_lost.then(|| liveness_warning(&plan, unsettled.first())));
     let reach: Vec<Goal> = goals(&plan, &check_results);
     let conclusion = check_run(&Evidence {
         expect: &plan.expect,
@@ -262,10 +262,12 @@ pub(super) fn build_outcome(
     (outcome, recorder.lines)
 }
 
-fn liveness_warning(unsettled: Option<&String>) -> String {
+fn liveness_warning(plan: &Plan, unsettled: Option<&String>) -> String {
+    let quorum = if plan.is_zookeeper_mode() { "ZooKeeper" } else { "metadata" };
     let state = unsettled.map(|state| format!(" (at the end, {state})")).unwrap_or_default();
     format!(
-        "the liveness checks for a healed cluster were applied only to clients that do not need the lost metadata quorum{state}"
+        "the liveness checks for a healed cluster were applied only to clients that do not need the lost \
+         {quorum} quorum{state}"
     )
 }
 

@@ -49,6 +49,12 @@ impl Problem {
                 violated(outcome).unwrap_or_else(|| Problem { check: "panic".into(), summary: reasons() }),
             ),
             Verdict::PermittedLoss => Some(Problem { check: "permitted".into(), summary: reasons() }),
+            // All checks stop there, possibly before they have compared anything.
+            Verdict::Inconclusive
+                if outcome.plan.is_zookeeper_mode() && outcome.check_results.metadata_lost_at.is_some() =>
+            {
+                None
+            }
             Verdict::Inconclusive => Some(Problem { check: "inconclusive".into(), summary: reasons() }),
         }
     }

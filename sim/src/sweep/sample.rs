@@ -230,10 +230,10 @@ pub(super) const MEASURES: &[Row] = &[
     Row {
         name: "machines",
         title: "machines",
-        definition: "brokers and controllers",
+        definition: "brokers, and controllers or ZooKeeper servers",
         unit: Unit::Count,
         value: |_, outcome| {
-            Some(outcome.plan.hosts().filter_map(|(host, _)| outcome.plan.node_id(host)).count() as u64)
+            Some(outcome.plan.hosts().filter(|(host, _)| outcome.plan.is_server(*host)).count() as u64)
         },
     },
 ];

@@ -36,8 +36,9 @@ fn partition(index: usize, log: &LogModel, model: &Model) -> Option<Taint> {
         return Some(quorum(model)?.derive(Subject::Log(index).whole()));
     }
     let (committed, leader) = (log.committed.end(), model.leader_of(log).and_then(|host| log.replica(host)));
-    let is_readable =
-        leader.is_some_and(|one| one.high_watermark >= committed.max(log.epoch_start.unwrap_or(0)));
+    let is_readable = leader
+        .is_some_and(|one| one.high_watermark >= committed.max(log.epoch_start.unwrap_or(0)))
+        && !model.has_no_broker_left();
     let scope = Subject::Log(index).over(if is_readable { committed } else { Offset::MIN }..Offset::MAX);
     let is_replica = |host| model.node_of(host).is_some_and(|node| state.replicas.contains(&node));
     taint(HostLoss::Outage(outage), scope, is_replica, model)

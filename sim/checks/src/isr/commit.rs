@@ -194,7 +194,9 @@ fn planned_min_isr(log: &LogModel, model: &Model) -> i32 {
     let configs =
         model.topic_configs(&log.id.partition.topic).iter().filter(|_| !model.config().has_external_clients);
     let lowest = configs.map(|config| config.min_insync_replicas).min().unwrap_or(0);
-    lowest.min(i32::try_from(log.fewest_replicas).unwrap_or(0))
+    let staying =
+        log.partition.as_ref().map(|state| state.replicas.len() - model.released_replicas(log).len());
+    lowest.min(i32::try_from(log.fewest_replicas.min(staying.unwrap_or(usize::MAX))).unwrap_or(0))
 }
 
 impl Check for HighWatermarkOnQuorum {
@@ -218,7 +220,9 @@ impl Check for HighWatermarkOnQuorum {
         let hash = leader.chain.hash_at(boundary);
         let committed = log.partition.iter().flat_map(|partition| partition.isr.iter().copied());
         let others = committed.filter(|member| !view.maximal_isr.contains(member));
-        let members = view.maximal_isr.iter().copied().chain(others);
+        let released = model.released_replicas(log);
+        let members =
+            view.maximal_isr.iter().copied().chain(others).filter(|member| !released.contains(member));
         let lacks = |member: &NodeId| {
             let Some(at) = model.host_of(*member) else { return false };
             let Some(replica) = log.replica(at) else { return boundary > 0 };

@@ -6,7 +6,7 @@
 
 use broker::collections::VecSet;
 use broker::ids::{LeaderEpoch, Offset};
-use broker::trace::Observation;
+use broker::trace::{AppendRole, Observation};
 use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent};
 
@@ -61,7 +61,15 @@ impl Check for LogMatching {
         let Some(replica) = log.replica(host).filter(|_| !agrees) else { return };
         let (common, name) = (replica.chain.divergence_offset(&log.committed), model.name(host));
         let summary = format!("the log of {} on {name} diverges from {reference}", log.id);
-        if step.matches_leader.is_none() {
+        // A follower cannot detect that its leader has written the same offsets twice in one epoch.
+        let is_rewritten = match observation {
+            Observation::Appended { role: AppendRole::Follower, batch, .. } => {
+                let appends = log.appends_by_epoch.get(&batch.leader_epoch);
+                appends.and_then(|one| one.rewritten_from).is_some_and(|from| from <= batch.last_offset)
+            }
+            _ => false,
+        };
+        if step.matches_leader.is_none() || is_rewritten {
             let offsets = common..replica.high_watermark.min(log.committed.end()).max(common + 1);
             findings.anomaly(
                 Anomaly::new(AnomalyKind::Conflict, [Subject::Branch(index).over(offsets.clone())], summary)
@@ -82,6 +90,7 @@ struct ReportedHighWatermark {
     by: Option<HostId>,
     epoch: LeaderEpoch,
     high_watermark: Offset,
+    event: u64,
 }
 
 /// Checks that once the newest leader's high watermark has reached the start of its epoch, it is not below
@@ -115,11 +124,19 @@ impl Check for TrueHighWatermarkMonotone {
         if index >= self.last_high_watermarks.len() {
             self.last_high_watermarks.resize(index + 1, ReportedHighWatermark::default());
         }
-        let now = ReportedHighWatermark { by: event.host, epoch: view.leader_epoch, high_watermark: *to };
+        let now = ReportedHighWatermark {
+            by: event.host,
+            epoch: view.leader_epoch,
+            high_watermark: *to,
+            event: event.event,
+        };
         let before = std::mem::replace(&mut self.last_high_watermarks[index], now);
         let committed = log.committed.end();
         let is_applied = log.epoch_start.is_some_and(|start| *to >= start);
-        let description = if before.by == now.by && before.epoch == now.epoch && *to < before.high_watermark {
+        // In ZooKeeper mode a restarted leader can continue its epoch, from its checkpointed high watermark.
+        let has_resumed = model.cluster().is_zookeeper_mode() && log.last_takeover_event > before.event;
+        let is_same_term = before.by == now.by && before.epoch == now.epoch && !has_resumed;
+        let description = if is_same_term && *to < before.high_watermark {
             format!("decreased from {} to {to} within epoch {}", before.high_watermark, now.epoch)
         } else if is_applied && *to < committed {
             format!(

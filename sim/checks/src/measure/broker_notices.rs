@@ -127,11 +127,23 @@ impl BrokerNotices {
 
     /// Returns the notice for a long loss of the quorum.
     fn lost_quorum(&self, model: &Model) -> Option<Notice> {
-        let hosts = model.cluster().quorum().host_name();
+        let (hosts, time) =
+            (model.cluster().quorum().host_name(), seconds(micros(self.longest_without_quorum)));
+        let (description, advice) = match model.cluster().is_zookeeper_mode()
+            && model.quorum_hosts().count() == 1
+        {
+            true => {
+                (format!("the only ZooKeeper server was down for {time}"), "try zookeepers = 3".to_owned())
+            }
+            false => (
+                format!("the {hosts}s had no quorum for {time}"),
+                format!("keep a majority of the {hosts}s running"),
+            ),
+        };
         (self.longest_without_quorum >= LONG_WITHOUT_QUORUM).then(|| Notice {
             kind: NoticeKind::QuorumLost,
-            description: format!("the {hosts}s had no quorum for {}", seconds(micros(self.longest_without_quorum))),
-            detail: format!("no election, ISR change or admin operation was possible; keep a majority of the {hosts}s running"),
+            description,
+            detail: format!("no election, ISR change or admin operation was possible; {advice}"),
         })
     }
 

@@ -1,6 +1,7 @@
 //! The measurements of a run in which the cluster lost its committed metadata.
 
 use broker::time::Instant;
+use engine::plan::MetadataQuorum;
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
 
@@ -9,7 +10,7 @@ use super::Measurements;
 impl Measurements {
     /// Removes the waits that had not ended when the metadata was lost, and says so in a notice. No later event was
     /// observed, so their lengths are unknown.
-    pub(crate) fn end_at_metadata_loss(&mut self, at: Instant) {
+    pub(crate) fn end_at_metadata_loss(&mut self, at: Instant, quorum: MetadataQuorum) {
         for partition in self.availability.values_mut() {
             partition.windows.retain(|window| window.to_us <= at.0);
             if partition.unreadable_from_us + partition.unreadable_us > at.0 {
@@ -21,13 +22,20 @@ impl Measurements {
             let from_us = group.unconsumed_from_us;
             group.unconsumed_us.retain(|_, time| from_us + *time <= at.0);
         }
+        let (description, effect) = match quorum {
+            MetadataQuorum::KRaft => (
+                "clients get UNKNOWN_TOPIC_OR_PARTITION for each lost topic until it is created again",
+                "the lost metadata includes topics and their configs",
+            ),
+            MetadataQuorum::ZooKeeper => (
+                "elections, ISR changes and restarts of brokers can fail until the znodes are repaired",
+                "ZooKeeper lost committed metadata, and running brokers serve from their caches",
+            ),
+        };
         self.notices.push(Notice {
             kind: NoticeKind::MetadataLost,
-            description: "clients get UNKNOWN_TOPIC_OR_PARTITION for each lost topic until it is created again".to_owned(),
-            detail: format!(
-                "the lost metadata includes topics and their configs; outages and stalls were not measured after {}",
-                seconds(at.0)
-            ),
+            description: description.to_owned(),
+            detail: format!("{effect}; outages and stalls were not measured after {}", seconds(at.0)),
         });
     }
 }

@@ -125,6 +125,7 @@ impl Model {
                     event: event.event,
                     at: event.at,
                     batches: Vec::new(),
+                    rewritten_from: None,
                 });
                 if appends.leader != host {
                     step.other_leader = Some(appends.leader);
@@ -271,6 +272,9 @@ impl Model {
     ) {
         let node = self.node_of(host);
         let log = &mut self.logs[index];
+        if self.cluster.is_zookeeper_mode() {
+            log.resume_epoch(host, epoch);
+        }
         let is_newest = epoch == log.newest_epoch && log.leaders.get(&epoch).copied() == node;
         let LogModel { replicas, committed, .. } = log;
         let Some(replica) = replicas.get(&host).filter(|_| is_newest) else { return };

@@ -97,6 +97,13 @@ impl Model {
         self.host_of(node).is_some_and(|host| self.out_of_service.contains_key(&host))
     }
 
+    /// Returns whether all brokers in ZooKeeper mode are gone for good. With no controller, the znodes keep
+    /// their last leaders.
+    pub fn has_no_broker_left(&self) -> bool {
+        let is_gone = |(_, host)| self.out_of_service.contains_key(&host) && !self.is_running(host);
+        self.cluster.is_zookeeper_mode() && self.cluster.nodes().all(is_gone)
+    }
+
     /// Returns whether at least half of the ZooKeeper servers are out of service.
     pub(super) fn lacks_zookeeper_majority(&self) -> bool {
         let servers = self.cluster.ensemble().servers();
@@ -154,6 +161,9 @@ impl Model {
             let is_intact = state.isr.iter().all(works);
             return (!is_intact || !self.is_writable(log))
                 .then_some(PermanentOutage::NoQuorum(self.cluster.quorum()));
+        }
+        if self.has_no_broker_left() {
+            return Some(PermanentOutage::Offline);
         }
         if state.leader.is_none() {
             let can_lead =

@@ -175,6 +175,9 @@ pub struct EpochAppends {
     pub at: Instant,
     /// The batches, in offset order.
     pub batches: Vec<AppendedBatch>,
+    /// The lowest offset from which the leader has continued the epoch after losing its later batches. The
+    /// ZooKeeper controller starts no new epoch for a restart that it has not noticed.
+    pub rewritten_from: Option<Offset>,
 }
 
 impl EpochAppends {

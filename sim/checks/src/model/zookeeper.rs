@@ -2,7 +2,7 @@
 //! committed it, and brokers later still.
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::NodeId;
+use broker::ids::{LeaderEpoch, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::{Election, MetadataEvent, Observation};
 use broker::zk::ZkModeEvent;
@@ -88,6 +88,17 @@ impl Model {
         expired_at.is_some_and(|at| self.now - *at <= bound || !self.is_fault_free_for(bound, &[]))
     }
 
+    /// Returns the replicas that a leader may no longer know, although ZooKeeper still lists them. Once all
+    /// target replicas of a reassignment are in sync, the controller first sends those alone to the leader.
+    /// Source: `KafkaController.onPartitionReassignment`, steps B3 to B7.
+    pub fn released_replicas<'a>(&self, log: &'a LogModel) -> &'a [NodeId] {
+        let state = log.partition.as_ref().filter(|state| {
+            self.cluster.is_zookeeper_mode()
+                && state.replicas.iter().all(|node| state.removing.contains(node) || state.isr.contains(node))
+        });
+        state.map_or(&[], |state| &state.removing)
+    }
+
     /// Returns why a replica that has lost records is in the ISR without having fetched them again, if ZooKeeper
     /// mode allows that.
     pub fn unnoticed_restart(&self, log: &LogModel, host: HostId) -> Option<UnnoticedRestart> {
@@ -102,6 +113,21 @@ impl Model {
         match () {
             () if expansion.committed > crash => Some(UnnoticedRestart::StaleProposal),
             () => (state.controller_event > crash).then_some(UnnoticedRestart::NewController),
+        }
+    }
+}
+
+impl LogModel {
+    /// Forgets the batches that the leader of an epoch no longer has when it begins to lead in it again.
+    pub(super) fn resume_epoch(&mut self, host: HostId, epoch: LeaderEpoch) {
+        let end = self.replica(host).map_or(0, |replica| replica.chain.end());
+        let Some(appends) = self.appends_by_epoch.get_mut(&epoch).filter(|one| one.leader == host) else {
+            return;
+        };
+        let kept = appends.batches.partition_point(|batch| batch.end() <= end);
+        if kept < appends.batches.len() {
+            appends.batches.truncate(kept);
+            appends.rewritten_from = Some(appends.rewritten_from.map_or(end, |from| from.min(end)));
         }
     }
 }

@@ -80,7 +80,10 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
         Operation::RecreateTopic { topic } => {
             let steps = vec![
                 AdminStep::DeleteTopic { topic: topic.clone() },
-                AdminStep::CreateTopic { topic: topic.clone() },
+                AdminStep::CreateTopic {
+                    topic: topic.clone(),
+                    awaits_deletion: injection.plan.is_zookeeper_mode(),
+                },
             ];
             of_topic(topic, "delete and re-create", steps)
         }

@@ -10,6 +10,9 @@
 //! | `/config/TYPE/NAME` | each config or quota that changes |
 //! | `/latest_producer_id_block` | the block |
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use broker::config::{BrokerConfig, TopicConfig};
 use broker::ids::{LogId, NodeId, TopicPartition};
 use broker::metadata::ResourceType;
@@ -17,15 +20,20 @@ use broker::release::Release;
 use broker::trace::{Election, MetadataEvent, PartitionSnapshot};
 use broker::zk::Entity;
 use broker::zk::znodes::{self, EntityConfig, NO_LEADER, PartitionState, ProducerIdBlock, TopicAssignment};
-use broker::zookeeper::Stat;
+use broker::zookeeper::{Stat, Zxid};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use zookeeper::{Change, DataTree};
 
 /// Returns the events of one change. `tree` is the state after its transaction, and `broker` has the defaults
 /// of topics.
-pub(super) fn events(change: &Change, tree: &DataTree, broker: &BrokerConfig) -> Vec<MetadataEvent> {
-    let znodes = Znodes { tree, broker };
+pub(super) fn events(
+    change: &Change,
+    tree: &DataTree,
+    broker: &BrokerConfig,
+    cache: &mut Cache,
+) -> Vec<MetadataEvent> {
+    let mut znodes = Znodes { tree, broker, cache };
     let is_created = change.before.is_none();
     let events = match change.path.split('/').collect::<Vec<_>>()[1..] {
         ["cluster", "id"] if is_created => Some(features()),
@@ -102,7 +110,15 @@ fn election(before: Option<&PartitionState>, after: &PartitionState) -> Election
     }
 }
 
+/// What was last derived from the znodes of each topic, with the zxids of their last changes.
+#[derive(Default)]
+pub(super) struct Cache {
+    assignments: BTreeMap<String, (Zxid, Arc<TopicAssignment>)>,
+    min_isrs: BTreeMap<String, ([Option<Zxid>; 2], i32)>,
+}
+
 struct Znodes<'a> {
+    cache: &'a mut Cache,
     tree: &'a DataTree,
     broker: &'a BrokerConfig,
 }
@@ -118,26 +134,37 @@ impl Znodes<'_> {
     }
 
     /// Returns the assignment of a topic that exists and is not marked for deletion.
-    fn assignment(&self, topic: &str) -> Option<TopicAssignment> {
-        let (data, stat) = self.tree.get(&znodes::topic(topic))?;
-        znodes::decode(data).filter(|_| !self.is_marked(topic, stat))
+    fn assignment(&mut self, topic: &str) -> Option<Arc<TopicAssignment>> {
+        let (data, stat) =
+            self.tree.get(&znodes::topic(topic)).filter(|(_, stat)| !self.is_marked(topic, stat))?;
+        if self.cache.assignments.get(topic).is_none_or(|(zxid, _)| *zxid != stat.mzxid) {
+            self.cache.assignments.insert(topic.to_owned(), (stat.mzxid, Arc::new(znodes::decode(data)?)));
+        }
+        self.cache.assignments.get(topic).map(|(_, assignment)| assignment.clone())
     }
 
     fn topic_config(&self, topic: &str) -> EntityConfig {
         self.read(&znodes::topic_config(topic)).unwrap_or_default()
     }
 
-    fn min_isr(&self, topic: &str) -> i32 {
+    fn min_isr(&mut self, topic: &str) -> i32 {
         let path = Entity::Resource(ResourceType::Broker, String::new()).relative_path().unwrap_or_default();
-        let shared: EntityConfig = self.read(&format!("{}/{path}", znodes::CONFIG)).unwrap_or_default();
+        let path = format!("{}/{path}", znodes::CONFIG);
+        let zxids = [&path, &znodes::topic_config(topic)].map(|path| Some(self.tree.get(path)?.1.mzxid));
+        if let Some((_, min_isr)) = self.cache.min_isrs.get(topic).filter(|(known, _)| *known == zxids) {
+            return *min_isr;
+        }
+        let shared: EntityConfig = self.read(&path).unwrap_or_default();
         let broker = self.broker.with_overrides([&shared.config]);
         let config = TopicConfig::resolve(&broker, &self.topic_config(topic).config);
-        config.map_or(broker.min_insync_replicas, |config| config.min_insync_replicas)
+        let min_isr = config.map_or(broker.min_insync_replicas, |config| config.min_insync_replicas);
+        self.cache.min_isrs.insert(topic.to_owned(), (zxids, min_isr));
+        min_isr
     }
 
     /// Reports a topic's config only while the topic exists, although its znode is written before and removed
     /// after that of the topic.
-    fn config_changed(&self, change: &Change) -> Option<Vec<MetadataEvent>> {
+    fn config_changed(&mut self, change: &Change) -> Option<Vec<MetadataEvent>> {
         let entity = Entity::at(&change.path)?;
         if let Entity::Resource(ResourceType::Topic, topic) = &entity {
             self.assignment(topic)?;
@@ -146,7 +173,7 @@ impl Znodes<'_> {
         Some(configs(&entity, &before, &after))
     }
 
-    fn assignment_changed(&self, topic: &str, change: &Change) -> Option<Vec<MetadataEvent>> {
+    fn assignment_changed(&mut self, topic: &str, change: &Change) -> Option<Vec<MetadataEvent>> {
         if change.before.as_ref().is_some_and(|(_, stat)| self.is_marked(topic, stat)) {
             return None;
         }
@@ -174,14 +201,14 @@ impl Znodes<'_> {
         }
     }
 
-    fn state_changed(&self, partition: TopicPartition, change: &Change) -> Option<Vec<MetadataEvent>> {
+    fn state_changed(&mut self, partition: TopicPartition, change: &Change) -> Option<Vec<MetadataEvent>> {
         let (assignment, state) = (self.assignment(&partition.topic)?, decode(&change.after)?);
         let election = election(decode(&change.before).as_ref(), &state);
         Some(vec![self.partition(partition, &assignment, (state, &change.after.as_ref()?.1), election)])
     }
 
     fn partition(
-        &self,
+        &mut self,
         partition: TopicPartition,
         assignment: &TopicAssignment,
         (state, stat): (PartitionState, &Stat),

@@ -24,9 +24,10 @@ struct ServerMachine(Server);
 
 impl Program for ServerProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
-        let broker = self.broker.clone();
+        let (broker, mut cache) = (self.broker.clone(), metadata::Cache::default());
         let listener = Box::new(move |zxid: Zxid, changes: &[Change], tree: &DataTree, out: &mut Effects| {
-            let records = changes.iter().flat_map(|change| metadata::events(change, tree, &broker));
+            let records =
+                changes.iter().flat_map(|change| metadata::events(change, tree, &broker, &mut cache));
             for (record, offset) in records.zip(first_offset_of(zxid)..) {
                 out.observe(Observation::MetadataCommitted { offset, record });
             }

@@ -16,6 +16,8 @@ impl Remedies<'_> {
         let logs = || model.logs_of(topic).filter_map(|log| model.index_of(&log.id));
         let keeps_leader = logs().any(|log| outages.longest_leader_isolation(log, model.now()) > session * 2);
         let has_overlapping_shutdowns = outages.most_brokers_out() > 1 && !outages.has_unannounced_stop;
+        let is_lag_time_shorter =
+            model.cluster().is_zookeeper_mode() && model.config().replica_lag_time * 3 <= session * 2;
         let three_replicas = || Suggestion::from(Change::three_replicas(topic));
         let suggestion = match root {
             LeaderUnreachable | BelowMinIsr { .. }
@@ -33,6 +35,8 @@ impl Remedies<'_> {
             {
                 three_replicas().and(": the partition has only one replica")
             }
+            // The leader removes such a follower from the ISR before its session expires.
+            FollowerUnreachable if is_lag_time_shorter => return None,
             LeaderUnreachable | FollowerUnreachable if outages.has_unannounced_stop && replicas > 1 => {
                 self.shorter_broker_session()?
             }
@@ -67,6 +71,8 @@ impl Remedies<'_> {
         let config = self.model.config();
         let heartbeat = config.settings.nodes.iter().map(|node| node.heartbeat_interval).max()?;
         let timer = match self.model.cluster().is_zookeeper_mode() {
+            // A session does not expire while ZooKeeper has no quorum, and no broker is replaced then.
+            true if self.causes.outages.has_lost_majority => return None,
             true => Timer::ZOOKEEPER_SESSION,
             false => Timer::BROKER_SESSION.at_least(heartbeat * 3),
         };

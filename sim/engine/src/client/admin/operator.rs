@@ -73,6 +73,9 @@ const MISSING_PARTITION_TIMEOUT: Duration = Duration::from_secs(10);
 /// different order cancels it, and metadata does not show that. Source: ours; KIP-455.
 const POLLS_BEFORE_RESUBMIT: u32 = 12;
 
+/// How often the operator repeats CreateTopics while the topic's deletion is in progress: for some seconds.
+const DELETION_RETRIES: u32 = 10;
+
 /// An admin client that executes operator tasks and records the outcome of each in the history.
 ///
 /// Differs from Kafka's tools: it retries transient errors indefinitely, and it switches to another broker
@@ -251,6 +254,14 @@ impl Operator {
             (Ok(response), None) => step.handle_response(response, work.is_retry),
             (Err(_), _) => StepOutcome::Retry,
         };
+        if matches!(step, AdminStep::CreateTopic { awaits_deletion: true, .. })
+            && matches!(progress, StepOutcome::Rejected(ErrorCode::TopicAlreadyExists, _))
+            && work.failures < DELETION_RETRIES
+        {
+            work.failures += 1;
+            work.retry_at = now + self.retry.after(work.failures, &mut self.rng);
+            return;
+        }
         let is_resubmit_due = matches!(step, AdminStep::AwaitReplicas { .. })
             && work.failures % POLLS_BEFORE_RESUBMIT == POLLS_BEFORE_RESUBMIT - 1;
         let progress = match progress {
@@ -345,7 +356,10 @@ mod tests {
 
     fn recreate(fault: &str) -> AdminTask {
         let topic = TOPIC.to_owned();
-        let steps = vec![AdminStep::DeleteTopic { topic: topic.clone() }, AdminStep::CreateTopic { topic }];
+        let steps = vec![
+            AdminStep::DeleteTopic { topic: topic.clone() },
+            AdminStep::CreateTopic { topic, awaits_deletion: false },
+        ];
         AdminTask { fault: fault.to_owned(), n: 1, steps }
     }
 

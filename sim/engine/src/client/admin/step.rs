@@ -142,7 +142,7 @@ impl AdminStep {
     /// an [`AdminStep::Group`].
     pub(super) fn request(&self, declared: &VecMap<Arc<str>, NewTopic>, timeout_ms: i32) -> Option<Request> {
         Some(match self {
-            AdminStep::CreateTopic { topic } => {
+            AdminStep::CreateTopic { topic, .. } => {
                 let topic = declared.get(topic.as_str())?.message();
                 CreateTopicsRequest::default().with_timeout_ms(timeout_ms).with_topics(vec![topic]).into()
             }

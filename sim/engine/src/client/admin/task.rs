@@ -44,7 +44,12 @@ pub enum GroupAction {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AdminStep {
     /// CreateTopics, with the topic as the scenario declares it.
-    CreateTopic { topic: String },
+    CreateTopic {
+        topic: String,
+        /// Whether a deletion may still be in progress. In ZooKeeper mode it continues after its response.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        awaits_deletion: bool,
+    },
     /// DeleteTopics.
     DeleteTopic { topic: String },
     /// ElectLeaders (KIP-460). With `is_needed`, the step is rejected if no partition needs an election.

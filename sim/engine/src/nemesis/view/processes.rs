@@ -84,7 +84,9 @@ impl ClusterView {
         state: &PartitionSnapshot,
         replicas: usize,
     ) -> bool {
-        if state.leader.is_none() {
+        // Without any broker there is no ZooKeeper controller, which would remove the leader.
+        let has_no_broker = || self.cluster.nodes().all(|(_, host)| self.is_gone(host));
+        if state.leader.is_none() || self.cluster.is_zookeeper_mode() && has_no_broker() {
             return self.blocked[0].unreadable.contains(partition);
         }
         let lost = || self.out_of_service.iter().filter_map(|host| self.node_of(*host));
