@@ -145,6 +145,14 @@ pub const BENCHMARKS: &[Benchmark] = &[
         value: check_overhead,
     },
     Benchmark {
+        name: "zookeeper_mode_ratio",
+        unit: "percent",
+        definition: "CPU time of 20 seeds of the quickstart in ZooKeeper mode, in percent of the same seeds with KRaft; \
+                     measured in turn",
+        threshold: at_most(120),
+        value: zookeeper_mode,
+    },
+    Benchmark {
         name: "history_json_cpu_ms",
         unit: "cpu_ms",
         definition: "what `kafkasim check` does, from text in memory to the report: 200,000 events in JSON lines, with 114,000 \
@@ -312,6 +320,15 @@ fn check_overhead() -> Result<u64, BenchError> {
         clock.cpu_us().max(1)
     };
     Ok(cpu_us(&plan) * 100 / without)
+}
+
+fn zookeeper_mode() -> Result<u64, BenchError> {
+    let (mut kraft, mut zookeeper) = (0, 0);
+    for seed in 1..=20 {
+        kraft += cpu_us(&workloads::QUICKSTART.plan(seed)?);
+        zookeeper += cpu_us(&workloads::QUICKSTART_ZOOKEEPER.plan(seed)?);
+    }
+    Ok(zookeeper * 100 / kraft.max(1))
 }
 
 fn small_cluster() -> Result<u64, BenchError> {

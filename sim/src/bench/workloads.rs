@@ -47,6 +47,18 @@ impl BenchScenario {
     }
 }
 
+/// The shipped quickstart.
+pub const QUICKSTART: BenchScenario = BenchScenario {
+    name: "quickstart.toml",
+    is_full_speed: false,
+    set: &[],
+    text: include_str!("../../../scenarios/quickstart.toml"),
+};
+
+/// The quickstart in ZooKeeper mode.
+pub const QUICKSTART_ZOOKEEPER: BenchScenario =
+    BenchScenario { set: &[("cluster.coordination", "zookeeper")], ..QUICKSTART };
+
 /// A scenario with one record per Produce request and three leader crashes.
 pub const REQUESTS: BenchScenario = BenchScenario {
     name: "requests.toml",
