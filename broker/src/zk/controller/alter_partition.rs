@@ -4,7 +4,7 @@
 use super::context::Leadership;
 use super::event::{Handled, Output};
 use super::term::Term;
-use crate::collections::VecMap;
+use crate::collections::{VecMap, sort_by_key};
 use crate::controller::alter_partition::proposed_isr;
 use crate::ids::{NodeId, TopicPartition};
 use crate::wire::ErrorCode;
@@ -60,9 +60,12 @@ impl Term {
     fn check_change(
         &self,
         id: &TopicPartition,
-        proposed: Leadership,
+        mut proposed: Leadership,
     ) -> Result<Option<Leadership>, ErrorCode> {
         let current = self.context.leadership(id).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        // Kafka's leader keeps the order of the ISR and appends a new member. Ours sends the ids sorted.
+        let place = |member: &NodeId| current.state.isr.iter().position(|old| old == member);
+        sort_by_key(&mut proposed.state.isr, |member| place(member).unwrap_or(usize::MAX));
         let (new, old) = (&proposed.state, &current.state);
         if proposed.partition_epoch > current.partition_epoch || new.leader_epoch > old.leader_epoch {
             // The leader has a later state than this controller, so there is a later controller.
