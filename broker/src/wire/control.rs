@@ -321,3 +321,148 @@ record! {
         partition_index: i32,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::records::{Field, Reader, Writer};
+
+    const TOPIC_ID: TopicId = TopicId::from_u128(0x0101_0101_0101_0101_0101_0101_0101_0102);
+
+    /// Compares a message with the bytes that the message classes of Kafka 3.9.2 write for the same values.
+    #[track_caller]
+    fn assert_encoding<M: Field + PartialEq + std::fmt::Debug>(message: &M, hex: &str) {
+        let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+        let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+        let mut reader = Reader::flexible(&bytes);
+        assert_eq!(&reader.get::<M>().unwrap(), message);
+        assert_eq!(reader.remaining(), 0);
+        let mut writer = Writer::flexible();
+        writer.put(message);
+        assert_eq!(writer.finish().to_vec(), bytes);
+    }
+
+    #[test]
+    fn leader_and_isr_is_encoded_as_in_kafka() {
+        let partition = LeaderAndIsrPartition {
+            partition_index: 5,
+            controller_epoch: 6,
+            leader: NodeId(7),
+            leader_epoch: 8,
+            isr: vec![NodeId(9)],
+            partition_epoch: 10,
+            replicas: vec![NodeId(11)],
+            adding_replicas: vec![NodeId(12)],
+            removing_replicas: vec![NodeId(13)],
+            is_new: true,
+            leader_recovery_state: 14,
+        };
+        let request = LeaderAndIsrRequest {
+            controller_id: NodeId(1),
+            is_kraft_controller: true,
+            controller_epoch: 3,
+            broker_epoch: 4,
+            request_type: FULL_REQUEST,
+            topic_states: vec![LeaderAndIsrTopic {
+                topic_name: "t".into(),
+                topic_id: TOPIC_ID,
+                partition_states: vec![partition],
+            }],
+            live_leaders: vec![LiveLeader { broker_id: NodeId(15), host_name: "h".into(), port: 16 }],
+        };
+        assert_encoding(
+            &request,
+            "0000000101000000030000000000000004020202740101010101010101010101010101010202000000050000000600\
+            0000070000000802000000090000000a020000000b020000000c020000000d010e0000020000000f02680000001000\
+            00",
+        );
+        let partition_errors = vec![LeaderAndIsrPartitionError { partition_index: 2, error_code: 3 }];
+        let topics = vec![LeaderAndIsrTopicErrors { topic_id: TOPIC_ID, partition_errors }];
+        assert_encoding(
+            &LeaderAndIsrResponse { error_code: 1, topics },
+            "0001020101010101010101010101010101010202000000020003000000",
+        );
+    }
+
+    #[test]
+    fn stop_replica_is_encoded_as_in_kafka() {
+        let partition = StopReplicaPartition {
+            partition_index: 5,
+            leader_epoch: EPOCH_DURING_DELETE,
+            delete_partition: true,
+        };
+        let request = StopReplicaRequest {
+            controller_id: NodeId(1),
+            is_kraft_controller: true,
+            controller_epoch: 3,
+            broker_epoch: 4,
+            topic_states: vec![StopReplicaTopic {
+                topic_name: "t".into(),
+                partition_states: vec![partition],
+            }],
+        };
+        assert_encoding(&request, "00000001010000000300000000000000040202740200000005fffffffe01000000");
+        let partition_errors =
+            vec![StopReplicaPartitionError { topic_name: "t".into(), partition_index: 2, error_code: 3 }];
+        assert_encoding(
+            &StopReplicaResponse { error_code: 1, partition_errors },
+            "00010202740000000200030000",
+        );
+    }
+
+    #[test]
+    fn update_metadata_is_encoded_as_in_kafka() {
+        let partition = UpdateMetadataPartition {
+            partition_index: 5,
+            controller_epoch: 6,
+            leader: NodeId(7),
+            leader_epoch: 8,
+            isr: vec![NodeId(9)],
+            partition_epoch: 10,
+            replicas: vec![NodeId(11)],
+            offline_replicas: vec![NodeId(12)],
+        };
+        let endpoint =
+            LiveEndpoint { port: 14, host: "h".into(), listener: "l".into(), security_protocol: 15 };
+        let request = UpdateMetadataRequest {
+            controller_id: NodeId(1),
+            is_kraft_controller: true,
+            controller_epoch: 3,
+            broker_epoch: 4,
+            topic_states: vec![UpdateMetadataTopic {
+                topic_name: "t".into(),
+                topic_id: TOPIC_ID,
+                partition_states: vec![partition],
+            }],
+            live_brokers: vec![LiveBroker {
+                id: NodeId(13),
+                endpoints: vec![endpoint],
+                rack: Some("r".into()),
+            }],
+            request_type: FULL_REQUEST,
+        };
+        assert_encoding(
+            &request,
+            "0000000101000000030000000000000004020274010101010101010101010101010101020200000005000000060000\
+            00070000000802000000090000000a020000000b020000000c0000020000000d020000000e0268026c000f00027200\
+            01000102",
+        );
+        let without_rack_and_tag =
+            UpdateMetadataRequest { live_brokers: vec![LiveBroker::default()], ..Default::default() };
+        assert_encoding(&without_rack_and_tag, "000000000000000000000000000000000001020000000001000000");
+        assert_encoding(&UpdateMetadataResponse { error_code: 1 }, "000100");
+    }
+
+    #[test]
+    fn controlled_shutdown_is_encoded_as_in_kafka() {
+        assert_encoding(
+            &ControlledShutdownRequest { broker_id: NodeId(1), broker_epoch: 2 },
+            "00000001000000000000000200",
+        );
+        let remaining_partitions = vec![RemainingPartition { topic_name: "t".into(), partition_index: 2 }];
+        assert_encoding(
+            &ControlledShutdownResponse { error_code: 1, remaining_partitions },
+            "0001020274000000020000",
+        );
+    }
+}
