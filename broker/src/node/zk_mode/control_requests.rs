@@ -3,12 +3,16 @@
 
 use std::collections::VecDeque;
 
+use rand_chacha::ChaCha8Rng;
+
 use super::metadata_cache;
+use crate::config::Delay;
 use crate::ids::{BrokerEpoch, NodeId};
 use crate::metadata::ResourceType;
 use crate::node::broker_role::BrokerRole;
 use crate::node::control_plane::Context;
 use crate::rpc::ReplyTo;
+use crate::time::Instant;
 use crate::trace::Observation;
 use crate::wire::control::{
     LeaderAndIsrRequest, LeaderAndIsrResponse, StopReplicaResponse, UpdateMetadataRequest,
@@ -27,19 +31,31 @@ struct Header {
 }
 
 /// The control requests that have not been applied yet, and the state that fences them.
-#[derive(Default)]
 pub(super) struct ControlRequests {
     /// The highest controller epoch that this process has seen.
     controller_epoch: i32,
-    received: VecDeque<(ReplyTo, Request)>,
+    /// The requests in order of arrival, each with the time at which it has been processed.
+    received: VecDeque<(Instant, ReplyTo, Request)>,
+    delay: Delay,
+    rng: ChaCha8Rng,
     /// The LeaderAndIsr requests that wait for the configs of their new logs, which Kafka reads from ZooKeeper
     /// on the request's thread.
     awaiting_configs: Vec<(ReplyTo, Request)>,
 }
 
 impl ControlRequests {
-    pub fn submit(&mut self, to: ReplyTo, request: Request) {
-        self.received.push_back((to, request));
+    /// `delay` is how long the broker takes to process a request.
+    pub fn new(delay: Delay, rng: ChaCha8Rng) -> ControlRequests {
+        let (received, awaiting_configs) = Default::default();
+        ControlRequests { controller_epoch: 0, received, delay, rng, awaiting_configs }
+    }
+
+    pub fn submit(&mut self, to: ReplyTo, request: Request, now: Instant) {
+        self.received.push_back((now + self.delay.sample(&mut self.rng), to, request));
+    }
+
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.received.front().map(|(at, ..)| *at)
     }
 
     /// Applies the requests that need not wait.
@@ -49,7 +65,7 @@ impl ControlRequests {
                 self.respond(to, &request, configs, broker, cx);
             }
         }
-        while let Some((to, request)) = self.received.pop_front() {
+        while let Some((_, to, request)) = self.received.pop_front_if(|(at, ..)| *at <= cx.now) {
             let new_topics = match &request {
                 Request::LeaderAndIsr(request) => topics_without_logs(request, broker),
                 _ => Vec::new(),

@@ -64,9 +64,9 @@ impl ZooKeeperPlane {
             session: Session::new(config, zk.clone(), rng.next_u64(), now),
             lifecycle: Lifecycle::new(config, zk.clone(), now),
             configs: ConfigWatcher::new(zk.clone()),
-            requests: ControlRequests::default(),
             controller: ZkController::new(config, zk.clone()),
             admin: AdminManager::new(zk.clone(), rng.next_u64()),
+            requests: ControlRequests::new(config.delays.metadata, rng),
             notifications: Vec::new(),
             has_work: false,
             zk,
@@ -158,7 +158,7 @@ impl ControlPlane for ZooKeeperPlane {
                 }
             }
             Component::ZooKeeperMode if to.api_key != ApiKey::ControlledShutdown => {
-                self.requests.submit(to, request)
+                self.requests.submit(to, request, cx.now)
             }
             Component::Controller | Component::ZooKeeperMode => {
                 self.controller.handle_request(to, request, cx.out)
@@ -236,6 +236,7 @@ impl ControlPlane for ZooKeeperPlane {
 
     fn next_deadline(&self) -> Option<Instant> {
         let own = earliest(self.session.next_deadline(), self.lifecycle.next_deadline());
+        let own = earliest(own, self.requests.next_deadline());
         earliest(own, earliest(self.controller.next_deadline(), self.admin.next_deadline()))
     }
 
