@@ -176,6 +176,22 @@ defects! {
         "an instance commits its transaction without its consumer group metadata (KIP-447)";
     RestoresUncommitted = "W06", "restores-uncommitted",
         "under exactly-once, standbys and restorations read changelogs with read_uncommitted (KIP-129)";
+    UnfencedControllerWrites = "Z01", "unfenced-controller-writes",
+        "the ZooKeeper controller's writes do not check the controller epoch (KAFKA-6082)";
+    BouncedBrokerUnnoticed = "Z02", "bounced-broker-unnoticed",
+        "the ZooKeeper controller treats a broker that has registered again as unchanged (KAFKA-7235, KIP-380)";
+    OldEphemeralBlocksRegistration = "Z03", "old-ephemeral-blocks-registration",
+        "a broker does not replace the znode of its own expired session, and stays unregistered (KAFKA-7165)";
+    ControllerOutlivesSession = "Z04", "controller-outlives-session",
+        "a ZooKeeper controller whose session has expired stays active in its next session (KAFKA-2729, KAFKA-3083)";
+    NoHighWatermarkAfterShrink = "Z05", "no-high-watermark-after-shrink",
+        "a leader does not recompute its high watermark when the controller confirms an ISR change (KAFKA-13091)";
+    ResignedControllerKeepsZnode = "Z06", "resigned-controller-keeps-znode",
+        "a ZooKeeper controller resigns in expectation of a new session, although the old one continues (KAFKA-13461)";
+    StaleControllerFencesLeader = "Z07", "stale-controller-fences-leader",
+        "a stale ZooKeeper controller responds with FENCED_LEADER_EPOCH to a leader that is ahead of it (KAFKA-14154)";
+    ResentIsrWriteRejected = "Z08", "resent-isr-write-rejected",
+        "the ZooKeeper controller reports an ISR change as failed if its write was applied and then sent again (as in Kafka 3.9)";
     RetryAppendedAgain = "C01", "retry-appended-again",
         "a leader appends a retried batch although it is already in the log (KIP-98)";
     SequenceGapAccepted = "C02", "sequence-gap-accepted",

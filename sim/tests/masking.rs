@@ -44,6 +44,8 @@ struct Prelude {
 enum Needs {
     Topic,
     ReplicatedTopic,
+    /// A replicated topic in a cluster with KRaft.
+    EligibleLeaders,
     PartitionedTopic,
     Coordinator,
     ThreeControllers,
@@ -71,7 +73,7 @@ const PRELUDES: &[Prelude] = {
         of("injected-error", 4, &[ClientSetting], Needs::Topic),
         of("expired-producer", 4, &[StateExpired], Needs::Topic),
         of("add-partitions", 13, &[Repartitioned], Needs::Topic),
-        of("no-eligible-leader", 55, &[NoEligibleLeader], Needs::ReplicatedTopic),
+        of("no-eligible-leader", 55, &[NoEligibleLeader], Needs::EligibleLeaders),
         of("quota", 20, &[Blocked], Needs::Topic),
         of("controller-disk", 15, &[MetadataLost], Needs::ThreeControllers),
         of("damaged-batch", 28, &[DiskDamaged], Needs::ReplicatedTopic),
@@ -137,6 +139,7 @@ impl Prelude {
         match self.needs {
             Needs::Topic => topics.collect(),
             Needs::ReplicatedTopic => topics.filter(replicated).collect(),
+            Needs::EligibleLeaders => topics.filter(replicated).filter(|_| controllers > 0).collect(),
             Needs::PartitionedTopic => topics.filter(|topic| topic.partitions >= 2).collect(),
             Needs::Coordinator => {
                 topics.find(replicated).filter(|_| !plan.members.is_empty()).into_iter().collect()

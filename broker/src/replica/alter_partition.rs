@@ -30,6 +30,10 @@ pub struct AlterPartitionManager {
     in_flight: Option<InFlight>,
     calls: u64,
     controller: Option<NodeId>,
+    /// Whether a new controller is used only once a request to the previous one has failed.
+    keeps_controller: bool,
+    /// The controller to use after the next failure.
+    next_controller: Option<NodeId>,
     not_before: Instant,
 }
 
@@ -51,6 +55,12 @@ impl AlterPartitionManager {
         }
     }
 
+    /// Makes the manager keep its controller until a request fails (`NodeToControllerRequestThread`). In
+    /// ZooKeeper mode a replaced controller may not know of its successor, and keeps responding (KAFKA-14154).
+    pub fn keeping_controller(self, keeps_controller: bool) -> Self {
+        AlterPartitionManager { keeps_controller, ..self }
+    }
+
     /// Queues an ISR change to send to the controller, replacing any older one for the same partition.
     pub fn submit(&mut self, key: PartitionKey, proposal: IsrProposal) {
         self.waiting.insert(key, proposal);
@@ -67,7 +77,9 @@ impl AlterPartitionManager {
     /// Sets the active controller. If it changed, the in-flight request is dropped and its response will be
     /// ignored.
     pub fn set_controller(&mut self, controller: Option<NodeId>) {
-        if controller != self.controller {
+        if self.keeps_controller && self.controller.is_some() {
+            self.next_controller = controller;
+        } else if controller != self.controller {
             self.controller = controller;
             self.in_flight = None;
             self.not_before = Instant::ZERO;
@@ -165,6 +177,7 @@ impl AlterPartitionManager {
 
     /// Starts the retry backoff.
     pub fn back_off(&mut self, now: Instant) {
+        self.controller = self.next_controller.take().or(self.controller);
         self.not_before = now + RETRY_BACKOFF;
     }
 }

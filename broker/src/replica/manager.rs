@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::config::NodeConfig;
+use crate::defects::Defect;
 use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId};
 use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
 use crate::log::{LogDir, LogError, PartitionLog};
@@ -116,7 +117,8 @@ impl ReplicaManager {
             // In ZooKeeper mode the roles come from requests, so there is no metadata log to catch up with.
             is_caught_up: config.release() == Release::ZooKeeper,
             fetchers: ReplicaFetcherManager::default(),
-            proposals: AlterPartitionManager::new(&config.defects),
+            proposals: AlterPartitionManager::new(&config.defects)
+                .keeping_controller(!config.zookeeper.is_empty()),
             reads: FetchManager::new(&config.broker, now),
             produces: DelayedProduces::default(),
             deletes: DelayedDeletes::default(),
@@ -571,7 +573,9 @@ impl ReplicaManager {
                 }
                 IsrOutcome::Committed => {
                     self.proposals.withdraw(&key, Some(number));
-                    self.partitions.advance_high_watermark(&key, scope);
+                    if !self.partitions.rules().defects.has(Defect::NoHighWatermarkAfterShrink) {
+                        self.partitions.advance_high_watermark(&key, scope);
+                    }
                     self.reads.touch(&mut self.partitions, &key);
                 }
             }

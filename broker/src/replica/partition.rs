@@ -374,11 +374,15 @@ impl Partition {
     ) -> Option<IsrProposal> {
         let leader_end = self.log.log_end_offset();
         let Role::Leader(leadership) = &mut self.role else { return None };
+        // In ZooKeeper mode a reassignment can leave a member behind that is not a replica (KAFKA-9672).
+        let unassigned =
+            leadership.isr.committed().iter().filter(|id| **id != rules.me && !self.replicas.contains(id));
         let out_of_sync: Vec<NodeId> = leadership
             .remotes
             .iter()
             .filter(|remote| !remote.is_caught_up(leader_end, scope.now, rules.lag_time_max))
             .map(|remote| remote.id)
+            .chain(unassigned.copied())
             .collect();
         let from = leadership.isr.committed().to_vec();
         let to = leadership.isr.propose_shrink(&out_of_sync, self.proposals + 1)?;

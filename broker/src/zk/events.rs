@@ -1,8 +1,13 @@
 //! The events of brokers and the controller in ZooKeeper mode, for checkers and traces.
 
 use std::fmt;
+use std::sync::Arc;
 
-use crate::ids::{BrokerEpoch, NodeId};
+use bytes::Bytes;
+
+use super::znodes::{self, PartitionState, TopicAssignment};
+use crate::ids::{BrokerEpoch, LogId, NodeId, PartitionEpoch, TopicPartition};
+use crate::zookeeper::{Stat, Version, Zxid};
 
 /// An event of a broker in ZooKeeper mode.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -18,6 +23,66 @@ pub enum ZkModeEvent {
         broker_epoch: BrokerEpoch,
         error: Option<&'static str>,
     },
+    /// After an UpdateMetadata request, the broker's metadata cache has these partition epochs.
+    MetadataCached { partitions: Vec<(LogId, PartitionEpoch)> },
+    /// The broker confirms to the controller that it has deleted its replicas of these partitions.
+    ReplicasDeleted { partitions: Vec<TopicPartition> },
+    /// A ZooKeeper server reports a committed write. A transaction has at most one such write.
+    Committed { zxid: Zxid, write: ZnodeWrite },
+}
+
+/// A change of a znode that concerns the controller.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum ZnodeWrite {
+    /// `/controller_epoch` has this value.
+    ControllerEpoch(i32),
+    /// A partition's state znode has this version and content.
+    State { partition: TopicPartition, version: Version, state: PartitionState },
+    /// A topic's deletion marker was created or deleted.
+    DeletionMarker { topic: Arc<str>, exists: bool },
+    /// A topic's znode, which assigned these replicas, was deleted.
+    TopicRemoved { topic: Arc<str>, replicas: Vec<(TopicPartition, NodeId)> },
+}
+
+impl ZnodeWrite {
+    /// Describes the change of a znode, or returns `None` if it does not concern the controller.
+    pub fn of(path: &str, before: Option<&(Bytes, Stat)>, after: Option<&(Bytes, Stat)>) -> Option<Self> {
+        Some(match (&path.split('/').skip(1).collect::<Vec<_>>()[..], after) {
+            (["controller_epoch"], Some((data, _))) => Self::ControllerEpoch(znodes::decode(data)?),
+            (["brokers", "topics", topic, "partitions", number, "state"], Some((data, stat))) => {
+                Self::State {
+                    partition: TopicPartition::new(*topic, number.parse().ok()?),
+                    version: stat.version,
+                    state: znodes::decode(data)?,
+                }
+            }
+            (["admin", "delete_topics", topic], _) => {
+                Self::DeletionMarker { topic: (*topic).into(), exists: after.is_some() }
+            }
+            (["brokers", "topics", topic], None) => {
+                let assignment: TopicAssignment = znodes::decode(&before?.0)?;
+                let replicas = assignment.partitions.into_iter().flat_map(|(number, brokers)| {
+                    brokers.into_iter().map(move |broker| (TopicPartition::new(*topic, number), broker))
+                });
+                Self::TopicRemoved { topic: (*topic).into(), replicas: replicas.collect() }
+            }
+            _ => return None,
+        })
+    }
+}
+
+impl fmt::Display for ZnodeWrite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::ControllerEpoch(epoch) => write!(f, "controller epoch {epoch}"),
+            Self::State { partition, version, state } => {
+                write!(f, "version {version} of {partition} from controller epoch {}", state.controller_epoch)
+            }
+            Self::DeletionMarker { topic, exists: true } => write!(f, "the deletion marker of {topic}"),
+            Self::DeletionMarker { topic, .. } => write!(f, "the removal of the deletion marker of {topic}"),
+            Self::TopicRemoved { topic, .. } => write!(f, "the removal of topic {topic}"),
+        }
+    }
 }
 
 impl fmt::Display for ZkModeEvent {
@@ -26,6 +91,9 @@ impl fmt::Display for ZkModeEvent {
             Self::Registered { broker_epoch } => {
                 write!(f, "registers in ZooKeeper with broker epoch {broker_epoch}")
             }
+            Self::MetadataCached { partitions } => write!(f, "caches {} partition states", partitions.len()),
+            Self::ReplicasDeleted { partitions } => write!(f, "confirms the deletion of {partitions:?}"),
+            Self::Committed { zxid, write } => write!(f, "commits {write} at zxid {zxid:#x}"),
             Self::ControlRequest { api, controller, controller_epoch, error, .. } => {
                 let verb = if error.is_some() { "rejects" } else { "applies" };
                 write!(f, "{verb} {api} from controller {controller} (controller epoch {controller_epoch})")?;

@@ -29,7 +29,7 @@ pub use admin::AdminManager;
 pub use config_watcher::ConfigWatcher;
 pub use controller::ZkController;
 pub use entity::Entity;
-pub use events::ZkModeEvent;
+pub use events::{ZkModeEvent, ZnodeWrite};
 pub use handle::{Zk, ZkResult};
 pub use registration::{join_cluster, register};
 pub use session::{Session, SessionEvent};

@@ -19,6 +19,8 @@ const MAX_IN_FLIGHT: usize = 10;
 pub enum SessionEvent {
     /// A new session is established. It has no watches and no ephemeral znodes.
     Opened,
+    /// The connection is lost. The session may still be valid.
+    Disconnected,
     /// A server has reported that the session has expired. The next one is being opened.
     Expired,
     /// [`Session::close`] has finished.
@@ -81,7 +83,8 @@ impl Session {
                     self.zk.set_session(session);
                     return Some(SessionEvent::Opened);
                 }
-                ClientEvent::Connected(_) | ClientEvent::Disconnected => {}
+                ClientEvent::Connected(_) => {}
+                ClientEvent::Disconnected => return Some(SessionEvent::Disconnected),
                 ClientEvent::Expired | ClientEvent::Closed if self.is_closing => {
                     return Some(SessionEvent::Closed);
                 }

@@ -155,7 +155,7 @@ pub struct TopicAssignment {
 }
 
 /// A partition's leader and ISR.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct PartitionState {
     /// The leader, or [`NO_LEADER`].
     pub leader: NodeId,

@@ -18,6 +18,7 @@ const CHECK_MODULES: &[&str] = &[
     "quota",
     "stream",
     "transaction",
+    "zk_mode",
 ];
 
 /// Returns the files of the module at this path, which has no extension.

@@ -16,6 +16,7 @@
 //! | `leader/` | partition leadership, epochs and replica fetchers |
 //! | `quorum/` | the metadata quorum: votes, epochs, roles, commits |
 //! | `metadata.rs` | the metadata log and its snapshots |
+//! | `zk_mode/` | the controller and the brokers in ZooKeeper mode |
 //! | `producer/` | producer guarantees |
 //! | `quota.rs` | client quotas |
 //! | `consumer/` | the records and offsets that consumers receive |
@@ -109,6 +110,7 @@ mod suggestion;
 mod tolerated;
 mod transaction;
 mod witness;
+mod zk_mode;
 
 pub use catalogue::{CHECKS, CheckDefinition, CheckKind};
 pub use causes::{CAUSES, Cause, CauseRow, ExplainedExit};

@@ -130,7 +130,8 @@ impl Museum<'_> {
             result.directed_fails = self.is_as_expected(&origin)?;
             result.control_passes = self.is_as_expected(&select::load(&file.path, &control)?)?;
         }
-        if self.args.campaigns > 0 && !self.is_interrupted() {
+        // The scenarios of the campaigns use KRaft, where the defects of ZooKeeper mode have no effect.
+        if self.args.campaigns > 0 && !defect.id().starts_with('Z') && !self.is_interrupted() {
             self.run_campaigns(defect, &mut result)?;
         }
         Ok(result)

@@ -6,6 +6,7 @@ use broker::ids::{NodeId, TopicPartition};
 use broker::trace::{
     BatchSummary, Election, MemberSnapshot, MetadataEvent, Observation, PartitionSnapshot, QuorumRole,
 };
+use broker::zk::ZkModeEvent;
 use reports::model::Step;
 
 use crate::checks::record_name;
@@ -296,6 +297,9 @@ fn node(data: &Observation) -> (TraceLevel, String) {
             )
         }
         Observation::ZooKeeper(event) => (Info, event.to_string()),
+        Observation::ZkMode(event @ (ZkModeEvent::Committed { .. } | ZkModeEvent::MetadataCached { .. })) => {
+            (Debug, event.to_string())
+        }
         Observation::ZkMode(event) => (Info, event.to_string()),
         Observation::GroupDeleted { group } => (Info, format!("deletes group {group} and its offsets")),
         Observation::OffsetForgotten { group, partition } => {

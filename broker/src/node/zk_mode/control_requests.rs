@@ -7,18 +7,18 @@ use rand_chacha::ChaCha8Rng;
 
 use super::metadata_cache;
 use crate::config::Delay;
-use crate::ids::{BrokerEpoch, NodeId};
+use crate::ids::{BrokerEpoch, LogId, NodeId, TopicPartition};
 use crate::metadata::ResourceType;
 use crate::node::broker_role::BrokerRole;
 use crate::node::control_plane::Context;
-use crate::rpc::ReplyTo;
+use crate::rpc::{Outbox, ReplyTo};
 use crate::time::Instant;
 use crate::trace::Observation;
 use crate::wire::control::{
-    LeaderAndIsrRequest, LeaderAndIsrResponse, StopReplicaResponse, UpdateMetadataRequest,
-    UpdateMetadataResponse,
+    LeaderAndIsrRequest, LeaderAndIsrResponse, StopReplicaRequest, StopReplicaResponse,
+    UpdateMetadataRequest, UpdateMetadataResponse,
 };
-use crate::wire::{ErrorCode, Request, Response};
+use crate::wire::{ErrorCode, NO_ERROR, Request, Response};
 use crate::zk::{ConfigWatcher, Entity, ZkModeEvent};
 
 /// The sender and the addressee of a control request.
@@ -111,6 +111,7 @@ impl ControlRequests {
             Request::StopReplica(request) => {
                 broker.with_replica(cx.now, cx.disk, cx.out, |replica, scope| {
                     let response = replica.stop_replicas(request, scope);
+                    report_deletions(request, &response, scope.out);
                     scope.out.reply(to, response);
                 })
             }
@@ -175,6 +176,23 @@ fn topics_without_logs(request: &LeaderAndIsrRequest, broker: &BrokerRole) -> Ve
         .collect()
 }
 
+/// Emits the replicas whose deletion the response confirms.
+fn report_deletions(request: &StopReplicaRequest, response: &StopReplicaResponse, out: &mut Outbox) {
+    let mut partitions = Vec::new();
+    for topic in &request.topic_states {
+        let deleted = topic.partition_states.iter().filter(|state| state.delete_partition);
+        partitions.extend(
+            deleted.map(|state| TopicPartition::new(topic.topic_name.clone(), state.partition_index)),
+        );
+    }
+    for failed in response.partition_errors.iter().filter(|result| result.error_code != NO_ERROR) {
+        partitions.retain(|id| (&id.topic, id.partition) != (&failed.topic_name, failed.partition_index));
+    }
+    if !partitions.is_empty() {
+        out.emit(Observation::ZkMode(ZkModeEvent::ReplicasDeleted { partitions }));
+    }
+}
+
 fn update_metadata(
     request: &UpdateMetadataRequest,
     configs: &mut ConfigWatcher,
@@ -182,6 +200,14 @@ fn update_metadata(
     cx: &mut Context<'_>,
 ) {
     let mut delta = metadata_cache::update(&mut broker.image, request);
+    let partitions = request.topic_states.iter().flat_map(|topic| {
+        topic.partition_states.iter().filter_map(|state| {
+            let cached = broker.image.partition(&topic.topic_id, state.partition_index)?;
+            let partition = TopicPartition::new(topic.topic_name.clone(), state.partition_index);
+            Some((LogId { partition, topic_id: topic.topic_id }, cached.partition_epoch))
+        })
+    });
+    cx.out.emit(Observation::ZkMode(ZkModeEvent::MetadataCached { partitions: partitions.collect() }));
     delta.changed_configs.iter().for_each(|topic| configs.load(config_of(topic)));
     broker.topics_changed(&delta, cx.now, cx.disk, cx.out);
     // Only StopReplica deletes logs.

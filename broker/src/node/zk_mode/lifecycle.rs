@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use super::controlled_shutdown::ControlledShutdown;
 use crate::config::NodeConfig;
+use crate::defects::Defect;
 use crate::ids::{BrokerEpoch, NodeId};
 use crate::io::{ExitReason, Listener};
 use crate::node::SHUTTING_DOWN;
@@ -144,7 +145,10 @@ impl Lifecycle {
     }
 
     fn on_registered(&mut self, epoch: BrokerEpoch, broker: &mut BrokerRole, cx: &mut Context<'_>) {
-        (self.registered_in, broker.broker_epoch) = (self.zk.session(), epoch);
+        if !cx.config.defects.has(Defect::OldEphemeralBlocksRegistration) {
+            self.registered_in = self.zk.session();
+        }
+        broker.broker_epoch = epoch;
         broker.replica.set_broker_epoch(epoch);
         cx.out.emit(Observation::ZkMode(ZkModeEvent::Registered { broker_epoch: epoch }));
         if let State::Registering = self.state {

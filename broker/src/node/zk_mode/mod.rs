@@ -77,6 +77,7 @@ impl ZooKeeperPlane {
     fn handle_session_event(&mut self, event: SessionEvent, out: &mut Outbox) {
         match event {
             SessionEvent::Opened => self.configs.load_all(),
+            SessionEvent::Disconnected => self.controller.on_disconnected(out),
             SessionEvent::Expired => {
                 self.controller.on_session_expired(out);
                 self.lifecycle.on_session_expired();

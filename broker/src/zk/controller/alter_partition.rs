@@ -3,9 +3,11 @@
 
 use super::context::Leadership;
 use super::event::{Handled, Output};
+use super::store::Written;
 use super::term::Term;
 use crate::collections::{VecMap, sort_by_key};
 use crate::controller::alter_partition::proposed_isr;
+use crate::defects::Defect;
 use crate::ids::{NodeId, TopicPartition};
 use crate::wire::ErrorCode;
 use crate::wire::messages::alter_partition_request::PartitionData;
@@ -41,9 +43,12 @@ impl Term {
                 errors.insert(id, error.unwrap_or_else(Some));
             }
         }
-        let written = self.write_states(changes).await?;
-        errors.extend(written.done.into_iter().map(|id| (id, None)));
-        errors.extend(written.conflicts.into_iter().map(|id| (id, Some(ErrorCode::InvalidUpdateVersion))));
+        let Written { mut done, conflicts } = self.write_states(changes).await?;
+        if !self.host.defects.has(Defect::ResentIsrWriteRejected) {
+            done.extend(self.adopt_own_writes(&conflicts).await?);
+        }
+        errors.extend(conflicts.into_iter().map(|id| (id, Some(ErrorCode::InvalidUpdateVersion))));
+        errors.extend(done.into_iter().map(|id| (id, None)));
         let ids: Vec<TopicPartition> = errors.keys().cloned().collect();
         self.send_metadata(&self.context.broker_ids(), &ids);
         self.host.output(Output::Reply(self.alter_partition_response(request, &errors).into()));
@@ -67,11 +72,13 @@ impl Term {
         let place = |member: &NodeId| current.state.isr.iter().position(|old| old == member);
         sort_by_key(&mut proposed.state.isr, |member| place(member).unwrap_or(usize::MAX));
         let (new, old) = (&proposed.state, &current.state);
-        if proposed.partition_epoch > current.partition_epoch || new.leader_epoch > old.leader_epoch {
+        let is_ahead =
+            proposed.partition_epoch > current.partition_epoch || new.leader_epoch > old.leader_epoch;
+        if is_ahead && !self.host.defects.has(Defect::StaleControllerFencesLeader) {
             // The leader has a later state than this controller, so there is a later controller.
             return Err(ErrorCode::NotController);
         }
-        if new.leader_epoch < old.leader_epoch {
+        if new.leader_epoch != old.leader_epoch {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         if (new.leader, &new.isr, new.leader_recovery_state)
@@ -79,7 +86,7 @@ impl Term {
         {
             return Ok(None);
         }
-        if proposed.partition_epoch < current.partition_epoch {
+        if proposed.partition_epoch != current.partition_epoch {
             return Err(ErrorCode::InvalidUpdateVersion);
         }
         if new.leader_recovery_state != 0 && (new.isr.len() > 1 || old.leader_recovery_state == 0) {

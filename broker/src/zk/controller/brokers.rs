@@ -9,6 +9,7 @@ use super::replica_machine::ReplicaState;
 use super::term::Term;
 use crate::collections::VecMap;
 use crate::controller::PRODUCER_ID_BLOCK;
+use crate::defects::Defect;
 use crate::ids::{NodeId, TopicPartition};
 use crate::io::Listener;
 use crate::wire::control::{
@@ -28,8 +29,12 @@ impl Term {
             self.context.brokers.keys().copied().filter(|id| !current.contains_key(id)).collect();
         let (mut new, mut bounced) = (VecMap::new(), VecMap::new());
         for (id, broker) in current {
-            let changed = match self.context.brokers.get(&id) {
+            let changed = match self.context.brokers.get_mut(&id) {
                 None => &mut new,
+                Some(cached) if self.host.defects.has(Defect::BouncedBrokerUnnoticed) => {
+                    cached.epoch = broker.epoch;
+                    continue;
+                }
                 Some(cached) if broker.epoch > cached.epoch => &mut bounced,
                 Some(_) => continue,
             };

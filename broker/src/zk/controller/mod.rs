@@ -40,6 +40,8 @@ mod reassignment;
 mod replica_machine;
 mod store;
 mod term;
+#[cfg(test)]
+mod tests;
 mod topics;
 mod zk_controller;
 

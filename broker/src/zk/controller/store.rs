@@ -14,6 +14,7 @@ use super::context::Leadership;
 use super::event::{Abort, Handled};
 use super::term::Term;
 use crate::collections::VecMap;
+use crate::defects::Defect;
 use crate::ids::{NodeId, TopicPartition};
 use crate::zk::ZkResult;
 use crate::zk::znodes::{self, BrokerInfo};
@@ -95,7 +96,11 @@ impl Term {
 
     /// Applies each operation in its own fenced transaction, without waiting in between.
     async fn write_all(&self, ops: Vec<Op>) -> Handled<Vec<ZkResult<OpResult>>> {
-        let requests = ops.into_iter().map(|op| self.fence.guard(op)).collect();
+        let version = match self.host.defects.has(Defect::UnfencedControllerWrites) {
+            true => ANY_VERSION,
+            false => self.fence.version,
+        };
+        let requests = ops.into_iter().map(|op| Fence { version, ..self.fence }.guard(op)).collect();
         let results = self.host.zk.call_all(requests).await.into_iter().map(|response| match response? {
             Response::Multi(Ok(mut results)) => Ok(results.pop().ok_or(KeeperError::BadArguments)),
             Response::Multi(Err((0, KeeperError::BadVersion))) => Err(Abort::Moved),
@@ -131,6 +136,24 @@ impl Term {
         Ok(written)
     }
 
+    /// Caches the states of partitions whose write has failed, if this controller has written them last. That
+    /// write had been applied, and was sent again because its response was lost. Returns those partitions.
+    ///
+    /// Differs from Kafka: Kafka treats such a write as failed. A new partition then has no leader until the
+    /// next controller is elected, and an ISR change stays pending until the next leader epoch.
+    pub(super) async fn adopt_own_writes(&mut self, ids: &[TopicPartition]) -> Handled<Vec<TopicPartition>> {
+        let mut adopted = Vec::new();
+        for (id, leadership) in self.read_states(ids).await? {
+            let expected = self.context.leadership(&id).map_or(0, |it| it.partition_epoch.wrapping_add(1));
+            if (leadership.state.controller_epoch, leadership.partition_epoch) == (self.fence.epoch, expected)
+            {
+                self.context.update(&id, |it| it.leadership = Some(leadership));
+                adopted.push(id);
+            }
+        }
+        Ok(adopted)
+    }
+
     /// Creates state znodes and their ancestors, and returns the partitions for which that has succeeded.
     pub(super) async fn create_states(&mut self, states: States) -> Handled<Vec<TopicPartition>> {
         let create = |path, data| Op::Create { path, data, mode: CreateMode::Persistent };
@@ -144,13 +167,16 @@ impl Term {
             states.iter().map(|(id, it)| create(znodes::partition_state(id), znodes::encode(&it.state)));
         let ops = ops.collect();
         let results = self.write_all(ops).await?;
-        let mut created = Vec::new();
+        let (mut created, mut failed) = (Vec::new(), Vec::new());
         for ((id, leadership), result) in states.into_iter().zip(results) {
             if result.is_ok() {
                 self.context.update(&id, |it| it.leadership = Some(leadership));
                 created.push(id);
+            } else {
+                failed.push(id);
             }
         }
+        created.extend(self.adopt_own_writes(&failed).await?);
         Ok(created)
     }
 

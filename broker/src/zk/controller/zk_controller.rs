@@ -10,6 +10,7 @@ use super::leaders::unclean_override;
 use crate::collections::VecSet;
 use crate::config::NodeConfig;
 use crate::controller::not_controller::not_controller;
+use crate::defects::Defect;
 use crate::ids::NodeId;
 use crate::io::Address;
 use crate::metadata::{MetadataImage, ResourceType};
@@ -42,6 +43,8 @@ pub struct ZkController {
     rebalance_at: Option<Instant>,
     /// The topics whose own config enables unclean elections.
     unclean_topics: VecSet<Arc<str>>,
+    /// Whether the controller continues in a new session without an election (only with the known bug Z04).
+    skips_election: bool,
     is_shut_down: bool,
 }
 
@@ -66,6 +69,7 @@ impl ZkController {
             channels: BrokerChannels::new(config.broker.request_timeout),
             rebalance_at: None,
             unclean_topics: VecSet::new(),
+            skips_election: false,
             is_shut_down: false,
             host,
         }
@@ -73,11 +77,27 @@ impl ZkController {
 
     /// Watches `/controller` and runs for election. Call it after every registration of the broker.
     pub fn on_registered(&mut self) {
-        self.enqueue(Event::Reelect);
+        if !std::mem::take(&mut self.skips_election) {
+            self.enqueue(Event::Reelect);
+        }
     }
 
     /// Abandons the current event and all queued ones, and resigns. Their requests get NOT_CONTROLLER.
     pub fn on_session_expired(&mut self, out: &mut Outbox) {
+        self.skips_election = self.is_active() && self.host.defects.has(Defect::ControllerOutlivesSession);
+        if !self.skips_election {
+            self.abandon_events(out);
+        }
+    }
+
+    /// Handles a lost connection to ZooKeeper. The controller stays active, because its session may be valid.
+    pub fn on_disconnected(&mut self, out: &mut Outbox) {
+        if self.is_active() && self.host.defects.has(Defect::ResignedControllerKeepsZnode) {
+            self.abandon_events(out);
+        }
+    }
+
+    fn abandon_events(&mut self, out: &mut Outbox) {
         self.task = Task::default();
         self.idle = Some(Candidate::new(self.host.clone()));
         let queued = self.queue.drain(..).filter_map(|(_, waiting)| waiting);
@@ -188,7 +208,7 @@ impl ZkController {
 
     /// Resigns and stops for good. `/controller` stays until the broker's session ends.
     pub fn shut_down(&mut self, out: &mut Outbox) {
-        self.on_session_expired(out);
+        self.abandon_events(out);
         self.is_shut_down = true;
     }
 

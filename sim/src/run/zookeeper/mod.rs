@@ -6,6 +6,7 @@ use broker::config::BrokerConfig;
 use broker::io::{Address, Disk, Effects, Input, Listener};
 use broker::time::Instant;
 use broker::trace::Observation;
+use broker::zk::{ZkModeEvent, ZnodeWrite};
 use broker::zookeeper::Zxid;
 use zookeeper::{Change, DataTree, Server, ServerConfig};
 
@@ -31,6 +32,10 @@ impl Program for ServerProgram {
             for (record, offset) in records.zip(first_offset_of(zxid)..) {
                 out.observe(Observation::MetadataCommitted { offset, record });
             }
+            let writes = changes
+                .iter()
+                .filter_map(|it| ZnodeWrite::of(&it.path, it.before.as_ref(), it.after.as_ref()));
+            writes.for_each(|write| out.observe(Observation::ZkMode(ZkModeEvent::Committed { zxid, write })));
         });
         let server = Server::boot(
             self.config.clone(),
