@@ -232,6 +232,8 @@ defects! {
         "a log is not synced when it reaches flush.messages unsynced records";
     ReplicationThrottleIgnored = "C20", "replication-throttle-ignored",
         "a broker does not delay an out-of-sync follower although its replication throttle is exceeded (KIP-73)";
+    ZooKeeperAckBeforeSync = "C21", "zookeeper-ack-before-sync",
+        "a ZooKeeper server acknowledges a transaction before it has synced its log";
 }
 
 impl Defect {

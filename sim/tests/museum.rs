@@ -225,6 +225,7 @@ const NEED_NO_FAULT: &[&str] = &[
     "deployments/shutdown-flushes@no-flush",
     "museum/C12-controller-ignores-min-isr",
     "museum/C19-flush-messages-ignored",
+    "museum/C21-zookeeper-ack-before-sync",
     "museum/K01-vote-not-durable",
     "museum/K06-no-pre-vote",
     "museum/K07-fixed-election-timeout",

@@ -27,26 +27,26 @@ pub enum SyncMode {
     Snap(Zxid),
 }
 
-/// An event of a ZooKeeper server or client. A leader that replays its log repeats the events of old
-/// transactions. A `clock` is the leader's own, which a fault may have skewed.
+/// An event of a ZooKeeper server or client. A transaction's effects follow its `Applied`, also when a leader
+/// replays its log. A `clock` is the leader's own, which a fault may have skewed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum ZooKeeperEvent {
     /// A server has a new role in this epoch. `leader` is a server id.
     RoleChanged { role: ServerRole, epoch: i64, leader: Option<u32>, last_zxid: Zxid },
     /// A starting server has found a history up to this transaction on its disk.
     Recovered { last_zxid: Zxid },
-    /// A follower whose history ended at `from` has adopted the leader's, which ends at `to`.
-    HistoryAdopted { mode: SyncMode, from: Zxid, to: Zxid },
+    /// A follower whose history ended at `from` has adopted that of the leader of `epoch`, up to `to`.
+    HistoryAdopted { epoch: i64, mode: SyncMode, from: Zxid, to: Zxid },
     /// A server's history is durable up to this transaction.
     LogSynced { zxid: Zxid },
     /// A server has applied a committed transaction after `previous`. `digest` covers all up to this one.
     Applied { zxid: Zxid, previous: Zxid, digest: u32 },
     /// The leader has applied the start of a session.
-    SessionOpened { zxid: Zxid, session: SessionId, timeout: Duration },
+    SessionOpened { session: SessionId, timeout: Duration },
     /// The leader has applied the end of a session, which has deleted these znodes.
-    SessionClosed { zxid: Zxid, session: SessionId, deleted: Box<[String]> },
+    SessionClosed { session: SessionId, deleted: Box<[String]> },
     /// The leader has applied a request that creates an ephemeral znode for `owner`, or deletes one.
-    EphemeralChanged { zxid: Zxid, path: Box<str>, owner: Option<SessionId> },
+    EphemeralChanged { path: Box<str>, owner: Option<SessionId> },
     /// The leader has moved a session's expiry to a later tick.
     SessionRenewed { session: SessionId, clock: Instant },
     /// The leader proposes to end a session, after its timeout or because a fault forces it to.
@@ -72,7 +72,7 @@ impl fmt::Display for ZooKeeperEvent {
             }
             Self::RoleChanged { last_zxid, .. } => write!(f, "looks for a leader, at zxid {last_zxid:#x}"),
             Self::Recovered { last_zxid } => write!(f, "recovers its log up to zxid {last_zxid:#x}"),
-            Self::HistoryAdopted { mode, from, to } => {
+            Self::HistoryAdopted { mode, from, to, .. } => {
                 write!(f, "synchronizes with the leader from zxid {from:#x} to {to:#x}")?;
                 match mode {
                     SyncMode::Diff => write!(f, " (DIFF)"),
@@ -82,13 +82,13 @@ impl fmt::Display for ZooKeeperEvent {
             }
             Self::LogSynced { zxid } => write!(f, "has synced its log up to zxid {zxid:#x}"),
             Self::Applied { zxid, .. } => write!(f, "applies zxid {zxid:#x}"),
-            Self::SessionOpened { session, timeout, .. } => {
+            Self::SessionOpened { session, timeout } => {
                 write!(f, "opens session {session:#x} with a timeout of {} ms", timeout.as_millis())
             }
-            Self::SessionClosed { session, deleted, .. } => {
+            Self::SessionClosed { session, deleted } => {
                 write!(f, "closes session {session:#x} and deletes [{}]", deleted.join(", "))
             }
-            Self::EphemeralChanged { path, owner: Some(owner), .. } => {
+            Self::EphemeralChanged { path, owner: Some(owner) } => {
                 write!(f, "creates the ephemeral znode {path} for session {owner:#x}")
             }
             Self::EphemeralChanged { path, .. } => write!(f, "deletes the ephemeral znode {path}"),

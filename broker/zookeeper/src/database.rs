@@ -6,6 +6,7 @@
 
 use std::collections::VecDeque;
 
+use broker::defects::Defect;
 use broker::io::{Disk, DiskError, Effects};
 use broker::time::Duration;
 use broker::zookeeper::jute::{Jute, get};
@@ -14,16 +15,16 @@ use broker::zookeeper::{SyncMode, ZooKeeperEvent, Zxid};
 
 use crate::clients::Clients;
 use crate::context::{Context, Stop};
-use crate::message::{Action, Base, Message, Position, Txn, epoch_of};
+use crate::message::{Action, Base, Epoch, Message, Position, Txn, epoch_of};
 use crate::storage::{BootError, Storage};
 use crate::tree::{Change, DataTree};
 
 /// The number of applied transactions that are kept for followers (`zookeeper.commitLogCount`).
 const COMMIT_LOG_COUNT: u32 = 500;
 
-/// A function that is called in zxid order for each transaction that a server applies, with the tree after it.
-/// The leader reports a transaction before any client can see it. Other servers report it again, as does a
-/// server that replays its log after a restart.
+/// A function that is called in zxid order for each transaction that a server applies, with the tree after
+/// it. The leader reports a transaction before any client can see it. Other servers report it again, as does
+/// a server that replays its log after a restart.
 pub type CommitListener = Box<dyn FnMut(Zxid, &[Change], &DataTree, &mut Effects) + Send>;
 
 pub(crate) struct Database {
@@ -57,8 +58,9 @@ impl Database {
     }
 
     /// Returns the last transaction that this server may acknowledge.
-    pub fn acknowledged_zxid(&self, _ctx: &Context) -> Zxid {
-        self.storage.durable_zxid
+    pub fn acknowledged_zxid(&self, ctx: &Context) -> Zxid {
+        let is_early = ctx.config.defects.has(Defect::ZooKeeperAckBeforeSync);
+        if is_early { self.storage.last_zxid } else { self.storage.durable_zxid }
     }
 
     pub fn append(&mut self, ctx: &mut Context, txn: Txn) -> Result<(), DiskError> {
@@ -111,7 +113,7 @@ impl Database {
     }
 
     /// Replaces this history by the leader's.
-    pub fn adopt(&mut self, ctx: &mut Context, base: Base, txns: Vec<Txn>) -> Result<(), Stop> {
+    pub fn adopt(&mut self, ctx: &mut Context, epoch: Epoch, base: Base, txns: Vec<Txn>) -> Result<(), Stop> {
         let from = self.storage.last_zxid;
         let mode = match base {
             Base::Diff => SyncMode::Diff,
@@ -133,22 +135,22 @@ impl Database {
             self.proposed.extend(txns);
             self.snapshot(ctx)?;
         }
-        ctx.observe(ZooKeeperEvent::HistoryAdopted { mode, from, to: self.storage.last_zxid });
+        ctx.observe(ZooKeeperEvent::HistoryAdopted { epoch, mode, from, to: self.storage.last_zxid });
         Ok(())
     }
 }
 
 /// Emits the events for a transaction's effects on sessions and ephemeral znodes.
 fn report_sessions(ctx: &mut Context, txn: &Txn, changes: &[Change]) {
-    let Txn { zxid, session, .. } = *txn;
+    let session = txn.session;
     match txn.action {
         Action::OpenSession { timeout_ms } => {
             let timeout = Duration::from_millis(timeout_ms.max(0) as u64);
-            ctx.observe(ZooKeeperEvent::SessionOpened { zxid, session, timeout });
+            ctx.observe(ZooKeeperEvent::SessionOpened { session, timeout });
         }
         Action::Execute { packet: Packet::CloseSession } => {
             let deleted = changes.iter().map(|change| change.path.clone()).collect();
-            ctx.observe(ZooKeeperEvent::SessionClosed { zxid, session, deleted });
+            ctx.observe(ZooKeeperEvent::SessionClosed { session, deleted });
         }
         _ => {
             for Change { path, before, after } in changes {
@@ -156,7 +158,7 @@ fn report_sessions(ctx: &mut Context, txn: &Txn, changes: &[Change]) {
                     && stat.ephemeral_owner != 0
                 {
                     let owner = after.is_some().then_some(stat.ephemeral_owner);
-                    ctx.observe(ZooKeeperEvent::EphemeralChanged { zxid, path: path.as_str().into(), owner });
+                    ctx.observe(ZooKeeperEvent::EphemeralChanged { path: path.as_str().into(), owner });
                 }
             }
         }

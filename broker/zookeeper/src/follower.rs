@@ -112,7 +112,7 @@ impl Follower {
                 self.accept(ctx, db, epoch)?
             }
             Message::NewLeader { base, txns } if self.phase == Phase::AwaitingHistory => {
-                db.adopt(ctx, base, txns)?;
+                db.adopt(ctx, self.epoch, base, txns)?;
                 self.phase = Phase::PersistingHistory(db.storage.mark(ctx.disk));
             }
             Message::Proposal { txn } if self.phase > Phase::AwaitingHistory => db.append(ctx, txn)?,

@@ -188,7 +188,8 @@ impl Leader {
         Ok(())
     }
 
-    /// Counts a follower towards the quorum, unless it may have committed transactions that this server lacks.
+    /// Counts a follower towards the quorum, unless it may have committed transactions that this server
+    /// lacks.
     fn count_epoch_ack(&mut self, ctx: &mut Context, own: Position, id: u32, follower: Position) {
         if (follower.current_epoch, follower.last_zxid) > (own.current_epoch, own.last_zxid) {
             self.disconnect(ctx, |learner| learner.id == id);
@@ -197,7 +198,8 @@ impl Leader {
         }
     }
 
-    /// Handles a message on behalf of the clients of the server `from`, which may be this one. Returns the reply.
+    /// Handles a message on behalf of the clients of the server `from`, which may be this one. Returns the
+    /// reply.
     pub fn on_request(
         &mut self,
         ctx: &mut Context,

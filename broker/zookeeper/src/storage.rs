@@ -1,8 +1,8 @@
 //! A server's files: a snapshot, the log of later transactions, and two epochs. Source: `FileTxnSnapLog`.
 //!
-//! Differs from ZooKeeper: there is one snapshot, which is replaced atomically. It holds only committed state,
-//! followed by the transactions that were logged but not applied, and names the log that continues it. A log
-//! is truncated by taking a snapshot.
+//! Differs from ZooKeeper: there is one snapshot, which is replaced atomically. It holds only committed
+//! state, followed by the transactions that were logged but not applied, and names the log that continues it.
+//! A log is truncated by taking a snapshot.
 
 use std::collections::VecDeque;
 

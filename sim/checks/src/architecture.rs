@@ -19,6 +19,7 @@ const CHECK_MODULES: &[&str] = &[
     "stream",
     "transaction",
     "zk_mode",
+    "zookeeper",
 ];
 
 /// Returns the files of the module at this path, which has no extension.

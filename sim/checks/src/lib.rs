@@ -15,6 +15,7 @@
 //! | `isr/` | ISR membership, leader eligibility and the high watermark |
 //! | `leader/` | partition leadership, epochs and replica fetchers |
 //! | `quorum/` | the metadata quorum: votes, epochs, roles, commits |
+//! | `zookeeper/` | the ZooKeeper ensemble: elections, commits, sessions |
 //! | `metadata.rs` | the metadata log and its snapshots |
 //! | `zk_mode/` | the controller and the brokers in ZooKeeper mode |
 //! | `producer/` | producer guarantees |
@@ -111,6 +112,7 @@ mod tolerated;
 mod transaction;
 mod witness;
 mod zk_mode;
+mod zookeeper;
 
 pub use catalogue::{CHECKS, CheckDefinition, CheckKind};
 pub use causes::{CAUSES, Cause, CauseRow, ExplainedExit};

@@ -1,8 +1,9 @@
 //! The table of all checks, with the name, property and source of each. To add a check, define its type in
-//! the module for its subject and add a row to `clients.rs`, `cluster.rs`, `zk_mode.rs` or `recovery.rs`.
+//! the module for its subject and add a row to one of the files of this directory.
 
 mod clients;
 mod cluster;
+mod ensemble;
 mod recovery;
 mod zk_mode;
 
@@ -66,4 +67,4 @@ fn always(_config: &CheckerConfig) -> bool {
 
 /// Every check, in the order of the report.
 pub static CHECKS: LazyLock<Vec<CheckDefinition>> =
-    LazyLock::new(|| [clients::ROWS, cluster::ROWS, zk_mode::ROWS, recovery::ROWS].concat());
+    LazyLock::new(|| [clients::ROWS, cluster::ROWS, ensemble::ROWS, zk_mode::ROWS, recovery::ROWS].concat());

@@ -2,6 +2,7 @@
 
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TruncationReason};
+use broker::zookeeper::ZooKeeperEvent;
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::Plan;
 
@@ -92,6 +93,9 @@ impl StepFormatter<'_> {
             }
             Observation::VoteGranted { epoch, candidate } => {
                 Some((format!("votes for {}", self.node(*candidate)), *epoch))
+            }
+            Observation::ZooKeeper(event @ ZooKeeperEvent::RoleChanged { epoch, .. }) => {
+                Some((event.to_string(), *epoch as LeaderEpoch))
             }
             _ => None,
         }

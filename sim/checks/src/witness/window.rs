@@ -2,6 +2,7 @@
 
 use broker::ids::{Offset, TopicPartition};
 use broker::trace::{AppendRole, Observation};
+use broker::zookeeper::ZooKeeperEvent;
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent};
@@ -125,7 +126,9 @@ fn is_quorum(event: &TraceEvent) -> bool {
         EventData::Node(Observation::QuorumRoleChanged { role, .. }) => {
             matches!(role, Leader | Candidate | Resigned)
         }
-        EventData::Node(Observation::VoteGranted { .. }) => true,
+        EventData::Node(
+            Observation::VoteGranted { .. } | Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { .. }),
+        ) => true,
         _ => false,
     }
 }

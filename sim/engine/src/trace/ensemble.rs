@@ -25,7 +25,11 @@ pub struct Ensemble {
     committed: Zxid,
     /// The newest epoch that has had a leader since a disk was last replaced.
     newest_epoch: i64,
-    /// The servers that have not synchronized with a leader since their disks were replaced.
+    /// The highest epoch that has ever had a leader, and whether it has had two.
+    highest_epoch: (i64, bool),
+    /// The servers that have not synchronized with the only leader of the highest epoch since their disks
+    /// were replaced. Such a server has forgotten the epochs that it accepted, and can form a quorum in an
+    /// older one.
     emptied: VecSet<HostId>,
     has_lost_commits: bool,
 }
@@ -45,7 +49,10 @@ impl Ensemble {
                     self.newest_epoch = *epoch;
                     self.has_lost_commits |= *last_zxid < self.committed;
                 }
-                if !self.has_lost_commits {
+                if *role == ServerRole::Leading && *epoch >= self.highest_epoch.0 {
+                    self.highest_epoch = (*epoch, *epoch == self.highest_epoch.0 && *epoch > 0);
+                }
+                if !self.has_lost_commits && self.highest_epoch == (*epoch, false) {
                     self.emptied.remove(&host);
                 }
             }
@@ -68,12 +75,18 @@ impl Ensemble {
         }
     }
 
+    /// Returns the last transaction that any server has applied.
+    pub fn committed(&self) -> Zxid {
+        self.committed
+    }
+
     /// Returns whether a server has become the leader without a transaction that was committed.
     pub fn has_lost_commits(&self) -> bool {
         self.has_lost_commits
     }
 
-    /// Returns whether a server has not synchronized with a leader since its disk was replaced or restored.
+    /// Returns whether a server has not synchronized with the latest leader since its disk was replaced or
+    /// restored.
     pub fn is_emptied(&self, host: HostId) -> bool {
         self.emptied.contains(&host)
     }
