@@ -17,6 +17,9 @@ pub const SESSION_TIMEOUT: Duration = Duration::from_secs(18);
 /// One end of a connection: a host, its incarnation and its id for the connection.
 type End = (usize, u32, ConnectionId);
 
+/// An input in flight from one end to the other.
+type Segment = (End, End, Input);
+
 enum Event {
     /// The oldest input in flight from the first host to the second arrives.
     Arrival(usize, usize),
@@ -48,7 +51,7 @@ pub struct World {
     pub blocked: Vec<(usize, usize)>,
     pub trace: Vec<(Instant, usize, ZooKeeperEvent)>,
     events: BTreeMap<(Instant, u64), Event>,
-    in_flight: BTreeMap<(usize, usize), VecDeque<(End, End, Input)>>,
+    in_flight: BTreeMap<(usize, usize), VecDeque<Segment>>,
     /// The other end of every open end.
     ends: BTreeMap<End, End>,
     counter: u64,

@@ -147,16 +147,20 @@ pub(crate) struct CommitDurable {
 
 impl Property for CommitDurable {
     fn compare(&mut self, _host: HostId, event: &ZooKeeperEvent, model: &Model) -> Option<Comparison> {
-        let ZooKeeperEvent::RoleChanged { role: ServerRole::Leading, last_zxid, .. } = *event else {
-            return None;
-        };
         let ensemble = model.cluster().ensemble();
+        let problem = match *event {
+            ZooKeeperEvent::RoleChanged { role: ServerRole::Leading, last_zxid, .. } => {
+                let committed = ensemble.committed();
+                format!("leads with a history up to zxid {last_zxid:#x}, but {committed:#x} is committed")
+            }
+            ZooKeeperEvent::ClientRefused { seen, zxid, .. } => {
+                format!("is at zxid {zxid:#x} under the latest leader, but a client has seen {seen:#x}")
+            }
+            _ => return None,
+        };
         if !ensemble.has_lost_commits() {
             return Some(Holds);
         }
-        let committed = ensemble.committed();
-        let problem =
-            format!("leads with a history up to zxid {last_zxid:#x}, but {committed:#x} is committed");
         (!std::mem::replace(&mut self.is_reported, true)).then_some(Lost(problem))
     }
 }

@@ -19,7 +19,7 @@ use engine::trace::{EventData, TraceEvent};
 pub(crate) use self::broadcast::{CommitDurable, CommitOnQuorum, ElectionSafety, HistoriesAgree};
 pub(crate) use self::sessions::{EphemeralsLegal, ExpiryLegal};
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
+use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 /// The result of comparing one event with a property. A problem is described after the name of the server.
 pub(crate) enum Comparison {
@@ -39,17 +39,13 @@ pub(crate) trait Property: Default + Send {
     fn compare(&mut self, host: HostId, event: &ZooKeeperEvent, model: &Model) -> Option<Comparison>;
 }
 
-/// The check of a [`Property`]. It subscribes to nothing in a cluster with KRaft.
+/// The check of a [`Property`].
 #[derive(Default)]
-pub(crate) struct EnsembleCheck<P>(Option<P>);
+pub(crate) struct EnsembleCheck<P>(P);
 
 impl<P: Property> Check for EnsembleCheck<P> {
-    fn new(config: &CheckerConfig) -> Self {
-        EnsembleCheck(config.is_zookeeper_mode().then(P::default))
-    }
-
     fn interest(&self) -> Interest {
-        if self.0.is_some() { Interest::OTHER_NODE } else { Interest::NOTHING }
+        Interest::OTHER_NODE
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
@@ -57,7 +53,7 @@ impl<P: Property> Check for EnsembleCheck<P> {
             return;
         };
         let summary = |problem| format!("{} {problem}", model.name(host));
-        match self.0.as_mut().and_then(|property| property.compare(host, data, model)) {
+        match self.0.compare(host, data, model) {
             None => return,
             Some(Comparison::Skipped(reason)) => return findings.skip(1, reason),
             Some(Comparison::Holds) => {}

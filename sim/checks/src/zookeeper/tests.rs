@@ -115,6 +115,20 @@ fn a_lost_disk_explains_a_loss_until_its_server_has_followed_in_the_highest_epoc
 }
 
 #[test]
+fn an_empty_epoch_is_lost_only_if_a_client_has_seen_it() {
+    let check = |mode, seen| {
+        let mut trace = trace(&[(1, leads(3))]);
+        trace.crash(first_server(), mode);
+        add(&mut trace, &[(2, leads(2)), (2, ClientRefused { session: 7, seen, zxid: 2 << 32 })]);
+        trace.outcome("zookeeper-commit-durable")
+    };
+    assert_eq!(check(CrashMode::Wipe, 3 << 32), CheckResult::PermittedLoss);
+    assert_eq!(check(CrashMode::Wipe, (2 << 32) + 1), Held);
+    assert_eq!(check(CrashMode::Power, 3 << 32), Held);
+    assert_eq!(check(CrashMode::Power, 4 << 32), Violated);
+}
+
+#[test]
 fn the_end_of_a_session_deletes_exactly_its_ephemerals() {
     let changed = |path: &str, owner| (0, EphemeralChanged { path: path.into(), owner });
     let closed = |paths: &[&str]| {

@@ -57,6 +57,10 @@ impl Ensemble {
                 }
             }
             ZooKeeperEvent::Applied { zxid, .. } => self.committed = self.committed.max(*zxid),
+            // The start of an epoch is a zxid that clients see, so even the loss of an empty epoch matters.
+            ZooKeeperEvent::ClientRefused { seen, .. } => {
+                self.has_lost_commits |= self.newest_epoch > 0 && seen >> 32 > self.newest_epoch;
+            }
             ZooKeeperEvent::Connected { session, .. } => _ = self.sessions.insert(host, *session),
             ZooKeeperEvent::ExpiryNoticed { .. } => _ = self.sessions.remove(&host),
             _ => {}
@@ -80,7 +84,8 @@ impl Ensemble {
         self.committed
     }
 
-    /// Returns whether a server has become the leader without a transaction that was committed.
+    /// Returns whether a server has become the leader without a transaction that was committed, or in an older
+    /// epoch than a client has seen.
     pub fn has_lost_commits(&self) -> bool {
         self.has_lost_commits
     }
