@@ -84,8 +84,8 @@ impl Ensemble {
         self.committed
     }
 
-    /// Returns whether a server has become the leader without a transaction that was committed, or in an older
-    /// epoch than a client has seen.
+    /// Returns whether a server has become the leader without a transaction that was committed, or in an
+    /// older epoch than a client has seen.
     pub fn has_lost_commits(&self) -> bool {
         self.has_lost_commits
     }
