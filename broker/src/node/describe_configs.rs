@@ -5,6 +5,7 @@ use super::api::text;
 use crate::config::{ConfigDef, NodeConfig};
 use crate::ids::topic_name_error;
 use crate::metadata::{ConfigLayers, ConfigSource, EffectiveConfig, MetadataImage, ResourceType};
+use crate::release::Release;
 use crate::wire::ErrorCode;
 use crate::wire::messages::describe_configs_request::DescribeConfigsResource;
 use crate::wire::messages::describe_configs_response::{
@@ -90,6 +91,9 @@ fn describe(
             known.map(|one| entry(one.name, Some(one), layers.resolve(resource, one, own))).collect(),
         ),
     };
+    if source == ConfigSource::Broker && !config.zookeeper.is_empty() {
+        all.extend(zookeeper_entries(config));
+    }
     for (name, value) in own {
         if all.iter().all(|listed| listed.name.as_str() != name) {
             let set = EffectiveConfig {
@@ -100,6 +104,24 @@ fn describe(
         }
     }
     all
+}
+
+/// Builds the entries for the static configs that Kafka 4.4 no longer has.
+///
+/// Differs from Kafka: those that have their default are not listed.
+fn zookeeper_entries(config: &NodeConfig) -> Vec<DescribeConfigsResourceResult> {
+    let entry = |name: &str, value: &str| {
+        DescribeConfigsResourceResult::default()
+            .with_name(text(name))
+            .with_value(Some(text(value)))
+            .with_read_only(true)
+            .with_config_source(ConfigSource::Static as i8)
+            .with_documentation(None)
+    };
+    let servers: Vec<_> = config.zookeeper.iter().map(|one| format!("{}:{}", one.host, one.port)).collect();
+    let given = config.broker.given.iter().filter(|(name, _)| Release::KRaft.lacks_config(name).is_some());
+    let connect = entry("zookeeper.connect", &servers.join(","));
+    given.map(|(name, value)| entry(name, value)).chain([connect]).collect()
 }
 
 /// Builds the response entry for one config. An unknown config is treated as sensitive, because it could be a
