@@ -19,7 +19,7 @@ pub fn guarantees(all: &[Guarantee], style: &Style) -> String {
             out += &style.wrapped("  survives: ", Tone::Good, &listed(&kept));
         }
         if !shared.is_empty() {
-            let risk = format!("{} (the controller quorum, see `cluster`)", listed(&shared));
+            let risk = format!("{} (the metadata quorum, see `cluster`)", listed(&shared));
             out += &style.wrapped("  at risk: ", Tone::Warning, &risk);
         }
         for guarantee in guarantees.iter().filter(|one| !one.holds) {

@@ -220,7 +220,7 @@ fn check_cluster_id(id: String, broker: &mut BrokerRole, cx: &mut Context<'_>) -
         Some(stored) if stored != id => {
             let detail =
                 format!("ZooKeeper has cluster id {id}, expected {}", String::from_utf8_lossy(&stored));
-            let error = "InconsistentClusterIdException".to_owned();
+            let error = "Invalid cluster.id".to_owned();
             return State::ClosingSession(ExitReason::Fatal { error, detail: Some(detail) });
         }
         Some(_) => {}
