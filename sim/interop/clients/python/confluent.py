@@ -1,6 +1,7 @@
 """confluent-kafka, which is librdkafka."""
 
 import time
+from functools import partial
 
 import confluent_kafka
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition, admin
@@ -333,7 +334,7 @@ class Member:
         self.consumer.close()
 
 
-def storm():
+def storm(protocols=("classic", "consumer")):
     topic = created("confluent-storm", 3)
     write(STORM, [{"value": b"confluent-kafka is here"}])
     failed = []
@@ -349,7 +350,7 @@ def storm():
         expect("deliveries that failed", [], failed)
 
     partitions = lambda: len(operator.list_topics(STORM, TIMEOUT).topics[STORM].partitions)
-    weather(partitions, send, flush, lambda: Member(topic, "classic"), lambda: Member(topic, "consumer"))
+    weather(partitions, send, flush, *(partial(Member, topic, protocol) for protocol in protocols))
 
 
 FAULT_FREE = [
