@@ -146,6 +146,8 @@ pub(crate) mod tests {
         points: &[("isr.proposed", "a leader asked for another ISR"), ("broker.fenced", "a broker is out")],
         transition_points: &["isr.proposed"],
         features: vec![("group.version", 0..=1)],
+        missing_configs: Vec::new(),
+        zookeeper_features: &[],
         configs: Configs::new([(
             Section::Topic,
             ConfigSpec {

@@ -484,7 +484,7 @@ fn single_copy(log: &Log) -> Option<Setting> {
 fn elr_disabled(log: &Log) -> Option<Setting> {
     let is_stuck = !log.has_elr && log.replicas > 1;
     is_stuck.then(|| match log.is_zookeeper_mode {
-        true => with_remedy("ZooKeeper mode has no eligible leader replicas", "cluster.coordination=kraft"),
+        true => with_remedy("no eligible leader replicas in ZooKeeper mode", "cluster.coordination=kraft"),
         false => {
             with_remedy(format!("{ELIGIBLE_LEADER_REPLICAS}=0"), format!("{ELIGIBLE_LEADER_REPLICAS}=1"))
         }

@@ -55,3 +55,4 @@ mod values;
 mod version_1;
 mod witness;
 mod workers;
+mod zookeeper;

@@ -330,7 +330,7 @@ impl Meter {
         };
         if before.isr != state.isr {
             let reason = isr_reason(&current.proposed, before, state, change, model);
-            if current.proposed == state.isr {
+            if has_same_members(&current.proposed, &state.isr) {
                 current.proposed.clear();
             }
             self.measured.isr_changes.push(IsrChange {
@@ -567,6 +567,10 @@ fn take_completed(open: &mut Vec<usize>, failovers: &[Failover], epoch: LeaderEp
     open.drain(..count).collect()
 }
 
+fn has_same_members(one: &[NodeId], other: &[NodeId]) -> bool {
+    one.len() == other.len() && one.iter().all(|node| other.contains(node))
+}
+
 /// Returns the reason for an ISR change.
 fn isr_reason(
     proposed: &[NodeId],
@@ -579,7 +583,7 @@ fn isr_reason(
     let is_leaving =
         |node: &NodeId| model.cluster().broker(*node).is_some_and(|broker| broker.is_shutting_down);
     // The last member leaves without a proposal, because no leader is left to make one.
-    let is_proposed = !proposed.is_empty() && proposed == state.isr;
+    let is_proposed = !proposed.is_empty() && has_same_members(proposed, &state.isr);
     let joins = |node: &NodeId| !before.isr.contains(node);
     match (is_proposed, change.election) {
         (_, Election::Unclean) if state.isr == before.last_known_elr => "last known leader",

@@ -25,6 +25,8 @@ pub(crate) fn scenario() -> Scenario {
         cluster: Cluster {
             machine: scenarios::model::MachineProfile::Instant,
             brokers: Value::Fixed(3),
+            coordination: Coordination::Kraft,
+            zookeepers: None,
             controllers: None,
             mode: Value::Fixed(Mode::Combined),
             racks: BTreeMap::from([("a".to_string(), vec![0, 1])]),

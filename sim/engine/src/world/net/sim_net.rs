@@ -122,10 +122,8 @@ impl SimNet {
         if connection.idle.is_dropped {
             return self.lose_frame(ctx, slot, from, frame);
         }
-        if from == 0 {
-            if connection.class != TrafficClass::ZooKeeper {
-                connection.pending_requests.on_request(&frame);
-            }
+        if from == 0 && connection.class != TrafficClass::ZooKeeper {
+            connection.pending_requests.on_request(&frame);
         }
         let flow = &mut connection.flows[from];
         let is_blocked = flow.in_flight < flow.fifo.len();
