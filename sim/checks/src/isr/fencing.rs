@@ -44,7 +44,7 @@ fn check_session_expired(model: &Model) -> Option<String> {
         Some(elapsed) => (elapsed, format!("{} ms after the first fault", elapsed.as_millis())),
         None => (Duration::ZERO, "without a fault".to_owned()),
     };
-    (elapsed < earliest && config.has_reliable_network()).then(|| {
+    (elapsed < earliest && config.has_reliable_network() && !model.may_replay_earlier_run()).then(|| {
         format!(
             "is fenced {when}, expected its session to last {}={}",
             model.cluster().quorum().session_config(),

@@ -75,6 +75,14 @@ impl Model {
         }
     }
 
+    /// Returns whether the committed metadata may be that of an earlier `serve` process, which ZooKeeper reports
+    /// again from its data directory. That ends with the first controller of this process.
+    pub fn may_replay_earlier_run(&self) -> bool {
+        self.config.has_external_clients
+            && self.cluster.is_zookeeper_mode()
+            && self.zookeeper_mode.controller_event == 0
+    }
+
     /// Returns whether a broker has been sent metadata since the last change that the controller announces.
     pub(super) fn is_informed(&self, host: HostId) -> bool {
         self.zookeeper_mode.informed.contains(&host)

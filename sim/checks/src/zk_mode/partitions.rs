@@ -53,7 +53,8 @@ impl PartitionWritesLegal {
         let proposal = (epoch, new.isr.iter().copied().collect());
         // The proposals for a topic that is marked for deletion do not reach the checks.
         let is_proposed = self.proposed.get(id).is_some_and(|all| all.contains(&proposal))
-            || model.is_topic_deleted(&id.topic);
+            || model.is_topic_deleted(&id.topic)
+            || model.may_replay_earlier_run();
         (!is_proposed).then(|| {
             format!("the ISR {isr:?} was written in leader epoch {epoch} although the leader did not propose it, expected a new epoch")
         })
