@@ -125,13 +125,22 @@ const FAULTS: &[&str] = &[
     r#"admin = { add_voter = "controller(3)" }"#,
     r#"admin = { remove_voter = "controller(0)" }"#,
     r#"admin = { unregister = "broker(3)", refused = "BROKER_ID_NOT_REGISTERED" }"#,
+    r#"expire_session = "leader(orders/0)""#,
+    r#"backup_zookeeper = "zookeepers""#,
+    r#"restore_zookeeper = "random(zookeepers - zookeeper_leader)""#,
 ];
 
 fn with_one_fault(fault: &str) -> Plan {
     let lasts = ["crash", "shutdown", "pause", "partition", "link", "hold", "metadata_lag", "fence"];
     let action = fault.split(' ').next().unwrap_or_default();
     let length = if lasts.contains(&action) { "for = \"10s\"" } else { "" };
-    let to_heal = if action == "heal" { "[[fault]]\nat = \"8s\"\npause = \"broker(1)\"" } else { "" };
+    let earlier = match action {
+        "heal" => "[[fault]]\nat = \"8s\"\npause = \"broker(1)\"",
+        "restore_zookeeper" => "[[fault]]\nat = \"8s\"\nbackup_zookeeper = \"zookeepers\"",
+        _ => "",
+    };
+    let needs_zookeeper = action == "expire_session" || action.ends_with("_zookeeper");
+    let quorum = if needs_zookeeper { "coordination = \"zookeeper\"" } else { "observers = 1" };
     let text = format!(
         r#"
 format = 1
@@ -142,7 +151,7 @@ allow  = ["crash_shorter_than_session", "partition_shorter_than_lag"]
 brokers     = 3
 standby     = 1
 controllers = 3
-observers   = 1
+{quorum}
 mode        = "isolated"
 [[topic]]
 name               = "orders"
@@ -152,7 +161,7 @@ config             = {{ min.insync.replicas = 2 }}
 [[producer]]
 topic = "orders"
 rate  = "50/s"
-{to_heal}
+{earlier}
 [[fault]]
 id = "it"
 at = "10s"

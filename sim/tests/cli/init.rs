@@ -115,15 +115,20 @@ fn zookeeper_connect_selects_zookeeper_mode() {
         broker.config.zookeeper.session.timeout.ms=6000 broker.config.unclean.leader.election.enable=true";
     let text = assert_imports(&[("a", file)], &[], expected);
     assert!(text.contains("without effect in ZooKeeper mode: broker.session.timeout.ms"), "{text}");
-    assert_imports(&[("a", MANAGED)], &[], "cluster.zookeepers=3 broker.config.min.insync.replicas=2");
+    assert_imports(&[("a", MANAGED)], &[], "cluster.zookeepers=3");
 }
 
 #[test]
 fn an_assumption_keeps_risky_settings() {
     let unclean = "controller.config.unclean.leader.election.enable=true";
     let managed = MANAGED.replace("zookeeper.session.timeout.ms=18000\n", "");
-    let text =
-        assert_imports(&[("a", &managed)], &[], &format!("{unclean} broker.config.min.insync.replicas=2"));
+    let risky = "broker.config.unclean.leader.election.enable=true broker.config.min.insync.replicas=2";
+    assert_imports(&[("a", MANAGED)], &[], risky);
+    let text = assert_imports(
+        &[("a", &managed)],
+        &[],
+        &format!("{unclean} controller.config.min.insync.replicas=2"),
+    );
     assert!(!text.contains("NO EFFECT"));
     let broker = format!("{MANAGED}process.roles=broker\nremote.log.storage.system.enable=true");
     let expected =

@@ -21,7 +21,7 @@ fn two_racks() -> String {
 
 #[test]
 fn no_topic_survives_the_loss_of_the_quorum() {
-    let parts = ["a node outage, a producer retry", "at risk: a rack outage (the controller quorum"];
+    let parts = ["a node outage, a producer retry", "at risk: a rack outage (the metadata quorum"];
     assert_has(&output("promises", &two_racks(), &[]), &parts);
 }
 
