@@ -68,6 +68,7 @@ fn no_prefix_of_a_file_makes_the_reader_panic() {
 /// Drops each line of the file with all keys once, and replaces each value with values of other types. The
 /// reader may accept or reject the result, but it must not panic, and every error must point inside the text.
 #[test]
+#[ignore = "a campaign"]
 fn no_wrong_type_makes_the_reader_panic() {
     let text = include_str!("all-keys.toml");
     let lines: Vec<&str> = text.lines().collect();

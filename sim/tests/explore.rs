@@ -241,6 +241,7 @@ fn each_kind_of_response_to_members_can_be_dropped() {
 
 /// Some of these faults take effect only after a delay.
 #[test]
+#[ignore = "a campaign"]
 fn every_fault_that_changes_the_leader_loses_acks_1_writes() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for (action, name) in
@@ -313,6 +314,7 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
 }
 
 #[test]
+#[ignore = "a campaign"]
 fn deduplication_hides_no_failure() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     // With delayed replication it takes two steps, and all pairs of injection points would be too many. R02

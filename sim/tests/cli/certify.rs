@@ -24,6 +24,7 @@ fn a_search_without_runs_is_inconclusive() {
 }
 
 #[test]
+#[ignore = "a campaign"]
 fn a_result_worse_than_the_expected_certificate_exits_with_1() {
     let dir = directory(&[("tiny.toml", &format!("{TINY}\n{QUICK}"))]);
     let certify = |only: &str, more: &[&str]| {
