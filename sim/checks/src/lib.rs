@@ -32,7 +32,7 @@
 //! |---|---|
 //! | `catalogue/` | [`CHECKS`]: every check, in the order of the report |
 //! | `checker.rs` | [`Checker`], [`Check`], [`CheckResults`] |
-//! | `config.rs` | [`CheckerConfig`], [`EndOfRun`]: the checker's input besides the events |
+//! | `config.rs`, `end_of_run.rs` | [`CheckerConfig`], [`EndOfRun`]: the checker's input besides the events |
 //! | `interest.rs` | [`Interest`]: the kinds of events that a check subscribes to |
 //! | `findings.rs` | [`Findings`], [`Violation`], [`PermittedLoss`], [`Finding`]: the results of a check |
 //! | `model/` | [`Model`]: the shared cluster model; [`Step`]: the effect of one event on it |
@@ -87,6 +87,7 @@ mod checker;
 mod config;
 mod consumer;
 mod dense_map;
+mod end_of_run;
 mod findings;
 #[cfg(test)]
 mod fixture;
@@ -118,9 +119,10 @@ pub use catalogue::{CHECKS, CheckDefinition, CheckKind};
 pub use causes::{CAUSES, Cause, CauseRow, ExplainedExit};
 pub use checker::{Check, CheckResults, Checker};
 pub use config::{
-    CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, FinalLogs, FinalRecord, GroupSpec, Impairment,
-    NotIdempotent, PlannedSettings, PoisonSpec, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
+    CheckerConfig, ClockFault, ConsumerSpec, GroupSpec, Impairment, NotIdempotent, PlannedSettings,
+    PoisonSpec, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
 };
+pub use end_of_run::{EndOfRun, FinalLogs, FinalRecord};
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
 pub use measure::{Coverage, Measurements};
