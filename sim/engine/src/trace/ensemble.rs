@@ -7,8 +7,8 @@ use broker::zookeeper::{ServerRole, SessionId, ZooKeeperEvent, Zxid};
 
 use crate::plan::HostId;
 
-/// Returns the offset of the first committed metadata record of a ZooKeeper transaction. It leaves room for
-/// 65,536 records in each transaction, and 2^28 transactions in each epoch.
+/// Returns the offset of the first committed metadata record of a ZooKeeper transaction. Offsets are unique
+/// for up to 65,536 records in each transaction, and 2^28 transactions in each epoch.
 pub fn first_offset_of(zxid: Zxid) -> Offset {
     (zxid >> 32) << 44 | (zxid & 0xfff_ffff) << 16
 }
