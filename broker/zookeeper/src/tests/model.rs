@@ -223,7 +223,7 @@ fn run(seed: u64) -> World {
 }
 
 #[test]
-#[allow(clippy::disallowed_methods)]
+#[expect(clippy::disallowed_methods, reason = "only the number of seeds comes from the environment")]
 fn random_faults_break_no_guarantee() {
     let seeds = std::env::var("ZOOKEEPER_MODEL_SEEDS").map_or(24, |seeds| seeds.parse().unwrap());
     let mut reached = BTreeSet::new();
