@@ -67,7 +67,8 @@ pub struct NodeConfig {
     pub advertised: Option<Address>,
     /// The id and controller listener address of each voter (`controller.quorum.voters`).
     pub voters: VecMap<NodeId, Address>,
-    /// The client ports of the ZooKeeper servers (`zookeeper.connect`). Empty in KRaft mode.
+    /// The client ports of the ZooKeeper servers (`zookeeper.connect`). Empty in KRaft mode, except on
+    /// the controllers of a migration: see [`NodeConfig::is_migrating`].
     pub zookeeper: Vec<Address>,
     /// The `broker.rack`.
     pub rack: Option<String>,
@@ -92,6 +93,13 @@ impl NodeConfig {
         let Address { host, port } =
             advertised.unwrap_or_else(|| Address::new(self.host.clone(), listener.port()));
         Endpoint { name: listener_name(listener).to_owned(), host, port, security_protocol: 0 }
+    }
+
+    /// Returns whether the node takes part in a migration from ZooKeeper to KRaft
+    /// (`zookeeper.metadata.migration.enable`): it knows both ZooKeeper and the quorum. Such a node is either a
+    /// broker in ZooKeeper mode or a dedicated KRaft controller.
+    pub fn is_migrating(&self) -> bool {
+        !self.zookeeper.is_empty() && !self.voters.is_empty()
     }
 
     /// Returns the Kafka release that this node behaves like.

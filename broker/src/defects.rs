@@ -192,6 +192,10 @@ defects! {
         "a stale ZooKeeper controller responds with FENCED_LEADER_EPOCH to a leader that is ahead of it (KAFKA-14154)";
     ResentIsrWriteRejected = "Z08", "resent-isr-write-rejected",
         "the ZooKeeper controller reports an ISR change as failed if its write was applied and then sent again (as in Kafka 3.9)";
+    MigrationRepeatsProducerIds = "Z10", "migration-repeats-producer-ids",
+        "the migration copies ZooKeeper's current block of producer ids as the next one (KAFKA-15552)";
+    StaleMigrationVersion = "Z11", "stale-migration-version",
+        "a new migration driver keeps the version of /migration that it read before its takeover (KAFKA-16171)";
     RetryAppendedAgain = "C01", "retry-appended-again",
         "a leader appends a retried batch although it is already in the log (KIP-98)";
     SequenceGapAccepted = "C02", "sequence-gap-accepted",

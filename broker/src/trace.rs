@@ -226,6 +226,9 @@ pub enum MetadataEvent {
     PartitionChanged { log: LogId, election: Election, state: PartitionSnapshot },
     /// A block of producer ids `[first, first + size)` was handed to a broker.
     ProducerIdsAllocated { broker: NodeId, first: ProducerId, size: i32 },
+    /// The migration from ZooKeeper has reached this state (KIP-866). The topics, configs and producer ids that
+    /// the quorum commits before `Migration` are the copy of ZooKeeper's metadata.
+    MigrationStateChanged { state: crate::metadata::ZkMigrationState },
 }
 
 /// The state of a transaction (TXN-1).

@@ -15,6 +15,7 @@
 //! | [`MetadataDelta`] | what changed between two images |
 //! | [`FEATURES`] | the features whose levels are finalized cluster-wide |
 //! | [`MetadataSnapshot`] | conversion of the image to and from a snapshot (KIP-630) |
+//! | [`ZkMigrationState`] | the progress of a migration from ZooKeeper (KIP-866) |
 //! | [`ConfigLayers`] | the effective value of a config and its source |
 
 mod client_quotas;
@@ -25,6 +26,7 @@ mod fields;
 mod frame;
 mod image;
 mod layers;
+mod migration;
 mod record;
 mod registration;
 mod snapshot;
@@ -41,6 +43,7 @@ pub use features::{
 pub use frame::RecordError;
 pub use image::{MetadataImage, TopicImage};
 pub use layers::{ConfigLayers, ConfigSource, EffectiveConfig};
+pub use migration::ZkMigrationState;
 pub use record::*;
 pub use registration::{
     BrokerRegistration, CORDONED_TAG, Endpoint, LOST_DIR, LeaderRecoveryState, PartitionRegistration,

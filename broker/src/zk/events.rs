@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::znodes::{self, PartitionState, TopicAssignment};
-use crate::ids::{BrokerEpoch, LogId, NodeId, PartitionEpoch, TopicPartition};
+use super::migration::MigrationEvent;
+use super::znodes::{self, MigrationProgress, PartitionState, TopicAssignment};
+use crate::ids::{BrokerEpoch, LeaderEpoch, LogId, NodeId, Offset, PartitionEpoch, TopicPartition};
 use crate::zookeeper::{Stat, Version, Zxid};
 
 /// An event of a broker in ZooKeeper mode.
@@ -15,10 +16,12 @@ pub enum ZkModeEvent {
     /// The broker has created its znode, and has this broker epoch.
     Registered { broker_epoch: BrokerEpoch },
     /// The broker has received a LeaderAndIsr, UpdateMetadata or StopReplica request that was addressed to
-    /// `broker_epoch`. It has applied the request unless `error` is set.
+    /// `broker_epoch`. It has applied the request unless `error` is set. A KRaft controller (`is_kraft`) sends
+    /// the controller epoch that it has claimed in ZooKeeper, and the broker's epoch in the quorum.
     ControlRequest {
         api: &'static str,
         controller: NodeId,
+        is_kraft: bool,
         controller_epoch: i32,
         broker_epoch: BrokerEpoch,
         error: Option<&'static str>,
@@ -27,8 +30,12 @@ pub enum ZkModeEvent {
     MetadataCached { partitions: Vec<(LogId, PartitionEpoch)> },
     /// The broker confirms to the controller that it has deleted its replicas of these partitions.
     ReplicasDeleted { partitions: Vec<TopicPartition> },
-    /// A ZooKeeper server reports a committed write. A transaction has at most one such write.
+    /// A ZooKeeper server reports a committed write. Each such write of a transaction has its own event.
     Committed { zxid: Zxid, write: ZnodeWrite },
+    /// An event of the migration driver on a KRaft controller.
+    Migration(MigrationEvent),
+    /// A migrating broker has registered with the KRaft quorum, and has this second broker epoch.
+    RegisteredWithQuorum { broker_epoch: BrokerEpoch },
 }
 
 /// A change of a znode that concerns the controller.
@@ -42,6 +49,10 @@ pub enum ZnodeWrite {
     DeletionMarker { topic: Arc<str>, exists: bool },
     /// A topic's znode, which assigned these replicas, was deleted.
     TopicRemoved { topic: Arc<str>, replicas: Vec<(TopicPartition, NodeId)> },
+    /// `/migration` has this offset of the metadata log (-1 before the copy), or was deleted.
+    Migration(Option<Offset>),
+    /// `/controller` names a KRaft controller with this quorum epoch, or (`None`) no longer does.
+    KRaftController(Option<LeaderEpoch>),
 }
 
 impl ZnodeWrite {
@@ -66,6 +77,17 @@ impl ZnodeWrite {
                 });
                 Self::TopicRemoved { topic: (*topic).into(), replicas: replicas.collect() }
             }
+            (["migration"], Some((data, _))) => {
+                Self::Migration(Some(znodes::decode::<MigrationProgress>(data)?.kraft_metadata_offset))
+            }
+            (["migration"], None) => Self::Migration(None),
+            (["controller"], _) => {
+                let epoch = |znode: Option<&(Bytes, Stat)>| {
+                    let info: znodes::ControllerInfo = znodes::decode(&znode?.0)?;
+                    Some(info.kraft_controller_epoch).filter(|epoch| *epoch >= 0)
+                };
+                (epoch(before) != epoch(after)).then(|| Self::KRaftController(epoch(after)))?
+            }
             _ => return None,
         })
     }
@@ -81,6 +103,10 @@ impl fmt::Display for ZnodeWrite {
             Self::DeletionMarker { topic, exists: true } => write!(f, "the deletion marker of {topic}"),
             Self::DeletionMarker { topic, .. } => write!(f, "the removal of the deletion marker of {topic}"),
             Self::TopicRemoved { topic, .. } => write!(f, "the removal of topic {topic}"),
+            Self::Migration(Some(offset)) => write!(f, "/migration with offset {offset}"),
+            Self::Migration(None) => write!(f, "the removal of /migration"),
+            Self::KRaftController(Some(epoch)) => write!(f, "the KRaft controller of quorum epoch {epoch}"),
+            Self::KRaftController(None) => write!(f, "the removal of the KRaft controller"),
         }
     }
 }
@@ -91,6 +117,10 @@ impl fmt::Display for ZkModeEvent {
             Self::Registered { broker_epoch } => {
                 write!(f, "registers in ZooKeeper with broker epoch {broker_epoch}")
             }
+            Self::RegisteredWithQuorum { broker_epoch } => {
+                write!(f, "registers with the KRaft quorum with broker epoch {broker_epoch}")
+            }
+            Self::Migration(event) => event.fmt(f),
             Self::MetadataCached { partitions } => write!(f, "caches {} partition states", partitions.len()),
             Self::ReplicasDeleted { partitions } => write!(f, "confirms the deletion of {partitions:?}"),
             Self::Committed { zxid, write } => write!(f, "commits {write} at zxid {zxid:#x}"),

@@ -12,6 +12,7 @@
 //! | `znodes.rs` | the paths and contents of Kafka's znodes |
 //! | `entity.rs` | the owners of configs and quotas, and their paths |
 //! | `controller/` | [`ZkController`]: the controller election, and the controller |
+//! | `migration/` | the migration to KRaft (KIP-866) |
 //! | `events.rs` | the events of brokers and the controller, for checkers and traces |
 
 mod admin;
@@ -20,6 +21,7 @@ mod controller;
 mod entity;
 mod events;
 mod handle;
+pub mod migration;
 mod registration;
 mod session;
 mod task;

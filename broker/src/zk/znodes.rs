@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{LeaderEpoch, NodeId, ProducerId, TopicId, TopicPartition};
+use crate::ids::{LeaderEpoch, NodeId, Offset, ProducerId, TopicId, TopicPartition};
 use crate::metadata::Endpoint;
 
 /// The znode with the [`ClusterId`], created by the first broker.
@@ -32,6 +32,8 @@ pub const DELETE_TOPICS: &str = "/admin/delete_topics";
 pub const PRODUCER_ID_BLOCK: &str = "/latest_producer_id_block";
 /// The parent of the sequential [`LogDirEvent`] znodes.
 pub const LOG_DIR_EVENTS: &str = "/log_dir_event_notification";
+/// The znode with the [`MigrationProgress`] (KIP-866).
+pub const MIGRATION: &str = "/migration";
 
 /// The persistent znodes that every broker creates at startup, if they are missing.
 pub const TOP_LEVEL: [&str; 8] = [
@@ -202,6 +204,19 @@ pub struct ProducerIdBlock {
 pub struct LogDirEvent {
     /// The broker.
     pub broker: NodeId,
+}
+
+/// The position in the metadata log up to which ZooKeeper is current, and the KRaft controller that wrote it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MigrationProgress {
+    /// The controller's node id.
+    pub kraft_controller_id: NodeId,
+    /// The controller's quorum epoch.
+    pub kraft_controller_epoch: LeaderEpoch,
+    /// The offset of the last record, or -1 before the copy is complete.
+    pub kraft_metadata_offset: Offset,
+    /// The epoch of that record, or -1.
+    pub kraft_metadata_epoch: LeaderEpoch,
 }
 
 /// Writes a value as a JSON string.

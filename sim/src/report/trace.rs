@@ -354,6 +354,7 @@ pub(crate) fn metadata_record(data: &MetadataEvent) -> (TraceLevel, String) {
         MetadataEvent::ConfigChanged { resource, name, value } => {
             format!("{resource}: {name} = {}", value.as_deref().unwrap_or("(default)"))
         }
+        MetadataEvent::MigrationStateChanged { state } => format!("migration state {state}"),
         MetadataEvent::FeatureChanged { name, level } => format!("feature {name} at level {level}"),
         MetadataEvent::TopicCreated { topic, .. } => format!("topic {topic} created"),
         MetadataEvent::TopicDeleted { topic, .. } => format!("topic {topic} deleted"),

@@ -91,8 +91,14 @@ impl ControlRequests {
         let error = self.check(header, broker.broker_epoch).err();
         let Header { api, controller, controller_epoch, broker_epoch } = header;
         let name = error.map(|(_, name)| name);
-        let event =
-            ZkModeEvent::ControlRequest { api, controller, controller_epoch, broker_epoch, error: name };
+        let event = ZkModeEvent::ControlRequest {
+            api,
+            controller,
+            is_kraft: false,
+            controller_epoch,
+            broker_epoch,
+            error: name,
+        };
         cx.out.emit(Observation::ZkMode(event));
         if let Some((error, _)) = error {
             return cx.out.reply(to, refuse(error.code()));

@@ -346,6 +346,7 @@ impl World {
             MetadataEvent::ConfigChanged { resource, name, value } => {
                 format!("config {resource} {name}={}", value.as_deref().unwrap_or("default"))
             }
+            MetadataEvent::MigrationStateChanged { state } => format!("migration {state}"),
             MetadataEvent::FeatureChanged { name, level } => format!("feature {name}={level}"),
             MetadataEvent::TopicCreated { topic, .. } => format!("created {topic}"),
             MetadataEvent::TopicDeleted { topic, .. } => format!("deleted {topic}"),

@@ -276,7 +276,9 @@ fn delays_rebalance(record: &MetadataEvent, (name, group): (&str, &GroupSpec), m
         topic == OFFSETS_TOPIC || group.subscribes_to(topic) || writes_to((name, group), topic, model)
     };
     match record {
-        MetadataEvent::ConfigChanged { .. } | MetadataEvent::ProducerIdsAllocated { .. } => false,
+        MetadataEvent::ConfigChanged { .. }
+        | MetadataEvent::ProducerIdsAllocated { .. }
+        | MetadataEvent::MigrationStateChanged { .. } => false,
         MetadataEvent::TopicCreated { topic, .. } | MetadataEvent::TopicDeleted { topic, .. } => uses(topic),
         MetadataEvent::PartitionChanged { log, .. } => uses(&log.partition.topic),
         _ => true,

@@ -59,7 +59,9 @@ impl Model {
                     self.min_isr_changed = Some((resource.clone(), event.at));
                 }
             }
-            MetadataEvent::TopicCreated { .. } | MetadataEvent::ProducerIdsAllocated { .. } => {}
+            MetadataEvent::TopicCreated { .. }
+            | MetadataEvent::ProducerIdsAllocated { .. }
+            | MetadataEvent::MigrationStateChanged { .. } => {}
         }
     }
 

@@ -75,7 +75,14 @@ impl TraceBuilder {
         let (api, controller) = ("UpdateMetadata", NodeId(0));
         self.zk_mode(
             host,
-            ZkModeEvent::ControlRequest { api, controller, controller_epoch, broker_epoch, error: None },
+            ZkModeEvent::ControlRequest {
+                api,
+                controller,
+                is_kraft: false,
+                controller_epoch,
+                broker_epoch,
+                error: None,
+            },
         )
     }
 

@@ -457,6 +457,7 @@ impl ClusterView {
             | MetadataEvent::BrokerUnfenced { .. }
             | MetadataEvent::TopicCreated { .. }
             | MetadataEvent::ProducerIdsAllocated { .. }
+            | MetadataEvent::MigrationStateChanged { .. }
             | MetadataEvent::BrokerShuttingDown { .. }
             | MetadataEvent::ConfigChanged { .. } => {}
         }

@@ -227,6 +227,7 @@ impl Cluster {
             | MetadataEvent::TopicDeleted { .. }
             | MetadataEvent::PartitionChanged { .. }
             | MetadataEvent::ConfigChanged { .. }
+            | MetadataEvent::MigrationStateChanged { .. }
             | MetadataEvent::ProducerIdsAllocated { .. } => {}
         }
     }
