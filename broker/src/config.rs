@@ -95,6 +95,13 @@ impl NodeConfig {
         Endpoint { name: listener_name(listener).to_owned(), host, port, security_protocol: 0 }
     }
 
+    /// Returns the listeners that a broker registers. In ZooKeeper mode it also has one for the controller.
+    pub fn broker_endpoints(&self) -> Vec<Endpoint> {
+        let control = (!self.zookeeper.is_empty()).then_some(Listener::Controller);
+        let listeners = [Listener::Client, Listener::Replication].into_iter().chain(control);
+        listeners.map(|listener| self.endpoint(listener)).collect()
+    }
+
     /// Returns whether the node takes part in a migration from ZooKeeper to KRaft
     /// (`zookeeper.metadata.migration.enable`): it knows both ZooKeeper and the quorum. Such a node is either a
     /// broker in ZooKeeper mode or a dedicated KRaft controller.

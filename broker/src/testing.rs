@@ -64,6 +64,7 @@ pub fn text(value: &str) -> StrBytes {
 /// Returns the registration of an unfenced broker without endpoints.
 pub fn broker_registration(id: NodeId, broker_epoch: BrokerEpoch) -> BrokerRegistration {
     BrokerRegistration {
+        is_migrating_zk_broker: false,
         id,
         broker_epoch,
         registration_offset: broker_epoch,

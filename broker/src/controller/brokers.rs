@@ -2,12 +2,12 @@
 
 use super::elections::{on_broker_down, on_broker_unfenced, on_unclean_shutdown};
 use super::sessions::Sessions;
-use super::{ControllerContext, ControllerResult};
+use super::{ControllerContext, ControllerResult, migration};
 use crate::defects::Defect;
 use crate::ids::{BrokerEpoch, NodeId, Offset};
 use crate::metadata::{
     BrokerRegistration, BrokerRegistrationChangeRecord, Endpoint, MetadataImage, MetadataRecord,
-    RegisterBrokerRecord, SupportedLevels,
+    RegisterBrokerRecord, SupportedLevels, ZkMigrationState,
 };
 use crate::time::Instant;
 use crate::wire::messages::{
@@ -75,13 +75,19 @@ pub(super) fn register(
     if request.cluster_id.as_str() != cluster.id {
         return reject(ErrorCode::InconsistentClusterId);
     }
+    if !migration::allows_registration(cluster.context.image, request) {
+        return reject(ErrorCode::BrokerIdNotRegistered);
+    }
     let id = NodeId(request.broker_id.0);
     let existing = cluster.context.image.broker(id);
     let same = existing.filter(|b| b.incarnation_id == request.incarnation_id);
     let skips_fencing = cluster.context.defects.has(Defect::RegisterWithoutFencing);
     let is_new = same.is_none() && !skips_fencing;
     let replaced = existing.filter(|_| is_new);
-    if replaced.is_some_and(|old| cluster.sessions.is_valid(id, old.broker_epoch, now)) {
+    // In Kafka 3.9, the release that migrates, a session ends when its broker is fenced.
+    let is_migrated = cluster.context.image.migration != ZkMigrationState::None;
+    let alive = replaced.filter(|old| !(is_migrated && old.fenced));
+    if alive.is_some_and(|old| cluster.sessions.is_valid(id, old.broker_epoch, now)) {
         return reject(ErrorCode::DuplicateBrokerRegistration);
     }
     let mut records = match replaced {
@@ -111,6 +117,7 @@ pub(super) fn register(
 fn register_record(request: &BrokerRegistrationRequest, broker_epoch: BrokerEpoch) -> RegisterBrokerRecord {
     RegisterBrokerRecord {
         broker_id: NodeId(request.broker_id.0),
+        is_migrating_zk_broker: request.is_migrating_zk_broker,
         incarnation_id: request.incarnation_id,
         broker_epoch,
         endpoints: request

@@ -65,6 +65,8 @@ pub(super) struct PartitionChangeBuilder<'a> {
     min_isr: usize,
     /// Whether eligible leader replicas (ELR) are enabled.
     elr_enabled: bool,
+    /// Whether the leader epoch rises when the ISR shrinks, as brokers in ZooKeeper mode expect (KIP-866).
+    bumps_epoch_on_shrink: bool,
     /// A replica that may have lost the tail of its log in an unclean shutdown.
     unclean_shutdown: Option<NodeId>,
     /// Whether the last known leader is elected even if it cannot lead (injected bug R12b, KAFKA-19522).
@@ -101,6 +103,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             target_recovery: partition.leader_recovery_state,
             min_isr: usize::try_from(settings.min_insync_replicas).unwrap_or(1).max(1),
             elr_enabled: elr::is_enabled(context),
+            bumps_epoch_on_shrink: context.image.migration.is_in_progress(),
             unclean_shutdown: None,
             elects_fenced_last_leader: context.defects.has(Defect::FencedLastKnownLeader),
             keeps_unclean_in_elr: context.defects.has(Defect::UncleanBrokerStaysEligible),
@@ -243,6 +246,9 @@ impl<'a> PartitionChangeBuilder<'a> {
             if isr.is_empty() {
                 isr.clone_from(&before.isr);
             }
+        }
+        if self.bumps_epoch_on_shrink && before.isr.iter().any(|member| !isr.contains(member)) {
+            record.leader = Some(leader);
         }
         let last_known = elr::last_known_after(before, &self.target.replicas, leader, self.elr_enabled);
         let unless_same = |now: Vec<NodeId>, then: &[NodeId]| (now != then).then_some(now);

@@ -62,6 +62,7 @@ pub(super) fn apply(
         MetadataRecord::FeatureLevel(r) => {
             Some(MetadataEvent::FeatureChanged { name: r.name.clone(), level: r.level })
         }
+        MetadataRecord::ZkMigration(r) => Some(MetadataEvent::MigrationStateChanged { state: r.state }),
         MetadataRecord::NoOp(_) => None,
     }
 }

@@ -29,6 +29,7 @@
 //! | `log_dirs` | replica log directories, and offline or cordoned directories (KIP-858) |
 //! | `unregister` | UnregisterBroker: permanent removal of a broker |
 //! | `producer_ids` | producer id block allocation (IDM-5) |
+//! | `migration` | the rules during a migration from ZooKeeper (KIP-866) |
 //! | `events` | observer events for committed records |
 //! | `not_controller` | the NOT_CONTROLLER response of each API |
 //! | `config_rules.rs` | validation of dynamic configs for each resource type |
@@ -46,6 +47,7 @@ mod events;
 mod features;
 mod legacy_configs;
 mod log_dirs;
+mod migration;
 pub(crate) mod not_controller;
 mod partitions;
 mod placement;

@@ -118,6 +118,7 @@ mod tests {
         let mut image = MetadataImage::default();
         for (id, rack, fenced) in brokers {
             let record = RegisterBrokerRecord {
+                is_migrating_zk_broker: false,
                 broker_id: NodeId(*id),
                 incarnation_id: Uuid::from_u128(1),
                 broker_epoch: 1,

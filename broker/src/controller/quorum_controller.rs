@@ -154,6 +154,21 @@ impl Controller {
         self.term.is_some()
     }
 
+    /// Returns the quorum epoch in which this node believes that it is the active controller.
+    pub fn active_epoch(&self) -> Option<LeaderEpoch> {
+        self.term.as_ref().map(Term::epoch)
+    }
+
+    /// Appends the metadata that was copied from ZooKeeper as one atomic batch, if this is the active controller
+    /// (KIP-866).
+    ///
+    /// Differs from Kafka: the copy is a transaction of several batches there (KIP-868), with the same effect.
+    pub fn write_copy(&mut self, records: &[MetadataRecord], now: Instant, log: &mut dyn MetadataLog) {
+        if let Some(term) = &mut self.term {
+            term.write_copy(records, now, log);
+        }
+    }
+
     /// Returns the committed metadata image.
     pub fn image(&self) -> &MetadataImage {
         &self.committed

@@ -12,7 +12,8 @@ use super::producer_ids::allocate_producer_ids;
 use super::sessions::Sessions;
 use super::unclean::elect_unclean_leaders;
 use super::{
-    ControllerContext, ControllerResult, evaluate_admin_request, features, log_dirs, reassignment, unregister,
+    ControllerContext, ControllerResult, evaluate_admin_request, features, log_dirs, migration, reassignment,
+    unregister,
 };
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::defects::{Defect, DefectSet};
@@ -78,11 +79,12 @@ impl Term {
         now: Instant,
         log: &mut dyn MetadataLog,
     ) -> Result<Term, NotLeader> {
-        let first = if committed.features.contains_key(METADATA_VERSION) {
+        let mut first = if committed.features.contains_key(METADATA_VERSION) {
             vec![NoOpRecord {}.into()]
         } else {
             features::initial_levels(&config.features)
         };
+        first.extend(migration::activation_record(config, committed));
         let last = log.append(epoch, first.iter().map(MetadataRecord::encode).collect(), now)?;
         let mut current = committed.clone();
         for (offset, record) in (last + 1 - first.len() as i64..).zip(&first) {
@@ -167,6 +169,13 @@ impl Term {
         Ok(())
     }
 
+    /// Writes the metadata that was copied from ZooKeeper. A rejected write is ignored, because the resignation
+    /// will follow.
+    pub(super) fn write_copy(&mut self, records: &[MetadataRecord], now: Instant, log: &mut dyn MetadataLog) {
+        self.catch_up_with(log);
+        let _ = self.write(records, now, log);
+    }
+
     /// Writes the records that a request produced and sends its response once they are committed. A request
     /// without records may have read uncommitted state, so its response also waits
     /// (`QuorumController.ControllerWriteEvent`). Returns false if the write was rejected.
@@ -203,6 +212,7 @@ impl Term {
     ) {
         self.catch_up_with(log);
         let result = match &request {
+            _ if migration::is_premature(&self.current, &request) => return out.reply(to, error_response),
             Request::BrokerRegistration(r) => return self.register(to, r, error_response, now, log, out),
             Request::BrokerHeartbeat(r) => return self.heartbeat(to, r, error_response, now, log, out),
             Request::AlterPartition(r) => alter_partition(self.context(), to.api_version, r),

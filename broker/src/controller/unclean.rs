@@ -33,6 +33,7 @@ mod tests {
 
     fn broker(id: i32) -> MetadataRecord {
         RegisterBrokerRecord {
+            is_migrating_zk_broker: false,
             broker_id: NodeId(id),
             incarnation_id: Uuid::from_u128(1),
             broker_epoch: 1,

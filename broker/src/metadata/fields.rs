@@ -1,6 +1,7 @@
 //! The binary encoding of the field types used in metadata records.
 
 use super::client_quotas::{Quota, QuotaEntity, QuotaKey, QuotaLimit};
+use super::migration::ZkMigrationState;
 use super::record::ResourceType;
 use super::registration::{LeaderRecoveryState, SupportedLevels};
 use crate::collections::VecMap;
@@ -8,6 +9,7 @@ use crate::ids::NodeId;
 use crate::records::{Field, Malformed, Reader, Writer, coded, record};
 
 coded!(ResourceType, "config resource type out of range");
+coded!(ZkMigrationState, "migration state out of range");
 coded!(LeaderRecoveryState, "leader recovery state out of range");
 
 /// A leader id, encoded as -1 if there is no leader.

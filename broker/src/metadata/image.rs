@@ -7,6 +7,7 @@ use super::client_quotas::ClientQuotas;
 use super::committed::CommittedBatch;
 use super::delta::MetadataDelta;
 use super::frame::RecordError;
+use super::migration::ZkMigrationState;
 use super::record::{
     BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, MetadataRecord, RegisterBrokerRecord,
     ResourceType,
@@ -50,7 +51,9 @@ pub struct MetadataImage {
     pub client_quotas: ClientQuotas,
     /// The first id of the next producer id block.
     pub next_producer_id: ProducerId,
-    /// The broker that is the controller in ZooKeeper mode, if it is known.
+    /// The progress of a migration from ZooKeeper (KIP-866).
+    pub migration: ZkMigrationState,
+    /// The broker that a broker in ZooKeeper mode names as the controller, if it knows one.
     pub zookeeper_controller: Option<NodeId>,
     /// Offset of the last applied record, -1 at first. In ZooKeeper mode it counts the changes.
     pub applied_offset: Offset,
@@ -68,6 +71,7 @@ impl Default for MetadataImage {
             features: VecMap::new(),
             client_quotas: ClientQuotas::new(),
             next_producer_id: 0,
+            migration: ZkMigrationState::None,
             zookeeper_controller: None,
             applied_offset: -1,
             applied_epoch: -1,
@@ -157,6 +161,7 @@ impl MetadataImage {
                 self.next_producer_id = r.next_producer_id;
                 delta.changed_cluster = true;
             }
+            MetadataRecord::ZkMigration(r) => self.migration = r.state,
             MetadataRecord::NoOp(_) => {}
         }
         self.applied_offset = self.applied_offset.max(offset);
@@ -170,6 +175,7 @@ impl MetadataImage {
                 broker_epoch: r.broker_epoch,
                 registration_offset: offset,
                 incarnation_id: r.incarnation_id,
+                is_migrating_zk_broker: r.is_migrating_zk_broker,
                 fenced: r.fenced,
                 in_controlled_shutdown: r.in_controlled_shutdown,
                 rack: r.rack.clone(),

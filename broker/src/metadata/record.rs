@@ -2,6 +2,7 @@
 
 use super::client_quotas::{QuotaEntity, QuotaKey, QuotaLimit};
 use super::frame::{FRAME_VERSION, RecordError, metadata_records};
+use super::migration::ZkMigrationState;
 use super::registration::{Endpoint, LeaderRecoveryState, SupportedLevels};
 use crate::collections::VecMap;
 use crate::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, ProducerId, TopicId, Uuid};
@@ -11,7 +12,8 @@ metadata_records! {
     RegisterBroker = 0, version 3 => RegisterBrokerRecord {
         /// `node.id`.
         broker_id: NodeId,
-        [is_migrating_zk_broker: bool = |_| false],
+        /// Whether the broker is still in ZooKeeper mode (KIP-866).
+        is_migrating_zk_broker: bool,
         /// The id of the broker process that registers.
         incarnation_id: Uuid,
         /// The broker epoch assigned by the controller.
@@ -174,6 +176,12 @@ metadata_records! {
 
     /// A record with no effect, written periodically to keep the log advancing (KIP-835).
     NoOp = 20, version 0 => NoOpRecord {};
+
+    /// The migration from ZooKeeper has reached another state (KIP-866).
+    ZkMigration = 21, version 0 => ZkMigrationStateRecord {
+        /// The new state.
+        state: ZkMigrationState,
+    };
 }
 
 /// The type of resource that a config belongs to (`ConfigResource.Type`).

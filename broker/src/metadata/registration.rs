@@ -54,6 +54,8 @@ pub struct BrokerRegistration {
     pub registration_offset: Offset,
     /// The id of the broker's process, which is new on every start.
     pub incarnation_id: Uuid,
+    /// Whether the broker is still in ZooKeeper mode, and gets its metadata in requests (KIP-866).
+    pub is_migrating_zk_broker: bool,
     /// Whether the controller considers the broker dead or not yet ready. A fenced broker may not lead or be
     /// in an ISR.
     pub fenced: bool,

@@ -9,9 +9,10 @@ use super::client_quotas::QuotaLimit;
 use super::delta::MetadataDelta;
 use super::frame::RecordError;
 use super::image::{MetadataImage, TopicImage};
+use super::migration::ZkMigrationState;
 use super::record::{
     ClientQuotaRecord, ConfigRecord, FeatureLevelRecord, MetadataRecord, PartitionRecord, ProducerIdsRecord,
-    RegisterBrokerRecord, TopicRecord,
+    RegisterBrokerRecord, TopicRecord, ZkMigrationStateRecord,
 };
 use super::registration::{BrokerRegistration, PartitionRegistration};
 use crate::ids::{LeaderEpoch, NodeId, Offset, TopicId};
@@ -42,7 +43,7 @@ pub(crate) fn digest<'a>(records: impl Iterator<Item = &'a Bytes>) -> u64 {
 }
 
 impl MetadataImage {
-    /// Returns the state as records, in this order: features, brokers, topics with their partitions, configs,
+    /// Returns the state as records, in this order: features, migration, brokers, topics with their partitions, configs,
     /// quotas, producer ids. Source: `MetadataImage.write`.
     pub fn to_records(&self) -> Vec<MetadataRecord> {
         // Destructured exhaustively, so that a new field of the image cannot be left out of snapshots.
@@ -54,6 +55,7 @@ impl MetadataImage {
             features,
             client_quotas,
             next_producer_id,
+            migration,
             applied_offset: _,
             applied_epoch: _,
             zookeeper_controller: _,
@@ -62,6 +64,9 @@ impl MetadataImage {
         let feature =
             |(name, level): (&String, &i16)| FeatureLevelRecord { name: name.clone(), level: *level };
         records.extend(features.iter().map(feature).map(MetadataRecord::from));
+        if *migration != ZkMigrationState::None {
+            records.push(ZkMigrationStateRecord { state: *migration }.into());
+        }
         records.extend(brokers.values().map(register_record).map(MetadataRecord::from));
         for topic in topics.values() {
             let TopicImage { name, id, partitions } = topic;
@@ -130,6 +135,7 @@ fn register_record(broker: &BrokerRegistration) -> RegisterBrokerRecord {
         id,
         broker_epoch,
         registration_offset: _,
+        is_migrating_zk_broker,
         incarnation_id,
         fenced,
         in_controlled_shutdown,
@@ -141,6 +147,7 @@ fn register_record(broker: &BrokerRegistration) -> RegisterBrokerRecord {
     } = broker.clone();
     RegisterBrokerRecord {
         broker_id: id,
+        is_migrating_zk_broker,
         incarnation_id,
         broker_epoch,
         endpoints,
@@ -246,6 +253,7 @@ mod tests {
         let name = format!("topic-{a}");
         match what % 10 {
             0 => RegisterBrokerRecord {
+                is_migrating_zk_broker: false,
                 broker_id: node,
                 incarnation_id: Uuid::from_u128(b as u128),
                 broker_epoch: offset,

@@ -3,13 +3,13 @@
 
 use super::apply::Reconciler;
 use super::{PartitionKey, Scope};
-use crate::collections::VecMap;
+use crate::collections::{VecMap, VecSet};
 use crate::ids::{NO_EPOCH, TopicId, TopicPartition};
 use crate::metadata::{LeaderRecoveryState, PartitionRegistration};
 use crate::wire::control::{
-    EPOCH_DURING_DELETE, LeaderAndIsrPartition, LeaderAndIsrPartitionError, LeaderAndIsrRequest,
-    LeaderAndIsrResponse, LeaderAndIsrTopic, LeaderAndIsrTopicErrors, StopReplicaPartition,
-    StopReplicaPartitionError, StopReplicaRequest, StopReplicaResponse,
+    EPOCH_DURING_DELETE, FULL_REQUEST, LeaderAndIsrPartition, LeaderAndIsrPartitionError,
+    LeaderAndIsrRequest, LeaderAndIsrResponse, LeaderAndIsrTopic, LeaderAndIsrTopicErrors,
+    StopReplicaPartition, StopReplicaPartitionError, StopReplicaRequest, StopReplicaResponse,
 };
 use crate::wire::{ErrorCode, NO_ERROR};
 
@@ -25,18 +25,22 @@ impl Reconciler<'_> {
         self.partitions.logs().map(|(key, log)| (log.id().partition.clone(), key.0)).collect()
     }
 
-    /// Applies a LeaderAndIsr request. Logs that it does not name stay as they are.
+    /// Applies a LeaderAndIsr request. Logs that it does not name stay as they are, unless it is a KRaft
+    /// controller's full request.
     pub fn leader_and_isr(
         &mut self,
         request: &LeaderAndIsrRequest,
         scope: &mut Scope<'_>,
     ) -> LeaderAndIsrResponse {
+        if request.request_type == FULL_REQUEST {
+            self.drop_strays(request, scope);
+        }
         let (logs, mut response) = (self.log_ids(), LeaderAndIsrResponse::default());
         for topic in &request.topic_states {
             let mut partition_errors = Vec::new();
             for state in &topic.partition_states {
                 let key = (topic.topic_id, state.partition_index);
-                let result = self.check(topic, state, &logs).and_then(|()| {
+                let result = self.check(topic, state, &logs, request.is_kraft_controller).and_then(|()| {
                     self.host(key, &topic.topic_name, &registration(state), scope);
                     self.check_online(&key)
                 });
@@ -48,12 +52,28 @@ impl Reconciler<'_> {
         response
     }
 
-    /// Checks that a state is for this log, and has a higher leader epoch than the last one applied.
+    /// Deletes the logs that a full request does not name, such as those of a topic whose deletion was pending
+    /// when the migration began (`LogManager.findStrayReplicas`).
+    ///
+    /// Differs from Kafka: their directories are renamed there, and stay on the disk.
+    fn drop_strays(&mut self, request: &LeaderAndIsrRequest, scope: &mut Scope<'_>) {
+        let named: VecSet<PartitionKey> = (request.topic_states.iter())
+            .flat_map(|topic| topic.partition_states.iter().map(|one| (topic.topic_id, one.partition_index)))
+            .collect();
+        let logs = self.log_ids().into_iter().map(|(id, topic_id)| (topic_id, id.partition));
+        for key in logs.filter(|key| !named.contains(key)) {
+            self.drop_partition(&key, scope.disk, scope.out);
+        }
+    }
+
+    /// Checks that a state is for this log, and has a higher leader epoch than the last one applied. An equal one
+    /// is enough from a KRaft controller.
     fn check(
         &self,
         topic: &LeaderAndIsrTopic,
         state: &LeaderAndIsrPartition,
         logs: &LogIds,
+        is_kraft: bool,
     ) -> Result<(), ErrorCode> {
         let key = (topic.topic_id, state.partition_index);
         self.check_online(&key)?;
@@ -64,7 +84,9 @@ impl Reconciler<'_> {
             None if !state.is_new && self.partitions.log_dirs().has_failed() => {
                 Err(ErrorCode::KafkaStorageError)
             }
-            _ if state.leader_epoch <= current => Err(ErrorCode::StaleControllerEpoch),
+            _ if state.leader_epoch < current || state.leader_epoch == current && !is_kraft => {
+                Err(ErrorCode::StaleControllerEpoch)
+            }
             _ if !state.replicas.contains(&self.partitions.rules().me) => {
                 Err(ErrorCode::UnknownTopicOrPartition)
             }

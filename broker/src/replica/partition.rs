@@ -399,8 +399,10 @@ impl Partition {
     ) -> IsrProposal {
         self.proposals += 1;
         let epoch_of = |id: NodeId| {
-            if id == rules.me {
-                return image.broker(id).map_or(-1, |broker| broker.broker_epoch);
+            // In ZooKeeper mode the metadata has no broker epochs, and the leader sends none.
+            let own = image.broker(rules.me).map(|broker| broker.broker_epoch);
+            if id == rules.me || own == Some(-1) {
+                return own.unwrap_or(-1);
             }
             let remotes = self.leadership().map_or(&[][..], |leadership| &leadership.remotes);
             remotes.iter().find(|remote| remote.id == id).and_then(|remote| remote.broker_epoch).unwrap_or(-1)

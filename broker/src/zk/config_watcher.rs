@@ -113,7 +113,8 @@ async fn read(zk: Zk, mut due: Due, mut last: String) -> ZkResult<Loaded> {
     Ok((last, configs))
 }
 
-async fn all_entities(zk: &Zk) -> ZkResult<Vec<Entity>> {
+/// Returns every entity that has a config znode.
+pub(super) async fn all_entities(zk: &Zk) -> ZkResult<Vec<Entity>> {
     let mut parents: Vec<String> = Entity::TYPES.map(|kind| format!("{}/{kind}", znodes::CONFIG)).into();
     let mut entities = Vec::new();
     while let Some(parent) = parents.pop() {

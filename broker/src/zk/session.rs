@@ -54,6 +54,16 @@ impl Session {
         Session { servers, timeout, rng, client, zk, in_flight, is_closing: false, effects }
     }
 
+    /// Returns whether an input concerns a connection to ZooKeeper.
+    pub fn owns(input: &Input) -> bool {
+        match input {
+            Input::ConnectionOpened { connection }
+            | Input::ConnectionClosed { connection }
+            | Input::FrameReceived { connection, .. } => Client::owns(*connection),
+            _ => false,
+        }
+    }
+
     /// Handles an input of a connection to ZooKeeper, or a timer.
     pub fn step(&mut self, now: Instant, input: Input) {
         self.client.step(now, input, &mut self.effects);

@@ -26,6 +26,8 @@ pub const CONTROLLER_EPOCH: &str = "/controller_epoch";
 pub const CONFIG: &str = "/config";
 /// The parent of the sequential [`ConfigChange`] znodes.
 pub const CONFIG_CHANGES: &str = "/config/changes";
+/// The prefix of the sequential [`ConfigChange`] znodes.
+pub const CONFIG_CHANGE: &str = "/config/changes/config_change_";
 /// The parent of the empty znodes that mark topics for deletion.
 pub const DELETE_TOPICS: &str = "/admin/delete_topics";
 /// The znode with the last [`ProducerIdBlock`]. It is empty before the first one.
@@ -154,6 +156,14 @@ pub struct TopicAssignment {
     pub adding_replicas: BTreeMap<i32, Vec<NodeId>>,
     /// The replicas that a reassignment removes (KIP-455).
     pub removing_replicas: BTreeMap<i32, Vec<NodeId>>,
+}
+
+impl TopicAssignment {
+    /// Returns the replicas of a partition, and those of them that a reassignment adds and removes.
+    pub fn replicas(&self, number: i32) -> [Vec<NodeId>; 3] {
+        [&self.partitions, &self.adding_replicas, &self.removing_replicas]
+            .map(|lists| lists.get(&number).cloned().unwrap_or_default())
+    }
 }
 
 /// A partition's leader and ISR.

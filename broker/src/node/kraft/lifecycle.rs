@@ -76,7 +76,9 @@ pub struct LifecycleManager {
     node_id: NodeId,
     cluster_id: StrBytes,
     incarnation_id: Uuid,
-    endpoints: [Endpoint; 2],
+    /// Whether the broker is in ZooKeeper mode (KIP-866). Its state is then reported by its own lifecycle.
+    is_migrating: bool,
+    endpoints: Vec<Endpoint>,
     rack: Option<StrBytes>,
     heartbeat_interval: Duration,
     request_timeout: Duration,
@@ -120,7 +122,8 @@ impl LifecycleManager {
             node_id: config.node_id,
             cluster_id: StrBytes::from_string(config.cluster_id.clone()),
             incarnation_id,
-            endpoints: [Listener::Client, Listener::Replication].map(|listener| config.endpoint(listener)),
+            is_migrating: config.is_migrating(),
+            endpoints: config.broker_endpoints(),
             rack: config.rack.clone().map(StrBytes::from_string),
             heartbeat_interval: config.broker.heartbeat_interval,
             request_timeout: config.broker.session_timeout / 2,
@@ -307,8 +310,7 @@ impl LifecycleManager {
     }
 
     fn enter(&mut self, state: State, out: &mut Outbox) {
-        if self.state != state {
-            self.state = state;
+        if std::mem::replace(&mut self.state, state) != state && !self.is_migrating {
             out.emit(Observation::BrokerState { state: state.name() });
         }
     }
@@ -323,6 +325,7 @@ impl LifecycleManager {
         };
         BrokerRegistrationRequest::default()
             .with_broker_id(BrokerId(self.node_id.0))
+            .with_is_migrating_zk_broker(self.is_migrating)
             .with_cluster_id(self.cluster_id.clone())
             .with_incarnation_id(self.incarnation_id)
             .with_listeners(self.endpoints.iter().map(listener).collect())

@@ -58,6 +58,9 @@ impl KRaftPlane {
             controller.handle_commit(&batch, cx.now, cx.out);
             self.on_batch_applied(&batch, cx);
         }
+        if let Some(driver) = &mut self.driver {
+            driver.on_commit(&batch);
+        }
         if let Some(link) = &mut self.link {
             link.backlog.push(batch, cx.now);
             if link.backlog.is_due(cx.now) {

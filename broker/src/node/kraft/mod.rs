@@ -13,6 +13,7 @@ mod metadata_flow;
 use bytes::Bytes;
 
 pub use lifecycle::{CONTROLLED_SHUTDOWN_TIMEOUT, SHUTTING_DOWN};
+pub(super) use lifecycle::{LifecycleEvent, LifecycleManager};
 
 use super::api;
 use super::broker_role::BrokerRole;
@@ -22,13 +23,14 @@ use super::node::BootError;
 use crate::config::NodeConfig;
 use crate::controller::Controller;
 use crate::ids::NodeId;
-use crate::io::{Address, Disk, DiskError, SyncToken};
+use crate::io::{Address, Disk, DiskError, Input, SyncToken};
 use crate::metadata::{MetadataImage, MetadataLog, NotLeader};
 use crate::raft::{Raft, RaftEvent};
 use crate::release::Release;
 use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
 use crate::wire::{Component, Request};
+use crate::zk::migration::MigrationDriver;
 use link::BrokerLink;
 
 impl MetadataLog for Raft {
@@ -46,6 +48,8 @@ pub(super) struct KRaftPlane {
     raft: Raft,
     controller: Option<Controller>,
     link: Option<BrokerLink>,
+    /// Exists on a controller with the migration flag (KIP-866).
+    driver: Option<Box<MigrationDriver>>,
 }
 
 impl KRaftPlane {
@@ -61,7 +65,8 @@ impl KRaftPlane {
         let controller = config.is_controller.then(|| Controller::new(config, seed));
         let booted = config.is_broker.then(|| BrokerRole::boot(config, seed, now, disk, out)).transpose()?;
         let link = booted.as_ref().map(|(broker, rng)| BrokerLink::new(config, broker, rng.clone(), now));
-        Ok((KRaftPlane { raft, controller, link }, booted.map(|(broker, _)| broker)))
+        let driver = config.is_migrating().then(|| Box::new(MigrationDriver::new(config, seed, now)));
+        Ok((KRaftPlane { raft, controller, link, driver }, booted.map(|(broker, _)| broker)))
     }
 
     /// Returns this node's image of the committed metadata.
@@ -122,6 +127,13 @@ impl KRaftPlane {
 }
 
 impl ControlPlane for KRaftPlane {
+    fn take_input(&mut self, input: Input, now: Instant) -> Option<Input> {
+        match &mut self.driver {
+            Some(driver) => driver.take_input(input, now),
+            None => Some(input),
+        }
+    }
+
     fn handle_request(&mut self, component: Component, to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         match (component, &mut self.controller) {
             (Component::Quorum, _) => self.handle_quorum_request(to, request, cx),
@@ -135,6 +147,11 @@ impl ControlPlane for KRaftPlane {
     fn handle_result(&mut self, call: CompletedCall, cx: &mut Context<'_>) {
         match call.caller {
             Caller::Raft => self.raft.handle_result(call.id, call.from, call.result, cx.now, cx.disk, cx.out),
+            Caller::ControllerChannel => {
+                if let Some(driver) = &mut self.driver {
+                    driver.handle_result(call.id, call.from, call.result, cx.now);
+                }
+            }
             _ => self.with_link(cx, |link, broker, now, disk, out| {
                 link.handle_result(call, broker, now, disk, out)
             }),
@@ -150,6 +167,9 @@ impl ControlPlane for KRaftPlane {
             && controller.next_deadline().is_some_and(|at| at <= now)
         {
             controller.handle_timer(now, &mut self.raft, cx.out);
+        }
+        if let Some(driver) = &mut self.driver {
+            driver.handle_timer(now);
         }
         if self.link.as_ref().is_some_and(|link| link.backlog.is_due(now)) {
             self.load_backlog(cx);
@@ -191,20 +211,24 @@ impl ControlPlane for KRaftPlane {
 
     fn poll(&mut self, is_quiet: bool, cx: &mut Context<'_>) -> bool {
         let events = self.raft.take_events();
-        if is_quiet && events.is_empty() {
+        if is_quiet && events.is_empty() && !self.driver.as_ref().is_some_and(|driver| driver.has_work()) {
             return false;
         }
         for event in events {
             self.handle_raft_event(event, cx);
         }
         self.with_link(cx, BrokerLink::publish);
+        if let (Some(driver), Some(controller)) = (&mut self.driver, &mut self.controller) {
+            driver.poll(controller, &mut self.raft, cx.now, cx.out);
+        }
         true
     }
 
     fn next_deadline(&self) -> Option<Instant> {
         let controller = self.controller.as_ref().and_then(Controller::next_deadline);
         let link = self.link.as_ref().and_then(BrokerLink::next_deadline);
-        earliest(self.raft.next_deadline(), earliest(controller, link))
+        let driver = self.driver.as_ref().and_then(|driver| driver.next_deadline());
+        earliest(earliest(self.raft.next_deadline(), driver), earliest(controller, link))
     }
 
     /// A broker has started once it has seen itself unfenced. Before that, it could report existing topics as
@@ -214,8 +238,9 @@ impl ControlPlane for KRaftPlane {
         own.is_some_and(|own| !own.fenced && own.broker_epoch == broker.broker_epoch)
     }
 
-    /// Voters are looked up in the metadata log or the config.
+    /// Voters are looked up in the metadata log or the config, and brokers in ZooKeeper mode by the driver.
     fn controller_address(&self, node: NodeId, config: &NodeConfig) -> Option<Address> {
-        self.raft.address_of(node).or_else(|| config.voters.get(&node)).cloned()
+        let voter = self.raft.address_of(node).or_else(|| config.voters.get(&node));
+        voter.cloned().or_else(|| self.driver.as_ref()?.address_of(node))
     }
 }

@@ -26,14 +26,32 @@ use crate::zk::{ConfigWatcher, Entity, ZkModeEvent};
 struct Header {
     api: &'static str,
     controller: NodeId,
+    is_kraft: bool,
     controller_epoch: i32,
     broker_epoch: BrokerEpoch,
+}
+
+/// The epochs of a broker's registrations.
+#[derive(Clone, Copy, Default)]
+pub(super) struct BrokerEpochs {
+    pub zookeeper: BrokerEpoch,
+    /// That with the KRaft quorum, if the broker is migrating.
+    pub quorum: Option<BrokerEpoch>,
+}
+
+/// The kind of controller that has last sent UpdateMetadata (`CachedControllerId`).
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum KnownController {
+    ZooKeeper,
+    KRaft,
 }
 
 /// The control requests that have not been applied yet, and the state that fences them.
 pub(super) struct ControlRequests {
     /// The highest controller epoch that this process has seen.
     controller_epoch: i32,
+    controller: KnownController,
+    broker_epochs: BrokerEpochs,
     /// The requests in order of arrival, each with the time at which it has been processed.
     received: VecDeque<(Instant, ReplyTo, Request)>,
     delay: Delay,
@@ -46,8 +64,21 @@ pub(super) struct ControlRequests {
 impl ControlRequests {
     /// `delay` is how long the broker takes to process a request.
     pub fn new(delay: Delay, rng: ChaCha8Rng) -> ControlRequests {
-        let (received, awaiting_configs) = Default::default();
-        ControlRequests { controller_epoch: 0, received, delay, rng, awaiting_configs }
+        let (controller, (broker_epochs, received, awaiting_configs)) =
+            (KnownController::ZooKeeper, Default::default());
+        ControlRequests {
+            controller_epoch: 0,
+            controller,
+            broker_epochs,
+            received,
+            delay,
+            rng,
+            awaiting_configs,
+        }
+    }
+
+    pub fn controller(&self) -> KnownController {
+        self.controller
     }
 
     pub fn submit(&mut self, to: ReplyTo, request: Request, now: Instant) {
@@ -59,7 +90,14 @@ impl ControlRequests {
     }
 
     /// Applies the requests that need not wait.
-    pub fn poll(&mut self, configs: &mut ConfigWatcher, broker: &mut BrokerRole, cx: &mut Context<'_>) {
+    pub fn poll(
+        &mut self,
+        epochs: BrokerEpochs,
+        configs: &mut ConfigWatcher,
+        broker: &mut BrokerRole,
+        cx: &mut Context<'_>,
+    ) {
+        self.broker_epochs = epochs;
         if configs.is_idle() {
             for (to, request) in std::mem::take(&mut self.awaiting_configs) {
                 self.respond(to, &request, configs, broker, cx);
@@ -88,13 +126,13 @@ impl ControlRequests {
         cx: &mut Context<'_>,
     ) {
         let Some((header, refuse)) = describe(request) else { return };
-        let error = self.check(header, broker.broker_epoch).err();
-        let Header { api, controller, controller_epoch, broker_epoch } = header;
+        let error = self.check(header).err();
+        let Header { api, controller, is_kraft, controller_epoch, broker_epoch } = header;
         let name = error.map(|(_, name)| name);
         let event = ZkModeEvent::ControlRequest {
             api,
             controller,
-            is_kraft: false,
+            is_kraft,
             controller_epoch,
             broker_epoch,
             error: name,
@@ -105,6 +143,7 @@ impl ControlRequests {
         }
         match request {
             Request::UpdateMetadata(request) => {
+                self.controller = if is_kraft { KnownController::KRaft } else { KnownController::ZooKeeper };
                 update_metadata(request, configs, broker, cx);
                 cx.out.reply(to, UpdateMetadataResponse::default());
             }
@@ -126,8 +165,11 @@ impl ControlRequests {
     }
 
     /// Rejects a request for an earlier registration of this broker (KIP-380), or from a deposed controller.
-    /// Returns the error with its name.
-    fn check(&mut self, header: Header, broker_epoch: BrokerEpoch) -> Result<(), (ErrorCode, &'static str)> {
+    /// A broker that is not migrating rejects any of a KRaft controller. Returns the error with its name.
+    fn check(&mut self, header: Header) -> Result<(), (ErrorCode, &'static str)> {
+        let own =
+            if header.is_kraft { self.broker_epochs.quorum } else { Some(self.broker_epochs.zookeeper) };
+        let broker_epoch = own.ok_or((ErrorCode::UnknownServerError, "UNKNOWN_SERVER_ERROR"))?;
         if header.broker_epoch < broker_epoch {
             return Err((ErrorCode::StaleBrokerEpoch, "STALE_BROKER_EPOCH"));
         }
@@ -152,10 +194,8 @@ fn describe(request: &Request) -> Option<(Header, Refusal)> {
                 response.error_code = error_code;
                 response.into()
             };
-            Some((
-                Header { api: $api, controller, controller_epoch, broker_epoch: $request.broker_epoch },
-                refuse,
-            ))
+            let (is_kraft, broker_epoch) = ($request.is_kraft_controller, $request.broker_epoch);
+            Some((Header { api: $api, controller, is_kraft, controller_epoch, broker_epoch }, refuse))
         }};
     }
     match request {
@@ -205,7 +245,7 @@ fn update_metadata(
     broker: &mut BrokerRole,
     cx: &mut Context<'_>,
 ) {
-    let mut delta = metadata_cache::update(&mut broker.image, request);
+    let mut delta = metadata_cache::update(&mut broker.image, request, cx.config.node_id);
     let partitions = request.topic_states.iter().flat_map(|topic| {
         topic.partition_states.iter().filter_map(|state| {
             let cached = broker.image.partition(&topic.topic_id, state.partition_index)?;
@@ -219,5 +259,4 @@ fn update_metadata(
     // Only StopReplica deletes logs.
     delta.deleted_topics.clear();
     broker.with_replica(cx.now, cx.disk, cx.out, |replica, scope| replica.apply(&delta, scope));
-    broker.set_controller(broker.image.zookeeper_controller, cx.now, cx.out);
 }

@@ -14,7 +14,7 @@ use crate::wire::{NO_ERROR, Response};
 pub(super) struct ControlledShutdown {
     attempts_left: i32,
     backoff: Duration,
-    /// When to take the next step; `None` while a request is in flight.
+    /// When to take the next step; `None` while the broker waits for the controller.
     next_at: Option<Instant>,
     /// Whether the attempts are over, and the broker's other components are stopping.
     is_closing: bool,
@@ -28,6 +28,16 @@ impl ControlledShutdown {
             next_at: Some(now),
             is_closing: false,
         }
+    }
+
+    /// Creates a shutdown that makes no attempts, because the broker asks a KRaft controller in its heartbeats.
+    pub fn awaiting_approval() -> ControlledShutdown {
+        ControlledShutdown { attempts_left: 0, backoff: Duration::ZERO, next_at: None, is_closing: false }
+    }
+
+    /// Ends the wait for the KRaft controller.
+    pub fn approve(&mut self, now: Instant) {
+        self.next_at.get_or_insert(now);
     }
 
     /// Takes the steps that are due. Returns whether the broker must now close its logs.

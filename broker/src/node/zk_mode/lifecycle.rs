@@ -12,7 +12,7 @@ use super::controlled_shutdown::ControlledShutdown;
 use crate::config::NodeConfig;
 use crate::defects::Defect;
 use crate::ids::{BrokerEpoch, NodeId};
-use crate::io::{ExitReason, Listener};
+use crate::io::ExitReason;
 use crate::node::SHUTTING_DOWN;
 use crate::node::broker_role::BrokerRole;
 use crate::node::control_plane::{Context, exit_reason};
@@ -52,25 +52,31 @@ pub(super) struct Lifecycle {
     registration: Task<ZkResult<BrokerEpoch>>,
     /// The session in which this process last registered, or 0.
     registered_in: SessionId,
+    broker_epoch: BrokerEpoch,
 }
 
 impl Lifecycle {
     pub fn new(config: &NodeConfig, zk: Zk, now: Instant) -> Lifecycle {
-        let listeners = [Listener::Client, Listener::Replication, Listener::Controller];
         Lifecycle {
             node_id: config.node_id,
-            info: BrokerInfo::new(&listeners.map(|one| config.endpoint(one)), config.rack.clone()),
+            info: BrokerInfo::new(&config.broker_endpoints(), config.rack.clone()),
             zk,
             // `zookeeper.connection.timeout.ms` defaults to the session timeout.
             state: State::Connecting(now + config.broker.zookeeper_session_timeout),
             registration: Task::default(),
             registered_in: 0,
+            broker_epoch: -1,
         }
     }
 
     /// Returns whether the broker's ports are open: it has registered, and is not closing its logs yet.
     pub fn is_serving(&self) -> bool {
         matches!(self.state, State::Running | State::ShuttingDown(_))
+    }
+
+    /// Returns the epoch of the last registration in ZooKeeper, or -1.
+    pub fn broker_epoch(&self) -> BrokerEpoch {
+        self.broker_epoch
     }
 
     pub fn is_closing_logs(&self) -> bool {
@@ -99,19 +105,31 @@ impl Lifecycle {
         }
     }
 
-    /// Starts a controlled shutdown. A broker that has not started just closes its session.
-    pub fn shut_down(&mut self, cx: &mut Context<'_>) {
+    /// Starts a controlled shutdown. A broker that has not started just closes its session. With a KRaft
+    /// controller it waits for [`Lifecycle::approve_shutdown`]. Returns whether the broker was running.
+    pub fn shut_down(&mut self, is_kraft: bool, cx: &mut Context<'_>) -> bool {
         self.state = match self.state {
             State::Running => {
                 cx.out.emit(Observation::BrokerState { state: SHUTTING_DOWN });
-                State::ShuttingDown(ControlledShutdown::new(&cx.config.broker, cx.now))
+                State::ShuttingDown(match is_kraft {
+                    true => ControlledShutdown::awaiting_approval(),
+                    false => ControlledShutdown::new(&cx.config.broker, cx.now),
+                })
             }
             State::Connecting(_) | State::Joining(_) | State::Recovering | State::Registering => {
                 self.registration = Task::default();
                 State::ClosingSession(ExitReason::ShutdownDuringStartup)
             }
-            _ => return,
+            _ => return false,
         };
+        self.is_serving()
+    }
+
+    /// Continues a shutdown that waits for a KRaft controller.
+    pub fn approve_shutdown(&mut self, now: Instant) {
+        if let State::ShuttingDown(shutdown) = &mut self.state {
+            shutdown.approve(now);
+        }
     }
 
     /// Handles the result of a ControlledShutdown request.
@@ -132,7 +150,7 @@ impl Lifecycle {
         }
         let Some(result) = self.registration.poll() else { return false };
         match result {
-            Ok(epoch) => self.on_registered(epoch, broker, cx),
+            Ok(epoch) => self.on_registered(epoch, cx),
             Err(KeeperError::NodeExists) if matches!(self.state, State::Registering) => {
                 let detail = "its znode belongs to another session, which has not expired yet";
                 self.state = fail("NodeExistsException", detail.to_owned());
@@ -144,12 +162,11 @@ impl Lifecycle {
         result.is_ok()
     }
 
-    fn on_registered(&mut self, epoch: BrokerEpoch, broker: &mut BrokerRole, cx: &mut Context<'_>) {
+    fn on_registered(&mut self, epoch: BrokerEpoch, cx: &mut Context<'_>) {
         if !cx.config.defects.has(Defect::OldEphemeralBlocksRegistration) {
             self.registered_in = self.zk.session();
         }
-        broker.broker_epoch = epoch;
-        broker.replica.set_broker_epoch(epoch);
+        self.broker_epoch = epoch;
         cx.out.emit(Observation::ZkMode(ZkModeEvent::Registered { broker_epoch: epoch }));
         if let State::Registering = self.state {
             self.state = State::Running;

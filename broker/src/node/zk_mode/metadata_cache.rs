@@ -1,25 +1,39 @@
 //! Applies UpdateMetadata requests to a broker's metadata image (`ZkMetadataCache`).
 
-use crate::collections::VecMap;
+use crate::collections::{VecMap, VecSet};
 use crate::ids::{NodeId, TopicId, Uuid};
 use crate::metadata::{
     BrokerRegistration, Endpoint, LOST_DIR, MetadataDelta, MetadataImage, PartitionRegistration, TopicImage,
     UNASSIGNED_DIR,
 };
 use crate::wire::control::{
-    LEADER_DURING_DELETE, LiveBroker, UpdateMetadataPartition, UpdateMetadataRequest, UpdateMetadataTopic,
+    FULL_REQUEST, LEADER_DURING_DELETE, LiveBroker, UpdateMetadataPartition, UpdateMetadataRequest,
+    UpdateMetadataTopic,
 };
 
 /// Replaces the brokers, and updates the partitions that the request names. The returned delta has the changed
 /// brokers, the deleted topics, and the new topics as `changed_configs`. It has no partitions, because their
-/// roles do not come from this request.
-pub(super) fn update(image: &mut MetadataImage, request: &UpdateMetadataRequest) -> MetadataDelta {
+/// roles do not come from this request. A KRaft controller's full request also removes the topics that it
+/// does not name.
+///
+/// Differs from Kafka: with a KRaft controller, broker `me` names itself as the controller, not a random one.
+pub(super) fn update(
+    image: &mut MetadataImage,
+    request: &UpdateMetadataRequest,
+    me: NodeId,
+) -> MetadataDelta {
     let mut delta = MetadataDelta::default();
     let brokers: VecMap<_, _> = request.live_brokers.iter().map(|one| (one.id, registration(one))).collect();
     let all = image.brokers.keys().chain(brokers.keys());
     delta.changed_brokers = all.filter(|id| image.brokers.get(id) != brokers.get(id)).copied().collect();
-    image.zookeeper_controller = Some(request.controller_id).filter(|id| brokers.contains_key(id));
+    let controller = if request.is_kraft_controller { me } else { request.controller_id };
+    image.zookeeper_controller = Some(controller).filter(|id| brokers.contains_key(id));
     image.brokers = brokers;
+    if request.request_type == FULL_REQUEST {
+        let named: VecSet<TopicId> = request.topic_states.iter().map(|topic| topic.topic_id).collect();
+        let gone: Vec<TopicId> = image.topics.keys().copied().filter(|id| !named.contains(id)).collect();
+        gone.into_iter().for_each(|id| remove_topic(image, id, &mut delta));
+    }
     for topic in &request.topic_states {
         update_topic(image, topic, &mut delta);
     }
@@ -77,6 +91,7 @@ fn registration(broker: &LiveBroker) -> BrokerRegistration {
         broker_epoch: -1,
         registration_offset: -1,
         incarnation_id: Uuid::nil(),
+        is_migrating_zk_broker: false,
         fenced: false,
         in_controlled_shutdown: false,
         rack: broker.rack.as_deref().map(str::to_owned),

@@ -8,11 +8,13 @@
 //! | `controlled_shutdown.rs` | asks the controller to move this broker's leaderships away |
 //! | `control_requests.rs` | fences and applies LeaderAndIsr, UpdateMetadata and StopReplica |
 //! | `metadata_cache.rs` | applies UpdateMetadata to the broker's image |
+//! | `quorum_link.rs` | a migrating broker's registration with the KRaft quorum (KIP-866) |
 
 mod control_requests;
 mod controlled_shutdown;
 mod lifecycle;
 mod metadata_cache;
+mod quorum_link;
 
 use rand::RngCore;
 
@@ -23,16 +25,17 @@ use super::node::BootError;
 use crate::config::NodeConfig;
 use crate::controller::not_controller::not_controller;
 use crate::ids::NodeId;
-use crate::io::{Address, Disk, DiskError, Input, SyncToken};
+use crate::io::{Address, Disk, DiskError, ExitReason, Input, SyncToken};
 use crate::metadata::MetadataDelta;
 use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
 use crate::wire::{ApiKey, Component, Request};
 use crate::zk::znodes::{self, LogDirEvent};
 use crate::zk::{AdminManager, ConfigWatcher, Session, SessionEvent, Task, Zk, ZkController};
-use crate::zookeeper::{Client, CreateMode};
-use control_requests::ControlRequests;
+use crate::zookeeper::CreateMode;
+use control_requests::{BrokerEpochs, ControlRequests, KnownController};
 use lifecycle::Lifecycle;
+use quorum_link::QuorumLink;
 
 /// The control plane of a broker in ZooKeeper mode. Every such broker can be the controller.
 pub(super) struct ZooKeeperPlane {
@@ -43,6 +46,8 @@ pub(super) struct ZooKeeperPlane {
     requests: ControlRequests,
     controller: ZkController,
     admin: AdminManager,
+    /// Exists on a broker with the migration flag.
+    quorum: Option<QuorumLink>,
     /// The notifications of failed log directories that are being written.
     notifications: Vec<Task<()>>,
     /// Whether a component may be able to continue.
@@ -58,6 +63,8 @@ impl ZooKeeperPlane {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(ZooKeeperPlane, BrokerRole), BootError> {
+        let quorum =
+            config.is_migrating().then(|| QuorumLink::boot(config, seed, now, disk, out)).transpose()?;
         let (broker, mut rng) = BrokerRole::boot(config, seed, now, disk, out)?;
         let zk = Zk::default();
         let plane = ZooKeeperPlane {
@@ -67,6 +74,7 @@ impl ZooKeeperPlane {
             controller: ZkController::new(config, zk.clone()),
             admin: AdminManager::new(zk.clone(), rng.next_u64()),
             requests: ControlRequests::new(config.delays.metadata, rng),
+            quorum,
             notifications: Vec::new(),
             has_work: false,
             zk,
@@ -103,15 +111,45 @@ impl ZooKeeperPlane {
         }
     }
 
+    fn broker_epochs(&self) -> BrokerEpochs {
+        let quorum = self.quorum.as_ref().map(QuorumLink::broker_epoch);
+        BrokerEpochs { zookeeper: self.lifecycle.broker_epoch(), quorum }
+    }
+
+    /// Directs the broker's requests to the kind of controller that has last sent it metadata, with the broker
+    /// epoch that this controller knows (`MetadataCacheControllerNodeProvider`, `ZkBrokerEpochManager`).
+    fn follow_controller(&mut self, broker: &mut BrokerRole, cx: &mut Context<'_>) {
+        let (controller, epoch) = match (self.requests.controller(), &self.quorum) {
+            (KnownController::KRaft, Some(quorum)) => (quorum.leader(), quorum.broker_epoch()),
+            _ => (broker.image.zookeeper_controller, self.lifecycle.broker_epoch()),
+        };
+        if epoch != broker.broker_epoch {
+            broker.broker_epoch = epoch;
+            broker.replica.set_broker_epoch(epoch);
+        }
+        if controller != broker.controller {
+            broker.set_controller(controller, cx.now, cx.out);
+        }
+    }
+
     /// Lets every component continue, each after those that it waits for.
     fn run_components(&mut self, broker: &mut BrokerRole, cx: &mut Context<'_>) {
         self.apply_configs(broker, cx);
-        self.requests.poll(&mut self.configs, broker, cx);
+        self.quorum.iter_mut().for_each(|quorum| quorum.poll(cx));
+        self.requests.poll(self.broker_epochs(), &mut self.configs, broker, cx);
         self.admin.poll(cx.config, &broker.image, &mut self.configs, cx.now, cx.out);
         self.apply_configs(broker, cx);
+        if self.quorum.as_ref().is_some_and(QuorumLink::may_stop) {
+            self.lifecycle.approve_shutdown(cx.now);
+        }
         if self.lifecycle.poll(self.configs.is_idle(), broker, cx) {
             self.controller.on_registered();
+            self.quorum.iter_mut().for_each(|quorum| quorum.start(broker, cx));
         }
+        if !self.lifecycle.is_serving() {
+            self.quorum.iter_mut().for_each(QuorumLink::stop);
+        }
+        self.follow_controller(broker, cx);
         if self.lifecycle.must_close_session() && !self.session.is_closing() {
             self.controller.shut_down(cx.out);
             self.session.close(cx.now);
@@ -132,18 +170,12 @@ fn with_broker(cx: &mut Context<'_>, call: impl FnOnce(&mut BrokerRole, &mut Con
 
 impl ControlPlane for ZooKeeperPlane {
     fn take_input(&mut self, input: Input, now: Instant) -> Option<Input> {
-        match input {
-            Input::ConnectionOpened { connection }
-            | Input::ConnectionClosed { connection }
-            | Input::FrameReceived { connection, .. }
-                if Client::owns(connection) =>
-            {
-                self.session.step(now, input);
-                self.has_work = true;
-                None
-            }
-            other => Some(other),
+        if !Session::owns(&input) {
+            return Some(input);
         }
+        self.session.step(now, input);
+        self.has_work = true;
+        None
     }
 
     fn handle_request(&mut self, component: Component, to: ReplyTo, request: Request, cx: &mut Context<'_>) {
@@ -170,10 +202,11 @@ impl ControlPlane for ZooKeeperPlane {
 
     fn handle_result(&mut self, call: CompletedCall, cx: &mut Context<'_>) {
         self.has_work = true;
-        match call.caller {
-            Caller::ControllerChannel => {
+        match (call.caller, &mut self.quorum) {
+            (Caller::ControllerChannel, _) => {
                 self.controller.handle_result(call.id, call.from, call.result, cx.now)
             }
+            (_, Some(quorum)) if cx.config.voters.contains_key(&call.from) => quorum.handle_result(call, cx),
             _ => self.lifecycle.handle_result(call.result, cx.now),
         }
     }
@@ -181,6 +214,7 @@ impl ControlPlane for ZooKeeperPlane {
     fn handle_timer(&mut self, cx: &mut Context<'_>) {
         if self.next_deadline().is_some_and(|at| at <= cx.now) {
             self.session.step(cx.now, Input::TimerDue);
+            self.quorum.iter_mut().for_each(|quorum| quorum.handle_timer(cx));
             self.has_work = true;
         }
         with_broker(cx, |broker, cx| {
@@ -192,12 +226,24 @@ impl ControlPlane for ZooKeeperPlane {
         });
     }
 
-    fn handle_synced(&mut self, _: SyncToken, _: &Result<(), DiskError>, _: &mut Context<'_>) -> bool {
-        false
+    fn handle_synced(
+        &mut self,
+        token: SyncToken,
+        result: &Result<(), DiskError>,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let is_own = self.quorum.as_mut().is_some_and(|quorum| quorum.handle_synced(token, result, cx));
+        self.has_work |= is_own;
+        is_own
     }
 
-    /// Differs from Kafka: a broker halts if its first log directory fails, as with KRaft.
+    /// A migrating broker halts instead (KIP-858).
+    ///
+    /// Differs from Kafka: any broker halts if its first log directory fails, as with KRaft.
     fn report_failed_log_dir(&mut self, cx: &mut Context<'_>) {
+        if self.quorum.is_some() {
+            return cx.out.halt(ExitReason::fatal("a log directory has failed during the migration"));
+        }
         let (zk, event) = (self.zk.clone(), znodes::encode(&LogDirEvent { broker: cx.config.node_id }));
         self.notifications.push(Task::new(async move {
             let path = format!("{}/log_dir_event_", znodes::LOG_DIR_EVENTS);
@@ -208,7 +254,10 @@ impl ControlPlane for ZooKeeperPlane {
     }
 
     fn shut_down(&mut self, cx: &mut Context<'_>) {
-        self.lifecycle.shut_down(cx);
+        let is_kraft = self.requests.controller() == KnownController::KRaft;
+        if self.lifecycle.shut_down(is_kraft, cx) && is_kraft {
+            self.quorum.iter_mut().for_each(|quorum| quorum.shut_down(cx));
+        }
         self.has_work = true;
     }
 
@@ -237,7 +286,8 @@ impl ControlPlane for ZooKeeperPlane {
 
     fn next_deadline(&self) -> Option<Instant> {
         let own = earliest(self.session.next_deadline(), self.lifecycle.next_deadline());
-        let own = earliest(own, self.requests.next_deadline());
+        let quorum = self.quorum.as_ref().and_then(QuorumLink::next_deadline);
+        let own = earliest(own, earliest(self.requests.next_deadline(), quorum));
         earliest(own, earliest(self.controller.next_deadline(), self.admin.next_deadline()))
     }
 
@@ -246,7 +296,7 @@ impl ControlPlane for ZooKeeperPlane {
         self.lifecycle.is_serving()
     }
 
-    fn controller_address(&self, node: NodeId, _: &NodeConfig) -> Option<Address> {
-        self.controller.address_of(node)
+    fn controller_address(&self, node: NodeId, config: &NodeConfig) -> Option<Address> {
+        self.controller.address_of(node).or_else(|| config.voters.get(&node).cloned())
     }
 }

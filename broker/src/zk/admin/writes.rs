@@ -182,9 +182,8 @@ async fn change_config(zk: &Zk, entity: &Entity, values: Vec<(String, Option<Str
         };
     }
     set_config(zk, entity, &current).await?;
-    let notification = format!("{}/config_change_", znodes::CONFIG_CHANGES);
-    zk.create(&notification, znodes::encode(&ConfigChange { entity_path }), CreateMode::PersistentSequential)
-        .await
+    let notification = znodes::encode(&ConfigChange { entity_path });
+    zk.create(znodes::CONFIG_CHANGE, notification, CreateMode::PersistentSequential).await
 }
 
 /// Replaces an entity's config, or creates it (`setOrCreateEntityConfigs`).

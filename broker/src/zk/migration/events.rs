@@ -39,8 +39,24 @@ pub enum MigrationEvent {
     /// ZooKeeper has the metadata log up to `offset`, and the controller has committed `lag` further records
     /// (`ZkWriteBehindLag`).
     Written { offset: Offset, lag: i64 },
-    /// ZooKeeper has rejected a write, or its state contradicts the quorum's. Reported once per cause and term.
-    Failed { reason: &'static str },
+    /// The driver has failed. It writes and sends nothing more until another term of a controller begins.
+    Failed(Failure),
+}
+
+/// The reason why a migration driver has failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
+pub enum Failure {
+    /// `/migration` has another version than the driver expects. That also follows if the driver's own write was
+    /// applied and then sent again.
+    #[error("its conditional update of /migration failed with BadVersion")]
+    VersionConflict,
+    /// Another controller has taken over in ZooKeeper, or `/migration` was deleted.
+    #[error("another controller has taken over in ZooKeeper")]
+    Replaced,
+    /// The copy is committed, but its controller stopped before it recorded that in `/migration`. Every later
+    /// driver fails in the same way.
+    #[error("the metadata log has the copy from ZooKeeper, but /migration does not record it")]
+    CopyNotRecorded,
 }
 
 impl fmt::Display for DriverState {
@@ -75,7 +91,7 @@ impl fmt::Display for MigrationEvent {
             Self::Written { offset, lag } => {
                 write!(f, "has written the metadata up to offset {offset} to ZooKeeper (lag {lag})")
             }
-            Self::Failed { reason } => write!(f, "migration driver fails: {reason}"),
+            Self::Failed(reason) => write!(f, "migration driver fails: {reason}"),
         }
     }
 }

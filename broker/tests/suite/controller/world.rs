@@ -99,6 +99,7 @@ impl SharedLog {
             }
             MetadataRecord::FeatureLevel(r) => format!("FeatureLevel {}={}", r.name, r.level),
             MetadataRecord::UnregisterBroker(r) => format!("UnregisterBroker {}", r.broker_id),
+            MetadataRecord::ZkMigration(r) => format!("ZkMigration {}", r.state),
             MetadataRecord::NoOp(_) => "NoOp".into(),
         }
     }

@@ -19,6 +19,7 @@ pub fn metadata() -> Vec<MetadataRecord> {
         QuotaEntity { user: QuotaName::Default, client_id: QuotaName::Named("p".into()), ip: QuotaName::Any };
     let endpoint = Endpoint { name: "CLIENT".into(), host: "b3".into(), port: 60_000, security_protocol: 0 };
     let broker = RegisterBrokerRecord {
+        is_migrating_zk_broker: false,
         cordoned_log_dirs: vec![],
         broker_id: NodeId(3),
         incarnation_id: Uuid::from_u128(5),

@@ -95,12 +95,6 @@ fn configs(entity: &Entity, before: &EntityConfig, after: &EntityConfig) -> Vec<
         .collect()
 }
 
-/// Returns the replicas of a partition, and those of them that a reassignment adds and removes.
-fn replicas(assignment: &TopicAssignment, number: i32) -> [Vec<NodeId>; 3] {
-    [&assignment.partitions, &assignment.adding_replicas, &assignment.removing_replicas]
-        .map(|lists| lists.get(&number).cloned().unwrap_or_default())
-}
-
 fn election(before: Option<&PartitionState>, after: &PartitionState) -> Election {
     match before {
         _ if after.leader == NO_LEADER => Election::None,
@@ -190,7 +184,7 @@ impl Znodes<'_> {
             (Some(before), None) => Some(deleted(topic, &before)),
             (Some(before), Some(after)) => {
                 let moved =
-                    after.partitions.keys().filter(|one| replicas(&before, **one) != replicas(&after, **one));
+                    after.partitions.keys().filter(|one| before.replicas(**one) != after.replicas(**one));
                 let event = |number: &i32| {
                     let partition = TopicPartition::new(topic, *number);
                     let (data, stat) = self.tree.get(&znodes::partition_state(&partition))?;
@@ -214,7 +208,7 @@ impl Znodes<'_> {
         (state, stat): (PartitionState, &Stat),
         election: Election,
     ) -> MetadataEvent {
-        let [replicas, adding, removing] = replicas(assignment, partition.partition);
+        let [replicas, adding, removing] = assignment.replicas(partition.partition);
         let state = PartitionSnapshot {
             leader: Some(state.leader).filter(|leader| *leader != NO_LEADER),
             leader_epoch: state.leader_epoch,
