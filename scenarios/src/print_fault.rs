@@ -6,7 +6,8 @@ use serde::Serialize;
 
 use crate::model::{
     AlterTarget, ClockFault, CrashMode, DiskFault, Distribution, Fault, FaultAction, Halves, Heal, LinkScope,
-    Links, MessageFilter, Micros, Operation, PartitionShape, Replicas, ResetTo, Target, Trigger, Value,
+    Links, MessageFilter, Micros, Migrate, Operation, PartitionShape, Replicas, ResetTo, Target, Trigger,
+    Value,
 };
 use crate::syntax::print;
 
@@ -152,6 +153,13 @@ fn action(action: &FaultAction) -> String {
             .optional("back", back.map(duration))
             .optional("drift", drift.map(|speed| decimal(speed.0, 3)))
             .optional("freeze", freeze.then_some(true)),
+        FaultAction::Migrate(migrate) if *migrate == Migrate::to(migrate.to) => return keyword(migrate.to),
+        FaultAction::Migrate(Migrate { to, gap, keep_migration_znode }) => table("to", keyword(to))
+            .with("gap", duration(*gap))
+            .optional("keep_migration_znode", keep_migration_znode.then_some(true)),
+        FaultAction::Znode(edit) => Table::default()
+            .optional("controller_epoch", edit.controller_epoch)
+            .optional("delete", edit.delete.map(keyword)),
         FaultAction::Heal { heal: Heal::All } => return quoted("all"),
         FaultAction::Heal { heal: Heal::Faults(ids) } => return list(ids.iter().map(quoted)),
         FaultAction::Operate { operation, refused } => admin_operation(operation).text("refused", refused),

@@ -150,6 +150,10 @@ impl Writer<'_> {
                 let table = self.table_reference(spec);
                 json!({ "anyOf": [reference("target"), table] })
             }
+            Kind::WordOr(words, spec) => {
+                let table = self.table_reference(spec);
+                json!({ "anyOf": [or_param(json!({ "enum": words })), table] })
+            }
             Kind::TargetOrInts => json!({ "anyOf": [reference("target"), reference("ints")] }),
             Kind::Partition => json!({ "type": "string", "pattern": "^.+/([0-9]+|\\*)$" }),
             Kind::SignedInt => or_param(json!({ "type": "integer" })),
@@ -384,7 +388,8 @@ mod tests {
         let mut at = 0;
         while at < found.len() {
             for key in found[at].0.keys {
-                if let Kind::Table(spec) | Kind::Tables(spec) | Kind::TargetOr(spec) = key.kind
+                if let Kind::Table(spec) | Kind::Tables(spec) | Kind::TargetOr(spec) | Kind::WordOr(_, spec) =
+                    key.kind
                     && !found.iter().any(|(known, _)| std::ptr::eq(*known, spec))
                 {
                     let mut writer = Writer { language: &SMALL, definitions: Map::new() };

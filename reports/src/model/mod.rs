@@ -85,7 +85,7 @@ pub use history::{AnomalyCount, HistoryAnomaly, HistoryReport, HistoryStep, Seve
 pub use identity::{Checkpoint, Expected, Fingerprint, Phase, Reproduce, Scenario, TimeSpan, Tool};
 pub use museum::{DefectResult, ExploreResult, MuseumReport};
 pub use number::{Offset, ParseNumberError, Seed};
-pub use operations::{Operations, ProcessExit, RecreatedTopic, StuckOperation};
+pub use operations::{MigrationMilestone, Operations, ProcessExit, RecreatedTopic, StuckOperation};
 pub use run::Report;
 pub use run_meta::{Host, RunMeta};
 pub use stream::{QueryResult, Stream, TaskMigration};

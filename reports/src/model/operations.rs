@@ -25,6 +25,19 @@ pub struct Operations {
     /// The topics that an operator deleted and a client created again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recreated_topics: Vec<RecreatedTopic>,
+    /// The stages of a migration from ZooKeeper to KRaft and of its rollback, in order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub migration: Vec<MigrationMilestone>,
+}
+
+/// The beginning of one stage of a migration from ZooKeeper to KRaft.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct MigrationMilestone {
+    /// The name of its injection point, without `migration.`.
+    pub name: String,
+    /// The simulated time, in microseconds.
+    pub at_us: u64,
 }
 
 impl Operations {

@@ -168,7 +168,8 @@ fn isr_reason(change: &IsrChange) -> String {
 }
 
 /// The fault types that are operator actions, and are labelled `operator` instead of `fault`.
-const OPERATORS: [&str; 10] = [
+const OPERATORS: [&str; 11] = [
+    "znode",
     "backup_zookeeper",
     "restore_zookeeper",
     "admin",

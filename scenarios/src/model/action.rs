@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::hardware::{CLOCK_FAULT, DISK_FAULT};
 use super::message::{DROP, ERROR_FAULT, ErrorFault, HOLD};
+use super::migration::{MIGRATE, MIGRATION_PHASES, Migrate, ZNODE, ZnodeEdit};
 use super::operation::{ELECT, MOVE_LEADER, REASSIGN};
 use super::{ClockFault, DiskFault, Distribution, MessageFilter, Micros, Operation, Ppm, Target};
 use crate::spec::{ADMIN, ALTER, KeySpec, Kind, TableSpec, action, not_yet, optional, required};
@@ -69,6 +70,10 @@ pub enum FaultAction {
     BackupZookeeper { target: Target },
     /// `restore_zookeeper = "TARGET"`: restarts these ZooKeeper servers from their last copies.
     RestoreZookeeper { target: Target },
+    /// `migrate = "PHASE"` or `{ to, gap, keep_migration_znode }`: migrates to KRaft, or rolls back.
+    Migrate(Migrate),
+    /// `znode = { controller_epoch, delete }`: edits znodes.
+    Znode(ZnodeEdit),
     /// `disk = { target, mode, delay, bytes, as }`: a disk failure.
     Disk(DiskFault),
     /// `clock = { target, jump, drift, freeze, as }`: a clock fault.
@@ -222,6 +227,18 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
         Kind::Target,
         "Action: ZooKeeper servers restart from the copies that `backup_zookeeper` made.",
         |walk, node| walk.target(node).map(|target| FaultAction::RestoreZookeeper { target }),
+    ),
+    action(
+        "migrate",
+        Kind::WordOr(MIGRATION_PHASES, &MIGRATE.spec),
+        "Action: an operator migrates the cluster from ZooKeeper to KRaft up to a phase, or rolls back.",
+        |walk, node| walk.value_or_table(node, "to", &MIGRATE).map(FaultAction::Migrate),
+    ),
+    action(
+        "znode",
+        Kind::Table(&ZNODE.spec),
+        "Action: an operator deletes /controller or /migration, or raises /controller_epoch.",
+        |walk, node| walk.table(node, &ZNODE).map(FaultAction::Znode),
     ),
     not_yet("kill_client"),
     not_yet("pause_client"),
@@ -395,6 +412,8 @@ impl FaultAction {
             FaultAction::ExpireSession { .. } => "expire_session",
             FaultAction::BackupZookeeper { .. } => "backup_zookeeper",
             FaultAction::RestoreZookeeper { .. } => "restore_zookeeper",
+            FaultAction::Migrate(_) => "migrate",
+            FaultAction::Znode(_) => "znode",
             FaultAction::Disk(_) => "disk",
             FaultAction::Clock(_) => "clock",
             FaultAction::Heal { .. } => "heal",
@@ -439,7 +458,7 @@ impl FaultAction {
                 LinkScope::Between { one, other } => vec![one, other],
                 LinkScope::Node { target } => vec![target],
             },
-            FaultAction::Heal { .. } => Vec::new(),
+            FaultAction::Heal { .. } | FaultAction::Migrate(_) | FaultAction::Znode(_) => Vec::new(),
             FaultAction::Operate { operation, .. } => operation.target().into_iter().collect(),
         }
     }
@@ -467,6 +486,8 @@ impl FaultAction {
             | FaultAction::Drop { .. }
             | FaultAction::Error(_)
             | FaultAction::Heal { .. }
+            | FaultAction::Migrate(_)
+            | FaultAction::Znode(_)
             | FaultAction::Operate { .. } => None,
         }
     }
@@ -482,6 +503,8 @@ impl FaultAction {
             | FaultAction::ExpireSession { .. }
             | FaultAction::BackupZookeeper { .. }
             | FaultAction::RestoreZookeeper { .. }
+            | FaultAction::Migrate(_)
+            | FaultAction::Znode(_)
             | FaultAction::Operate { .. } => false,
             FaultAction::Clock(clock) => clock.speed().is_some(),
             _ => true,
@@ -511,6 +534,8 @@ impl FaultAction {
             | FaultAction::Reset { .. }
             | FaultAction::HalfOpen { .. }
             | FaultAction::Heal { .. }
+            | FaultAction::Migrate(_)
+            | FaultAction::Znode(_)
             | FaultAction::Operate { .. } => None,
         }
     }

@@ -24,7 +24,7 @@ table! {
         coordination: Coordination = one_of(COORDINATIONS) as Word(COORDINATIONS), "kraft", Coordination::Kraft;
         /// Number of ZooKeeper servers, with `coordination = "zookeeper"`.
         zookeepers: Option<Value<u32>> = int_draw(1, NODES_MAX) as IntDraw, "controllers, or 3";
-        /// Number of controllers.
+        /// Number of controllers. In ZooKeeper mode: those that a migration provisions, by default 3.
         /// They are voters. `None` means [`default_controller_count`] of the sampled number of brokers.
         controllers: Option<Value<u32>> = int_draw(1, NODES_MAX) as IntDraw, "min(3, brokers)";
         /// Whether controllers share the processes of the first brokers.

@@ -19,6 +19,7 @@
 //! | `hardware.rs` | disk and clock faults |
 //! | `message.rs` | the messages that a fault applies to: `AlterPartition response` |
 //! | `operation.rs` | admin operations |
+//! | `migration.rs` | the migration from ZooKeeper to KRaft, and edits of znodes |
 //! | `chaos.rs` | random faults and their limits |
 //! | `restart.rs` | restart policies and liveness probes |
 //! | `phase.rs` | phases of a run |
@@ -35,6 +36,7 @@ mod goal;
 mod hardware;
 mod library;
 mod message;
+mod migration;
 mod operation;
 mod phase;
 mod restart;
@@ -67,6 +69,7 @@ pub use goal::{
 pub use hardware::{ClockFault, DiskFault, DiskMode};
 pub use library::{CLASSIC_CONSUMER_CONFIGS, CLASSIC_STREAMS_CONFIGS, ClientLibrary};
 pub use message::{ErrorFault, KafkaError, Message, MessageFilter};
+pub use migration::{DeletedZnode, MIGRATION_POINT_PREFIX, Migrate, MigrationPhase, ZnodeEdit};
 pub use operation::{AlterTarget, ElectionKind, Operation, Replicas, ResetTo};
 pub use phase::{Phase, PhaseEnd, PhaseKind};
 pub use restart::{Probe, RestartPolicy};
@@ -187,6 +190,18 @@ impl Scenario {
         let groups = self.groups.iter().map(|group| group.id.as_str());
         let groups = groups.chain(self.streams.iter().map(|stream| stream.name.as_str()));
         groups.chain(self.transforms.iter().map(|transform| transform.group.as_str()))
+    }
+
+    /// Returns whether an operator begins a migration from ZooKeeper to KRaft.
+    pub fn has_migration(&self) -> bool {
+        self.faults.iter().any(|fault| {
+            matches!(&fault.action, FaultAction::Migrate(action) if action.to != MigrationPhase::Zookeeper)
+        })
+    }
+
+    /// Returns the number of KRaft controllers that a migration provisions; `None` without a migration.
+    pub fn migration_controller_count(&self) -> Option<&Value<u32>> {
+        self.has_migration().then(|| self.cluster.controllers.as_ref().unwrap_or(&Value::Fixed(3)))
     }
 
     /// Returns whether the scenario has any scripted or random fault.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub enum Target {
     /// `broker(2)`: one broker.
     Broker(u32),
-    /// `controller(0)`: one controller, or in ZooKeeper mode one ZooKeeper server.
+    /// `controller(0)`: one controller, or in ZooKeeper mode without a migration one ZooKeeper server.
     Controller(u32),
     /// `zookeeper(0)`: one ZooKeeper server.
     Zookeeper(u32),
@@ -47,7 +47,8 @@ pub enum Target {
     TransactionCoordinator(String),
     /// `brokers` (also `broker`): all brokers.
     Brokers,
-    /// `controllers` (also `controller`): all controllers, or in ZooKeeper mode all ZooKeeper servers.
+    /// `controllers` (also `controller`): all controllers, or in ZooKeeper mode without a migration all
+    /// ZooKeeper servers.
     Controllers,
     /// `clients` (also `client`): all clients.
     Clients,

@@ -98,6 +98,8 @@ pub(crate) enum Kind {
     TargetOrTwo,
     /// A target expression such as `"broker(0)"`, or a table with the given keys.
     TargetOr(&'static TableSpec),
+    /// One of these words, or a table with the given keys.
+    WordOr(&'static [&'static str], &'static TableSpec),
     /// A target, or a list of broker ids.
     TargetOrInts,
     /// `"orders/0"` or `"orders/*"`.
@@ -287,7 +289,9 @@ mod tests {
         for entry in tables.iter().filter_map(|node| node.as_table()).flat_map(|table| &table.entries) {
             let Some(key) = spec.key(&entry.key) else { continue };
             seen.insert((spec.name, key.name));
-            if let Kind::Table(inner) | Kind::Tables(inner) | Kind::TargetOr(inner) = key.kind {
+            if let Kind::Table(inner) | Kind::Tables(inner) | Kind::TargetOr(inner) | Kind::WordOr(_, inner) =
+                key.kind
+            {
                 collect(inner, &entry.node, seen);
             }
         }
@@ -296,7 +300,10 @@ mod tests {
     fn all(spec: &'static TableSpec, found: &mut BTreeSet<(&'static str, &'static str)>) {
         for key in spec.keys.iter().filter(|key| key.need != Need::NotYet) {
             if found.insert((spec.name, key.name))
-                && let Kind::Table(inner) | Kind::Tables(inner) | Kind::TargetOr(inner) = key.kind
+                && let Kind::Table(inner)
+                | Kind::Tables(inner)
+                | Kind::TargetOr(inner)
+                | Kind::WordOr(_, inner) = key.kind
             {
                 all(inner, found);
             }

@@ -12,14 +12,18 @@ const USE_ZOOKEEPER: &str = "set `coordination = \"zookeeper\"` in [cluster]";
 /// Checks a scenario against its `coordination`, after the whole file has been read.
 pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     let coordination = scenario.cluster.coordination;
-    check_configs(walk, coordination);
+    check_configs(walk, coordination, scenario.has_migration());
+    scenario.faults.iter().for_each(|fault| super::migration::check_fault(walk, scenario, fault));
     match coordination {
         Coordination::Kraft => {
             scenario.faults.iter().for_each(|fault| check_kraft_fault(walk, fault));
         }
         Coordination::Zookeeper => {
             check_zookeeper_cluster(walk, scenario, root);
-            scenario.faults.iter().for_each(|fault| check_zookeeper_fault(walk, fault));
+            scenario
+                .faults
+                .iter()
+                .for_each(|fault| check_zookeeper_fault(walk, fault, scenario.has_migration()));
         }
     }
 }
@@ -47,8 +51,8 @@ fn refuse_with_zookeeper(walk: &mut Walk<'_>, what: &str, reason: &str, span: Sp
 }
 
 /// Refuses the configs that ZooKeeper mode lacks. Those that KRaft lacks only get a warning, because they
-/// remain in the files of migrated brokers.
-fn check_configs(walk: &mut Walk<'_>, coordination: Coordination) {
+/// remain in the files of migrated brokers. A migration brings those of KRaft itself.
+fn check_configs(walk: &mut Walk<'_>, coordination: Coordination, has_migration: bool) {
     for (section, name, value, span) in std::mem::take(&mut walk.configs) {
         let is_of_node = matches!(section, Section::Broker | Section::Controller);
         let mut missing = walk.language.missing_configs.iter();
@@ -57,6 +61,7 @@ fn check_configs(walk: &mut Walk<'_>, coordination: Coordination) {
             (Coordination::Kraft, Some((.., reason))) => {
                 walk.warn_ignored(section, &[(&name, span)], &format!("no effect with KRaft: {reason}"));
             }
+            (Coordination::Zookeeper, Some(_)) if has_migration && !is_newer_than_migration(&name) => {}
             (Coordination::Zookeeper, Some((.., reason))) => {
                 refuse_with_zookeeper(walk, &format!("`{name}`"), reason, span);
             }
@@ -67,6 +72,11 @@ fn check_configs(walk: &mut Walk<'_>, coordination: Coordination) {
             _ => {}
         }
     }
+}
+
+/// Returns whether a config belongs to a feature that a cluster still lacks after its migration.
+fn is_newer_than_migration(name: &str) -> bool {
+    name.starts_with("group.") || name == "cordoned.log.dirs"
 }
 
 fn check_zookeeper_cluster(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
@@ -86,7 +96,7 @@ fn check_zookeeper_cluster(walk: &mut Walk<'_>, scenario: &Scenario, root: &Tabl
     }
 }
 
-fn check_zookeeper_fault(walk: &mut Walk<'_>, fault: &Fault) {
+fn check_zookeeper_fault(walk: &mut Walk<'_>, fault: &Fault, has_migration: bool) {
     let FaultAction::Operate { operation, .. } = &fault.action else { return };
     let (what, reason) = match operation {
         Operation::Unregister { .. } => ("`unregister`", "a registration ends with its session"),
@@ -95,7 +105,12 @@ fn check_zookeeper_fault(walk: &mut Walk<'_>, fault: &Fault) {
         Operation::RemoveVoter { .. } => ("`remove_voter`", "there is no KRaft quorum"),
         _ => return,
     };
-    refuse_with_zookeeper(walk, what, reason, fault.action_span);
+    if !has_migration {
+        return refuse_with_zookeeper(walk, what, reason, fault.action_span);
+    }
+    let message = format!("{what} is not simulated in a scenario that migrates to KRaft");
+    let finding = Diagnostic::error("scn::not_in_this_mode", message).at(fault.action_span, "");
+    walk.report(finding.help("move it to a scenario with `coordination = \"kraft\"`"));
 }
 
 fn check_kraft_fault(walk: &mut Walk<'_>, fault: &Fault) {
@@ -103,6 +118,8 @@ fn check_kraft_fault(walk: &mut Walk<'_>, fault: &Fault) {
         FaultAction::ExpireSession { .. } => ("`expire_session`", ", or use `fence`"),
         FaultAction::BackupZookeeper { .. } => ("`backup_zookeeper`", ""),
         FaultAction::RestoreZookeeper { .. } => ("`restore_zookeeper`", ""),
+        FaultAction::Migrate(_) => ("`migrate`", ""),
+        FaultAction::Znode(_) => ("`znode`", ""),
         FaultAction::Partition { links: Links::Zookeeper, .. } => {
             ("`links = \"zookeeper\"`", ", or use `links = \"controller\"`")
         }

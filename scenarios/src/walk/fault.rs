@@ -36,6 +36,8 @@ impl Walk<'_> {
                     | FaultAction::ExpireSession { .. }
                     | FaultAction::BackupZookeeper { .. }
                     | FaultAction::RestoreZookeeper { .. }
+                    | FaultAction::Migrate(_)
+                    | FaultAction::Znode(_)
                     | FaultAction::Operate { .. }
                     | FaultAction::Clock(ClockFault { drift: None, freeze: false, .. })
             )
@@ -43,6 +45,9 @@ impl Walk<'_> {
             let message = match action {
                 FaultAction::RollingRestart { .. } => {
                     "a rolling restart ends with its last node, so it takes no `for`".to_owned()
+                }
+                FaultAction::Migrate(_) => {
+                    "a migration ends with its last step, so it takes no `for`: roll it back with `migrate = \"zookeeper\"`".to_owned()
                 }
                 FaultAction::Clock(_) => "a clock jump is permanent, so it takes no `for`".to_owned(),
                 action => format!("`{}` is instantaneous, so it takes no `for`", action.keyword()),
@@ -205,10 +210,20 @@ impl Walk<'_> {
         node: &Node,
         table: &'static Table<FaultAction>,
     ) -> Option<FaultAction> {
+        self.value_or_table(node, "target", table)
+    }
+
+    /// Reads a table. Any other value is short for a table that has only `key`, with that value.
+    pub(crate) fn value_or_table<T>(
+        &mut self,
+        node: &Node,
+        key: &str,
+        table: &'static Table<T>,
+    ) -> Option<T> {
         if let Val::Table(_) = node.value {
             return self.table(node, table);
         }
-        let entry = Entry { key: "target".to_owned(), key_span: node.span, node: node.clone() };
+        let entry = Entry { key: key.to_owned(), key_span: node.span, node: node.clone() };
         let value = Val::Table(Tree { entries: vec![entry] });
         self.table(&Node { span: node.span, value }, table)
     }

@@ -1,6 +1,7 @@
 //! The default length of the run phase and the default time limit. Both grow to fit what the file describes.
 
 use super::fault::longest;
+use super::migration::awaits_migration;
 use crate::model::{
     Condition, Fault, FaultAction, Micros, Operation, PhaseEnd, PhaseKind, Scenario, Target, Trigger, Value,
 };
@@ -109,11 +110,21 @@ fn last_fault_end(scenario: &Scenario) -> Micros {
     for _ in 0..faults.len() {
         for (index, fault) in faults.iter().enumerate() {
             let before = fault.trigger.after().and_then(|id| faults.iter().position(|other| other.id == id));
-            let fired = last_firing(&fault.trigger, before.map_or(Micros(0), |before| ends[before]));
+            let mut from = before.map_or(Micros(0), |before| ends[before]);
+            if awaits_migration(&fault.trigger) {
+                let migrations = faults.iter().zip(&ends).filter(|(other, _)| is_awaited_migration(other));
+                from = migrations.fold(from, |from, (_, end)| from.max(*end));
+            }
+            let fired = last_firing(&fault.trigger, from);
             ends[index] = fired.saturating_add(durations[index]);
         }
     }
     ends.into_iter().max().unwrap_or_default()
+}
+
+/// Returns whether a fault is a migration that does not itself wait for an event of one.
+fn is_awaited_migration(fault: &Fault) -> bool {
+    matches!(fault.action, FaultAction::Migrate(_)) && !awaits_migration(&fault.trigger)
 }
 
 /// Returns the latest time at which a trigger fires, if the fault that it waits for completes at `from`.
@@ -148,7 +159,11 @@ fn duration(fault: &Fault, scenario: &Scenario) -> Micros {
         FaultAction::Operate { operation: Operation::Reassign { throttle: Some(_), .. }, .. } => {
             OPERATION_TIME
         }
-        FaultAction::Operate { .. } if is_awaited() => OPERATION_TIME,
+        FaultAction::Migrate(action) => {
+            let each = HOST_RESTART_TIME.saturating_add(action.gap).saturating_add(reading_time(scenario));
+            each.saturating_mul(max_hosts(&(Target::Brokers + Target::nodes()), scenario))
+        }
+        FaultAction::Operate { .. } | FaultAction::Znode(_) if is_awaited() => OPERATION_TIME,
         _ => longest(&fault.duration),
     }
 }
@@ -161,6 +176,9 @@ fn max_hosts(target: &Target, scenario: &Scenario) -> u64 {
         Target::Union(a, b) => of(a) + of(b),
         Target::Minus(all, _) | Target::Intersection(all, _) | Target::Random { of: all, .. } => of(all),
         Target::Bound(_) => of(&(Target::nodes() + Target::Clients)),
+        Target::Controllers if scenario.has_migration() => {
+            scenario.migration_controller_count().map_or(0, most)
+        }
         Target::Controllers | Target::Zookeepers if cluster.zookeeper_count().is_some() => {
             cluster.zookeeper_count().map_or(0, most)
         }

@@ -93,6 +93,8 @@ fn may_be_combined(scenario: &Scenario) -> bool {
 
 fn crash_shorter_than_session(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
     let name = match scenario.cluster.coordination {
+        // Which of the two timeouts applies depends on the phase of the migration.
+        _ if scenario.has_migration() => return,
         Coordination::Kraft => "broker.session.timeout.ms",
         Coordination::Zookeeper => "zookeeper.session.timeout.ms",
     };
@@ -396,6 +398,7 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
                     matches!(
                         action,
                         FaultAction::Shutdown { .. }
+                            | FaultAction::Migrate(_)
                             | FaultAction::RollingRestart {
                                 mode: RollingMode::Shutdown | RollingMode::Wipe,
                                 ..

@@ -46,6 +46,7 @@ mod length;
 mod librdkafka;
 mod lint;
 mod message;
+mod migration;
 mod names;
 mod network;
 mod operation;

@@ -111,7 +111,8 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let cluster = &scenario.cluster;
     let controllers = cluster.controllers.as_ref().map_or(upper_bound(&cluster.brokers).min(3), upper_bound);
     let zookeepers = cluster.zookeeper_count().map(upper_bound);
-    let controllers = zookeepers.unwrap_or(controllers + upper_bound(&cluster.observers));
+    let provisioned = scenario.migration_controller_count().map(upper_bound);
+    let controllers = provisioned.or(zookeepers).unwrap_or(controllers + upper_bound(&cluster.observers));
     let brokers = upper_bound(&cluster.brokers) + upper_bound(&cluster.standby);
     let created = scenario.stream_topics.keys().filter(|name| scenario.topic(name).is_none());
     let topics: Vec<&str> =

@@ -68,6 +68,9 @@ fn unsupported_reason(fault: &PlannedFault) -> Option<&'static str> {
         _ if fault.is_permanent => {
             Some("every fault on a real cluster is undone at the end: give `for` a duration")
         }
+        (_, FaultAction::Migrate(_) | FaultAction::Znode(_)) => {
+            Some("a migration to KRaft and edits of znodes need a simulated cluster: leave it out")
+        }
         (PlannedTrigger::On { .. }, _) => {
             Some("kafkasim cannot observe events inside a real broker: use `at` or `when` instead of `on`")
         }

@@ -11,7 +11,7 @@ use reports::model::Step;
 
 use crate::checks::record_name;
 use crate::history::{Acks, HistoryEvent, PositionReason, StreamEvent, Value};
-use crate::plan::{HostId, Plan};
+use crate::plan::{HostId, NodeMode, Plan};
 use crate::trace::{CommittedMetadata, CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
 /// How much of a trace is printed.
@@ -93,6 +93,10 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
             format!("disk lost {bytes} unsynced bytes and {entries} directory entries")
         }
         WorldEvent::BufferLost { values } => format!("loses its buffer with {}", records(plan, values)),
+        WorldEvent::Configured { mode: NodeMode::ZooKeeper } => "boots in ZooKeeper mode".to_owned(),
+        WorldEvent::Configured { mode: NodeMode::Migrating } => "boots in migration mode".to_owned(),
+        WorldEvent::Configured { mode: NodeMode::KRaft } => "boots in KRaft mode".to_owned(),
+        WorldEvent::MigrationStep { step } => return (Debug, format!("migration step {step:?}")),
         WorldEvent::Paused => "paused".to_owned(),
         WorldEvent::Resumed => "resumed".to_owned(),
         WorldEvent::FaultFired { id, n, what, targets, .. } if targets.is_empty() => {

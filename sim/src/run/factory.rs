@@ -117,6 +117,7 @@ fn operator(plan: &Plan, host: HostId) -> OperatorProgram {
     OperatorProgram {
         name: plan.host_name(host).to_owned(),
         bootstrap: bootstrap(plan, host),
+        zookeeper: super::zookeeper::addresses(plan, Listener::ZooKeeper),
         config: AdminConfig { request_timeout: OPERATOR_TIMEOUT, ..AdminConfig::default() },
         topics: plan.topics.iter().map(new_topic).collect(),
     }

@@ -6,24 +6,38 @@ use broker::collections::VecMap;
 use broker::config::NodeConfig;
 use broker::ids::NodeId;
 use broker::io::{Address, Disk, Input, Listener};
+use broker::metadata::KRAFT_VERSION;
 use broker::node::Node;
 use broker::time::{Duration, Instant};
 
 use super::RunError;
-use crate::plan::{HostId, HostKind, Plan};
+use crate::plan::{HostId, HostKind, NodeMode, Plan};
 use crate::world::{Boot, Machine, Outputs, Program, StartError, Timing};
 
-/// The program of one Kafka node. Every incarnation boots from the node's disk with the same configuration.
+/// The program of one Kafka node. Every incarnation boots from the node's disk.
 struct NodeProgram {
+    /// The configuration with both the voters and the ZooKeeper servers, as far as the cluster has them.
     config: NodeConfig,
+    /// The mode, which selects those that the node is given.
+    mode: NodeMode,
 }
 
 struct NodeMachine(Node);
 
 impl Program for NodeProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
-        let node = Node::boot(self.config.clone(), boot.disk, boot.now, boot.seed, &mut boot.out.effects);
+        let mut config = self.config.clone();
+        match self.mode {
+            NodeMode::ZooKeeper => config.voters.clear(),
+            NodeMode::Migrating => {}
+            NodeMode::KRaft => config.zookeeper.clear(),
+        }
+        let node = Node::boot(config, boot.disk, boot.now, boot.seed, &mut boot.out.effects);
         Ok(Box::new(NodeMachine(node?)))
+    }
+
+    fn set_mode(&mut self, mode: NodeMode) {
+        self.mode = mode;
     }
 }
 
@@ -84,7 +98,10 @@ pub fn node_program(
     };
     // A served node takes real time to read its logs.
     let data = (advertised.is_none() || !plan.data.is_default()).then_some(data);
+    // The quorum of a migration is static (KIP-853 needs a quorum that was formatted for it).
+    let static_quorum = (is_controller && plan.migrates()).then(|| (KRAFT_VERSION.name.to_owned(), 0));
     Ok(Box::new(NodeProgram {
+        mode: if plan.is_zookeeper_mode() { NodeMode::ZooKeeper } else { NodeMode::KRaft },
         config: NodeConfig {
             node_id,
             cluster_id: plan.cluster_id(),
@@ -95,7 +112,7 @@ pub fn node_program(
             voters: voters(plan),
             zookeeper: super::zookeeper::addresses(plan, Listener::ZooKeeper),
             rack: planned.rack.clone(),
-            features: plan.features.clone().into_iter().collect(),
+            features: plan.features.clone().into_iter().chain(static_quorum).collect(),
             broker,
             delays: Timing::of(plan.machine).node,
             data,

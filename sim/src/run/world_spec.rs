@@ -23,6 +23,7 @@ pub(super) fn world_spec(
     wall_watchdog: Duration,
 ) -> Result<WorldSpec, RunError> {
     let (mut hosts, seen) = (Vec::new(), SlowRecordsSeen::default());
+    let provisioned_later = plan.migration_controllers();
     for (id, host) in plan.hosts() {
         let is_node = host.kind.is_server();
         hosts.push(HostSpec {
@@ -30,7 +31,9 @@ pub(super) fn world_spec(
             name: host.name.clone(),
             address: Arc::from(host.name.as_str()),
             program: factory.program(plan, id, &seen)?,
-            starts: (is_node && !plan.standby.contains(&id)) || id == plan.setup || Some(id) == plan.operator,
+            starts: (is_node && !plan.standby.contains(&id) && !provisioned_later.contains(&id))
+                || id == plan.setup
+                || Some(id) == plan.operator,
             is_node,
             clock: ClockSpec::default(),
         });

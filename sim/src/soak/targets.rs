@@ -156,8 +156,11 @@ impl FaultGenerator<'_> {
 
     /// Samples an injection point, to be matched at its `nth` occurrence on `node`.
     pub fn point(&mut self, node: Option<Target>, nth: u32) -> Point {
-        let of_other_mode: &[&str] =
-            if self.base.is_zookeeper { &["quorum.", "snapshot."] } else { &["zookeeper.", "session."] };
+        let of_other_mode: &[&str] = if self.base.is_zookeeper {
+            &["quorum.", "snapshot.", "migration."]
+        } else {
+            &["zookeeper.", "session.", "migration."]
+        };
         let all = POINTS.iter().map(|(name, _)| *name);
         let all =
             Vec::from_iter(all.filter(|name| !of_other_mode.iter().any(|prefix| name.starts_with(prefix))));

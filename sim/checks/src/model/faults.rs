@@ -29,6 +29,8 @@ pub fn is_instant(fault_type: &str) -> bool {
         "expire_session",
         "backup_zookeeper",
         "restore_zookeeper",
+        "migrate",
+        "znode",
     ]
     .contains(&fault_type)
 }

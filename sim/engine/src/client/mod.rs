@@ -14,6 +14,7 @@
 //! | `group/` | [`GroupConsumer`]: a consumer that gets its assignment from a group |
 //! | `streams/` | [`StreamThread`]: an instance of a Kafka Streams application |
 //! | `admin/` | [`Admin`]: creates topics; [`Operator`]: executes administrative tasks |
+//! | `znodes.rs` | [`ZooKeeperShell`]: edits znodes for the operator |
 //!
 //! *Invariant:* no code here reads a clock, opens a socket or depends on the simulator. Deliberately absent:
 //! ApiVersions negotiation, compression.
@@ -30,6 +31,7 @@ mod reactions;
 mod streams;
 #[cfg(test)]
 pub(crate) mod testing;
+mod znodes;
 
 pub use crate::config::{AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
 pub use admin::{Admin, AdminStep, AdminTask, ConfigTarget, GroupAction, NewTopic, Operator};
@@ -42,3 +44,4 @@ pub use network::{Network, NetworkEvent, NetworkSettings, RequestFailure};
 pub use producer::{NewRecord, Producer, SendError, TransactionStage};
 pub use reactions::measured_errors;
 pub use streams::{Application, StreamThread, StreamsConfig};
+pub use znodes::{ZnodeTask, ZooKeeperShell};

@@ -4,7 +4,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::io::Input;
 use broker::time::Instant;
 
-use crate::plan::HostId;
+use crate::plan::{HostId, Plan};
 use crate::trace::WorldEvent;
 use crate::world::{Control, EffectId, HostState};
 
@@ -53,6 +53,8 @@ pub struct ActiveFaults {
     supervised: VecSet<HostId>,
     /// Standby machines that have never run or were replaced, and stay down until a fault starts them.
     standby: Vec<HostId>,
+    /// The controllers of a migration that are not provisioned. No fault starts them.
+    absent: VecSet<HostId>,
     /// Machines that are shutting down and will be restarted once they are down.
     pending_restarts: Vec<HostId>,
     /// The machines that a fault has told to shut down and that have not exited yet, with the time of the request.
@@ -64,14 +66,31 @@ pub struct ActiveFaults {
 }
 
 impl ActiveFaults {
-    /// Creates a state without active faults, with these machines in standby.
-    pub(super) fn with_standby(standby: &[HostId]) -> ActiveFaults {
-        ActiveFaults { standby: standby.to_vec(), ..ActiveFaults::default() }
+    /// Creates a state without active faults, in which the plan's standby machines are down.
+    pub(super) fn new(plan: &Plan) -> ActiveFaults {
+        let absent = plan.migration_controllers().into_iter().collect();
+        ActiveFaults { standby: plan.standby.clone(), absent, ..ActiveFaults::default() }
     }
 
-    /// Returns whether the machine is still in standby. Healing does not start such a machine.
+    /// Returns whether the machine is still in standby, or not provisioned. Healing does not start such a machine.
     pub(super) fn is_standby(&self, host: HostId) -> bool {
-        self.standby.contains(&host)
+        self.standby.contains(&host) || self.is_absent(host)
+    }
+
+    /// Returns whether the machine is a controller that is not provisioned.
+    pub(super) fn is_absent(&self, host: HostId) -> bool {
+        self.absent.contains(&host)
+    }
+
+    /// Lets faults and heals start a controller from now on.
+    pub(super) fn provision(&mut self, host: HostId) {
+        self.absent.remove(&host);
+    }
+
+    /// Keeps a controller down until it is provisioned again, and ends the faults that have stopped it.
+    pub(super) fn deprovision(&mut self, host: HostId) {
+        self.started(host);
+        self.absent.insert(host);
     }
 
     /// Puts a machine that is being replaced in standby, so that nothing but a `restart` fault starts it again.
@@ -173,6 +192,14 @@ impl ActiveFaults {
         is_down && control.start(host)
     }
 
+    /// Makes sure that a machine whose restart is interrupted comes back, unless a fault keeps it down.
+    pub(super) fn finish_restart(&mut self, host: HostId, control: &mut dyn Control) {
+        let is_stopped = control.state(host) == HostState::Down || self.stopping.contains_key(&host);
+        if is_stopped && !self.keeps_down(host) {
+            self.start_when_down(host, control);
+        }
+    }
+
     /// Lets a machine that is shutting down stay down.
     pub(super) fn cancel_pending_restart(&mut self, host: HostId) {
         self.pending_restarts.retain(|pending| *pending != host);
@@ -253,12 +280,20 @@ impl ActiveFaults {
     }
 
     pub(super) fn is_stopped_permanently(&self, host: HostId) -> bool {
-        self.is_withheld(Undo::Start(host)) || self.is_withheld(Undo::StartWhenDown(host))
+        self.is_withheld(Undo::Start(host))
+            || self.is_withheld(Undo::StartWhenDown(host))
+            || self.is_absent(host)
     }
 
     /// Returns whether healing another fault must not start this machine.
     pub(super) fn must_stay_down(&self, host: HostId) -> bool {
         self.supervised.contains(&host) || self.is_stopped_permanently(host)
+    }
+
+    /// Returns whether a fault or a restart policy decides when this machine starts again.
+    pub(super) fn keeps_down(&self, host: HostId) -> bool {
+        self.must_stay_down(host)
+            || self.active_effects.iter().any(|one| one.stopped().any(|own| own == host))
     }
 
     /// Returns the machines that permanent faults keep down, paused or isolated. The pause of a process for which

@@ -130,7 +130,7 @@ impl ConditionContext<'_> {
             }
             Measure::Voters => {
                 let (places, members) =
-                    (self.plan.quorum_hosts().into_iter().zip(0..), self.view.quorum_members());
+                    (self.plan.controller_targets().into_iter().zip(0..), self.view.quorum_members());
                 Some(vec![set(places.filter(|(host, _)| members.contains(host)).map(|(_, place)| place))])
             }
             Measure::Leader(p) => self.each(p, |v, p| {

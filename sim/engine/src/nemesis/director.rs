@@ -1,6 +1,7 @@
 //! Advances a run through its phases and injects faults when they are due.
 
 mod backoffs;
+mod migration;
 mod processing;
 mod restarts;
 mod results;
@@ -17,6 +18,7 @@ use super::active_faults::ActiveFaults;
 use super::condition::{ConditionContext, depends_on, time_marks};
 use super::exits::ExitLog;
 use super::injection::{Injection, InjectionOutcome, SuppressedFaults};
+use super::migration::Migration;
 use super::points::ObservedEvent;
 use super::rolling::RollingRestart;
 use super::supervisor::Supervisor;
@@ -41,6 +43,7 @@ pub struct Director {
     expiries: Vec<(Instant, usize, u32)>,
     /// The rolling restarts in progress.
     rolling: Vec<RollingRestart>,
+    migration: Migration,
     /// The hosts that have a restart policy.
     supervisors: VecMap<HostId, Supervisor>,
     backoffs: backoffs::LongBackoffs,
@@ -108,9 +111,10 @@ impl Director {
             is_inert,
             suppressed: SuppressedFaults::Nothing,
             bindings: Bindings::new(),
-            active_faults: ActiveFaults::with_standby(&plan.standby),
+            active_faults: ActiveFaults::new(plan),
             expiries: Vec::new(),
             rolling: Vec::new(),
+            migration: Migration::default(),
             supervisors: Supervisor::all(plan),
             backoffs: backoffs::LongBackoffs::new(plan),
             abort_deadline: Instant::ZERO,
@@ -214,6 +218,7 @@ impl Director {
             self.record_healed(now);
         }
         self.advance_rolling_restarts(view, now, control);
+        self.advance_migration(view, control);
         self.supervise(view, now, control);
         if self.settle_start().is_some() {
             self.report_out_of_service(view, control);
@@ -261,12 +266,13 @@ impl Director {
                 self.processing.observe(host, event, now);
             }
         }
+        self.note_milestone(data, now);
         let is_watching = self.watches_points || !self.events.is_empty();
         if self.is_ended || !is_watching {
             return;
         }
-        let (Some(host), EventData::Node(data)) = (host, data) else { return };
-        let observed = ObservedEvent { host, event: data, plan: &self.plan, view, bindings: &self.bindings };
+        let (EventData::Node(_) | EventData::World(WorldEvent::MigrationStep { .. })) = data else { return };
+        let observed = ObservedEvent { host, data, plan: &self.plan, view, bindings: &self.bindings };
         let current_events = self.events.iter().filter(|point| observed.is_at(point)).cloned();
         let before = self.current_events.len();
         self.current_events.extend(current_events);
@@ -279,8 +285,7 @@ impl Director {
                 }
                 _ => continue,
             };
-            let observed =
-                ObservedEvent { host, event: data, plan: &self.plan, view, bindings: &self.bindings };
+            let observed = ObservedEvent { host, data, plan: &self.plan, view, bindings: &self.bindings };
             self.is_hit |= self.triggers[index].observe(fault, &observed, after);
         }
     }
@@ -413,6 +418,7 @@ impl Director {
         let is_held = |index| {
             self.expiries.iter().any(|(_, fault, _)| *fault == index)
                 || self.rolling.iter().any(|rolling| rolling.fault == index)
+                || self.migration.is_pending(index)
         };
         let is_over =
             |index: usize| self.triggers[index].is_over && !self.pending_operations.contains(&index);
@@ -508,6 +514,7 @@ impl Director {
         match outcome {
             InjectionOutcome::NoTarget => self.triggers[index].missed = Some(UnfiredReason::NoTarget),
             InjectionOutcome::NoEffect => self.triggers[index].missed = Some(UnfiredReason::NoEffect),
+            InjectionOutcome::MigrationRequested => self.request_migration(index, view, control),
             InjectionOutcome::Skipped => self.skipped += 1,
             InjectionOutcome::RollingRestartStarted { targets, what, params } => {
                 self.triggers[index].fired += 1;
@@ -525,7 +532,7 @@ impl Director {
                     Some(hold) if !undo.is_empty() => {
                         self.expiries.push((now + Duration::from_micros(hold), index, n));
                     }
-                    _ if matches!(fault.action, FaultAction::Operate { .. }) => {
+                    _ if matches!(fault.action, FaultAction::Operate { .. } | FaultAction::Znode(_)) => {
                         self.pending_operations.push(index)
                     }
                     _ => watch.completed = watch.completed.or(Some(now)),
@@ -573,7 +580,7 @@ impl Director {
     }
 
     fn is_operator_busy(&self) -> bool {
-        !self.pending_operations.is_empty()
+        !self.pending_operations.is_empty() || self.migration.is_busy()
     }
 
     /// Returns whether the operator is waiting for an UnregisterBroker response.
@@ -591,6 +598,10 @@ impl Director {
             };
             let expected = match &self.plan.faults[index].action {
                 FaultAction::Operate { refused, .. } => refused.as_deref(),
+                FaultAction::Migrate(_) => {
+                    self.migration.on_znodes_edited();
+                    continue;
+                }
                 _ => None,
             };
             if let Some(done) = self.pending_operations.iter().position(|order| *order == index) {
@@ -687,7 +698,9 @@ impl Director {
         wakes.extend(self.awaits_producers_until);
         wakes.extend(self.supervisors.values().filter_map(Supervisor::wake));
         wakes.extend(self.grace_deadlines().map(|(_, at)| at));
+        wakes.extend(self.migration.wake());
         if !self.rolling.is_empty()
+            || self.migration.is_busy()
             || !self.supervisors.is_empty()
             || self.active_faults.has_pending_restart()
         {

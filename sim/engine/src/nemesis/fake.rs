@@ -65,6 +65,7 @@ impl Control for FakeControl {
         self.crashed.extend(is_crashed.then_some(host));
         is_crashed || mode == CrashMode::Wipe
     }
+    fn configure(&mut self, _: HostId, _: crate::plan::NodeMode) {}
     fn back_up_disk(&mut self, _: HostId) {}
 
     fn restore_disk(&mut self, host: HostId) -> bool {

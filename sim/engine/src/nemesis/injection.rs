@@ -64,6 +64,8 @@ pub(super) enum InjectionOutcome {
     Applied { targets: Vec<HostId>, what: String, undo: Vec<Undo>, isolated: Vec<HostId> },
     /// The fault started a rolling restart.
     RollingRestartStarted { targets: Vec<HostId>, what: String, params: RollingParams },
+    /// The fault is a task for the operator of the migration.
+    MigrationRequested,
 }
 
 impl Injection<'_> {
@@ -91,13 +93,13 @@ impl Injection<'_> {
             |host: &HostId| victims.contains(host) || self.active_faults.is_impaired(*host, self.control);
         let brokers_out = self.plan.brokers().iter().filter(|host| out(host)).count();
         let hits_broker = self.plan.brokers().iter().any(|host| victims.contains(host));
-        let voters = self.view.quorum_members();
-        let hits_controller = voters.iter().any(|host| victims.contains(host));
-        let voters_in = voters.iter().filter(|host| !out(host)).count();
-        let keeps_quorum = voters_in * 2 > voters.len();
+        let keeps_quorum = |voters: &Vec<HostId>| {
+            !voters.iter().any(|host| victims.contains(host))
+                || voters.iter().filter(|host| !out(host)).count() * 2 > voters.len()
+        };
         let limits = self.plan.limits;
         (!hits_broker || brokers_out <= limits.max_down as usize)
-            && (!hits_controller || !limits.keep_quorum || keeps_quorum)
+            && (!limits.keep_quorum || self.view.quorums().iter().all(keeps_quorum))
     }
 
     /// Returns whether a random fault may wipe these machines' disks without risking acknowledged records.
@@ -108,7 +110,7 @@ impl Injection<'_> {
         if !self.is_chaos {
             return true;
         }
-        let voters = self.view.quorum_members();
+        let voters = self.view.quorums().concat();
         if self.plan.limits.keep_quorum && victims.iter().any(|victim| voters.contains(victim)) {
             return false;
         }
@@ -179,6 +181,8 @@ impl Injection<'_> {
             FaultAction::ExpireSession { target } => zookeeper::expire_session(self, target),
             FaultAction::BackupZookeeper { target } => zookeeper::backup(self, target),
             FaultAction::RestoreZookeeper { target } => zookeeper::restore(self, target),
+            FaultAction::Znode(edit) => zookeeper::edit_znodes(self, edit),
+            FaultAction::Migrate(_) => InjectionOutcome::MigrationRequested,
             FaultAction::Disk(fault) => hardware::disk(self, fault),
             FaultAction::Clock(fault) => hardware::clock(self, fault),
             FaultAction::Heal { heal } => heal::heal(self, heal),

@@ -63,26 +63,27 @@ pub(super) fn answer_with_error(injection: &mut Injection<'_>, fault: &ErrorFaul
 /// mode the controller's requests. For the limits of random faults the brokers count as isolated, because they
 /// miss all changes meanwhile.
 pub(super) fn metadata_lag(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
-    let (apis, from): (&[ApiKey], _) = match injection.view.quorum() {
-        MetadataQuorum::KRaft => (&[ApiKey::Fetch], Some(injection.plan.controllers())),
-        MetadataQuorum::ZooKeeper => {
-            (&[ApiKey::LeaderAndIsr, ApiKey::UpdateMetadata, ApiKey::StopReplica], None)
-        }
-    };
-    let is_response = from.is_some();
+    let (controllers, mut apis) = (injection.plan.controllers(), Vec::new());
+    apis.extend((!controllers.is_empty()).then_some(ApiKey::Fetch));
+    if injection.plan.is_zookeeper_mode() {
+        apis.extend([ApiKey::LeaderAndIsr, ApiKey::UpdateMetadata, ApiKey::StopReplica]);
+    }
     for_brokers(injection, target, "metadata withheld from", |injection, to| {
-        let rule = |api: &ApiKey| Intercept {
-            fault: injection.fault.to_owned(),
-            message: format!("{api:?} {}", if is_response { "response" } else { "request" }),
-            api_key: *api as i16,
-            is_response,
-            from: from.clone(),
-            to: Some(to.to_vec()),
-            class: Some(TrafficClass::Controller),
-            nth: None,
-            action: InterceptAction::Hold,
+        let rule = |api: ApiKey| {
+            let is_response = api == ApiKey::Fetch;
+            Intercept {
+                fault: injection.fault.to_owned(),
+                message: format!("{api:?} {}", if is_response { "response" } else { "request" }),
+                api_key: api as i16,
+                is_response,
+                from: is_response.then(|| controllers.clone()),
+                to: Some(to.to_vec()),
+                class: Some(TrafficClass::Controller),
+                nth: None,
+                action: InterceptAction::Hold,
+            }
         };
-        apis.iter().map(rule).map(|rule| injection.control.intercept(rule)).collect()
+        apis.into_iter().map(rule).map(|rule| injection.control.intercept(rule)).collect()
     })
 }
 

@@ -19,6 +19,7 @@
 //! | `active_faults.rs` | [`ActiveFaults`]: active fault effects, and how to undo them |
 //! | `injection.rs` | dispatch by fault type; limits of random faults |
 //! | `rolling.rs` | `Rolling`: a rolling restart |
+//! | `migration/` | the operator of a migration from ZooKeeper to KRaft |
 //! | `update.rs` | `RollingUpdate`: replaces the members of a group |
 //! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `zookeeper.rs`, `heal.rs` | the fault families |
 //!
@@ -35,6 +36,7 @@ mod hardware;
 mod heal;
 mod injection;
 mod message;
+mod migration;
 mod network;
 mod points;
 mod process;

@@ -1,13 +1,17 @@
 //! Injection points: the node events at which `on` can trigger a fault.
 
 use broker::ids::{LogId, NodeId};
+use broker::metadata::ZkMigrationState;
 use broker::trace::{AppendRole, CleaningStep, Election, MetadataEvent, Observation, QuorumRole};
+use broker::zk::ZkModeEvent;
+use broker::zk::migration::{DriverState, MigrationEvent};
 use broker::zookeeper::{ServerRole, ZooKeeperEvent};
-use scenarios::model::{PartitionIndex, PartitionRef, Target};
+use scenarios::model::{MIGRATION_POINT_PREFIX, PartitionIndex, PartitionRef, Target};
 
 use super::ClusterView;
 use super::target::{Bindings, resolve};
 use crate::plan::{HostId, Plan, PlannedPoint};
+use crate::trace::{EventData, MigrationStep, WorldEvent};
 
 /// Matches a committed metadata record. Every controller reports each record; without `node` only the first
 /// report counts.
@@ -15,12 +19,27 @@ macro_rules! committed {
     ($($event:tt)+) => { Observation::MetadataCommitted { record: MetadataEvent::$($event)+, .. } };
 }
 
+/// Matches an event of the migration driver.
+macro_rules! driver {
+    ($($event:tt)+) => { Observation::ZkMode(ZkModeEvent::Migration(MigrationEvent::$($event)+)) };
+}
+
 /// Defines the injection points, one per row: the matching events, the name in scenario files, and a
-/// description.
+/// description. The rows in brackets match the operator's steps in a migration.
 macro_rules! points {
-    ($($event:pat $(if $guard:expr)? => $name:literal, $about:literal;)+) => {
+    (
+        [$($step:ident => $step_name:literal, $step_about:literal;)+]
+        $($event:pat $(if $guard:expr)? => $name:literal, $about:literal;)+
+    ) => {
         /// The name and description of every injection point.
-        pub const POINTS: &[(&str, &str)] = &[$(($name, $about)),+];
+        pub const POINTS: &[(&str, &str)] = &[$(($name, $about),)+ $(($step_name, $step_about),)+];
+
+        /// Returns the name of the injection point at which a step begins.
+        fn point_of_step(step: MigrationStep) -> &'static str {
+            match step {
+                $(MigrationStep::$step => $step_name,)+
+            }
+        }
 
         /// Returns whether an event matches the named injection point.
         fn is_point(name: &str, data: &Observation) -> bool {
@@ -33,6 +52,15 @@ macro_rules! points {
 }
 
 points! {
+    [
+        Provision => "migration.provision", "the operator starts the KRaft controllers";
+        RollMigrating => "migration.roll_migrating", "the operator begins to restart the brokers in migration mode";
+        RollKRaft => "migration.roll_kraft", "the operator begins to restart the brokers in KRaft mode";
+        Finalize => "migration.finalize", "the operator begins to restart the controllers without ZooKeeper";
+        RemoveQuorum => "migration.remove_quorum", "a rollback removes the KRaft controllers";
+        DeleteZnodes => "migration.delete_znodes", "a rollback begins to delete /controller and /migration";
+        RollZooKeeper => "migration.roll_zookeeper", "a rollback begins to restart the brokers without the migration";
+    ]
     Observation::LogCreated { .. } => "log.created", "an empty log was created";
     Observation::LogOpened { .. } => "log.opened", "a log was opened at boot, after recovery";
     Observation::LogDeleted { .. } => "log.deleted", "a log was deleted with its topic or replica";
@@ -93,6 +121,24 @@ points! {
     committed!(ConfigChanged { .. }) => "config.changed", "a change of a config is committed";
     committed!(FeatureChanged { .. }) => "feature.changed", "a feature's level is committed";
     committed!(ProducerIdsAllocated { .. }) => "producer_ids.allocated", "a block of producer ids is committed";
+    Observation::ZkMode(ZkModeEvent::RegisteredWithQuorum { .. }) => "migration.broker_registered", "a broker in migration mode has registered with the KRaft quorum";
+    driver!(Claimed { .. }) => "migration.takeover", "a KRaft controller has taken over /controller";
+    driver!(State(DriverState::ZkMigration)) => "migration.copy", "a KRaft controller begins to copy the metadata from ZooKeeper";
+    driver!(State(DriverState::DualWrite)) => "migration.dual_write", "a KRaft controller begins to write its changes to ZooKeeper";
+    committed!(MigrationStateChanged { state: ZkMigrationState::PostMigration }) => "migration.finalized", "the end of the migration is committed";
+}
+
+/// Returns the name, without its prefix, of the stage of a migration that begins with this event.
+pub(super) fn milestone(data: &EventData) -> Option<&'static str> {
+    let point = match data {
+        EventData::World(WorldEvent::MigrationStep { step }) => point_of_step(*step),
+        EventData::Node(event @ (driver!(State(_)) | committed!(MigrationStateChanged { .. }))) => {
+            let points = ["migration.copy", "migration.dual_write", "migration.finalized"];
+            points.into_iter().find(|point| is_point(point, event))?
+        }
+        _ => return None,
+    };
+    point.strip_prefix(MIGRATION_POINT_PREFIX)
 }
 
 fn is_shrink(from: &[NodeId], to: &[NodeId]) -> bool {
@@ -167,17 +213,16 @@ pub fn point_of(
 
 /// Returns the scenario target that names a broker, controller or ZooKeeper server; `None` for a client.
 pub fn target_of(host: HostId, plan: &Plan) -> Option<Target> {
-    let controller = plan.quorum_hosts().iter().position(|one| *one == host);
-    match plan.brokers().contains(&host) {
-        true => Some(Target::Broker(plan.node_id(host)?.0 as u32)),
-        false => Some(Target::Controller(controller? as u32)),
-    }
+    let index = |hosts: Vec<HostId>| Some(hosts.iter().position(|one| *one == host)? as u32);
+    let controller = || index(plan.controller_targets()).map(Target::Controller);
+    let zookeeper = || index(plan.zookeepers()).map(Target::Zookeeper);
+    index(plan.brokers()).map(Target::Broker).or_else(controller).or_else(zookeeper)
 }
 
-/// A node event together with the state at the time it occurred.
+/// An event together with the state at the time it occurred.
 pub(super) struct ObservedEvent<'a> {
-    pub host: HostId,
-    pub event: &'a Observation,
+    pub host: Option<HostId>,
+    pub data: &'a EventData,
     pub plan: &'a Plan,
     pub view: &'a ClusterView,
     pub bindings: &'a Bindings,
@@ -187,11 +232,17 @@ impl ObservedEvent<'_> {
     /// Returns whether this is the node event that a fault's `on` trigger waits for. Every controller reports
     /// each committed record; if the trigger names no node, only the first report counts.
     pub fn is_at(&self, point: &PlannedPoint) -> bool {
-        if !is_point(&point.point, self.event) {
-            return false;
-        }
+        let (host, event) = match (self.host, self.data) {
+            (Some(host), EventData::Node(event)) if is_point(&point.point, event) => (host, event),
+            (_, EventData::World(WorldEvent::MigrationStep { step })) => {
+                return point.point == point_of_step(*step)
+                    && point.node.is_none()
+                    && point.partition.is_none();
+            }
+            _ => return false,
+        };
         if let Some(wanted) = &point.partition {
-            let is_it = log_of(self.event).is_some_and(|log| {
+            let is_it = log_of(event).is_some_and(|log| {
                 let index = match wanted.partition {
                     PartitionIndex::One(index) => log.partition.partition == index as i32,
                     PartitionIndex::All => true,
@@ -206,9 +257,9 @@ impl ObservedEvent<'_> {
             Some(target) => {
                 // A role resolves to one node; a random target resolves to the same nodes every time.
                 let mut rng = self.plan.seed.stream("point");
-                resolve(target, self.plan, self.view, self.bindings, &mut rng).contains(&self.host)
+                resolve(target, self.plan, self.view, self.bindings, &mut rng).contains(&host)
             }
-            None => match self.event {
+            None => match event {
                 Observation::MetadataCommitted { .. } => self.view.is_new_metadata(),
                 _ => true,
             },

@@ -37,7 +37,8 @@ pub(super) fn crash(injection: &mut Injection<'_>, target: &Target, mode: CrashM
 
 /// Boots the targets that are down.
 pub(super) fn restart(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
-    let targets = injection.resolve(target);
+    let mut targets = injection.resolve(target);
+    targets.retain(|host| !injection.active_faults.is_absent(*host));
     if targets.is_empty() {
         return InjectionOutcome::NoTarget;
     }

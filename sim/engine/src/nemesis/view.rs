@@ -3,6 +3,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `distance.rs` | how close the cluster is to losing committed records |
+//! | `migration.rs` | the progress of a migration to KRaft |
 //! | `processes.rs` | hosts that stay out of service, and the work that clients have left |
 //! | `queries.rs` | queries |
 //! | `settled.rs` | whether the cluster is healthy and all records are read |
@@ -11,6 +12,7 @@
 
 mod data_work;
 mod distance;
+mod migration;
 mod processes;
 mod queries;
 mod settled;
@@ -30,6 +32,7 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 
+use self::migration::MigrationView;
 use self::settled::LastUnsettled;
 use self::writers::Writer;
 use super::Change;
@@ -37,7 +40,7 @@ use crate::trace::Blocked;
 
 use crate::history::{HistoryEvent, StreamEvent};
 use crate::plan::{HostId, Plan};
-use crate::trace::{Cluster, CrashMode, EventData, HostState, StopKind, WorldEvent};
+use crate::trace::{Cluster, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
 
 use crate::world::Control;
 
@@ -96,6 +99,7 @@ pub struct ClusterView {
     /// The host names.
     names: Vec<String>,
     cluster: Cluster,
+    migration: MigrationView,
     /// Whether the last event was the first report of a committed metadata record.
     is_new_metadata: bool,
     /// The expected partitions and their replica counts: those of the plan, as changed by the operator since.
@@ -230,6 +234,7 @@ impl ClusterView {
         ClusterView {
             names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
             cluster: Cluster::new(plan.hosts.iter().map(|host| &host.kind)),
+            migration: MigrationView::new(plan),
             is_new_metadata: false,
             expected,
             topics: topics_of(plan),
@@ -297,7 +302,7 @@ impl ClusterView {
             _ => Change::NONE,
         };
         let work = host.map_or(Change::NONE, |host| self.data_work.observe(host, data));
-        self.change = self.change.union(change).union(work);
+        self.change = self.change.union(change).union(work).union(self.migration.observe(host, data));
     }
 
     fn replica(&mut self, host: HostId, log: &LogId) -> &mut Replica {
@@ -677,7 +682,7 @@ impl ClusterView {
 
     fn world(&mut self, host: Option<HostId>, data: &WorldEvent) -> Change {
         if let (WorldEvent::Stopped { kind: StopKind::Crash(mode) }, Some(host)) = (data, host)
-            && let Some(node) = self.node_of(host)
+            && let Some(node) = self.node_of(host).filter(|_| !self.migration.is_absent(host))
         {
             *self.recovering.entry(node).or_default() |= *mode != CrashMode::Process;
         }
@@ -685,6 +690,7 @@ impl ClusterView {
             (WorldEvent::FaultFired { kind, targets, .. }, _) if kind == "shutdown" => {
                 self.sent.retain(|host, _| !targets.contains(host))
             }
+            (WorldEvent::MigrationStep { step: MigrationStep::RemoveQuorum }, _) => self.forget_quorum(),
             (WorldEvent::LogDirWiped { .. }, Some(host)) => {
                 self.recovering.extend(self.node_of(host).map(|node| (node, true)))
             }
@@ -716,6 +722,8 @@ impl ClusterView {
             WorldEvent::FaultFired { .. }
             | WorldEvent::FaultHealed { .. }
             | WorldEvent::PhaseStarted { .. }
+            | WorldEvent::Configured { .. }
+            | WorldEvent::MigrationStep { .. }
             | WorldEvent::DiskLost { .. }
             | WorldEvent::SyncsLost
             | WorldEvent::SyncsLostOf { .. }
@@ -726,6 +734,13 @@ impl ClusterView {
             WorldEvent::Started { .. } | WorldEvent::Resumed | WorldEvent::Paused => {}
         }
         if host.is_some() { Self::HOST_CHANGE } else { Change::NONE }
+    }
+
+    /// Forgets the metadata log and the epochs of a quorum that a rollback has removed.
+    fn forget_quorum(&mut self) {
+        self.replicas.remove(&LogId::metadata().partition);
+        self.known_voters.clear();
+        (self.quorum_epoch, self.voters.0) = (0, -1);
     }
 
     /// The kinds of change caused by a change of a machine's state.

@@ -1,11 +1,12 @@
-//! Faults of ZooKeeper mode: the expiry of sessions, and the backup and restore of servers.
+//! Faults of ZooKeeper mode: the expiry of sessions, edits of znodes, and the backup and restore of servers.
 
 use broker::io::{ConnectionId, Input};
 use broker::zookeeper::SessionId;
 use bytes::Bytes;
-use scenarios::model::Target;
+use scenarios::model::{DeletedZnode, Target, ZnodeEdit};
 
 use super::injection::{Injection, InjectionOutcome};
+use crate::client::ZnodeTask;
 use crate::plan::HostId;
 use crate::world::HostState;
 
@@ -36,9 +37,10 @@ fn members(injection: &mut Injection<'_>, target: &Target, among: &[HostId]) -> 
     (!hosts.is_empty()).then_some(hosts)
 }
 
-/// Makes the leader of the ensemble expire the sessions of these brokers. It has no effect without a leader.
+/// Makes the leader of the ensemble expire the sessions of these nodes. It has no effect without a leader.
 pub(super) fn expire_session(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
-    let Some(mut brokers) = members(injection, target, &injection.plan.brokers()) else {
+    let nodes = [injection.plan.brokers(), injection.plan.controllers()].concat();
+    let Some(mut brokers) = members(injection, target, &nodes) else {
         return InjectionOutcome::NoTarget;
     };
     let ensemble = injection.view.ensemble();
@@ -52,6 +54,21 @@ pub(super) fn expire_session(injection: &mut Injection<'_>, target: &Target) -> 
         injection.control.deliver(leader, Input::FrameReceived { connection: request_connection(), frame });
     }
     applied(injection, "ZooKeeper session expiry of", brokers)
+}
+
+/// Submits edits of znodes to the operator's machine.
+pub(super) fn edit_znodes(injection: &mut Injection<'_>, edit: &ZnodeEdit) -> InjectionOutcome {
+    let Some(operator) = injection.plan.operator else { return InjectionOutcome::NoEffect };
+    let (fault, delete) = (injection.fault.to_owned(), Vec::from_iter(edit.delete));
+    let task = ZnodeTask { fault, n: injection.n, controller_epoch: edit.controller_epoch, delete };
+    injection.control.deliver(operator, task.to_input());
+    let raise = edit.controller_epoch.map(|epoch| format!("raise /controller_epoch to {epoch}"));
+    let delete = edit.delete.map(|znode| match znode {
+        DeletedZnode::Controller => "delete /controller".to_owned(),
+        DeletedZnode::Migration => "delete /migration".to_owned(),
+    });
+    let what = Vec::from_iter(raise.into_iter().chain(delete)).join(" and ");
+    InjectionOutcome::Applied { targets: Vec::new(), what, undo: Vec::new(), isolated: Vec::new() }
 }
 
 /// Copies the disks of these servers.

@@ -203,9 +203,10 @@ impl Plan {
             let members = brokers.iter().filter_map(|id| plan.node(NodeId(*id as i32))).collect();
             plan.racks.insert(name.clone(), members);
         }
-        let (controllers, brokers) = (plan.quorum_hosts(), plan.brokers());
+        let (quorums, brokers) = ([plan.zookeepers(), plan.controllers()], plan.brokers());
         for (name, numbers) in &scenario.cluster.controller_racks {
-            let members = numbers.iter().filter_map(|k| controllers.get(*k as usize));
+            let members =
+                quorums.iter().flat_map(|hosts| numbers.iter().filter_map(|k| hosts.get(*k as usize)));
             plan.racks
                 .entry(name.clone())
                 .or_default()
@@ -259,7 +260,9 @@ impl Plan {
 
 /// Returns whether the scenario has an administrative action.
 fn needs_operator(scenario: &Scenario) -> bool {
-    scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::Operate { .. }))
+    scenario.faults.iter().any(|fault| {
+        matches!(fault.action, FaultAction::Operate { .. } | FaultAction::Migrate(_) | FaultAction::Znode(_))
+    })
 }
 
 /// All nodes, the standby brokers among them, and the controllers that start as observers.
@@ -300,11 +303,7 @@ fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
     let observers = sample_value(&cluster.observers, &mut seed.stream("plan/cluster/observers"));
     let dedicated = if mode == Mode::Isolated { 0 } else { controllers }..controllers + observers;
     for k in dedicated {
-        let node_id = NodeId(FIRST_CONTROLLER_ID + k as i32);
-        let kind = HostKind::Node { node_id, is_broker: false, is_controller: true };
-        let name = format!("controller-{k}");
-        let config = parse_configs(&name, scenario.controller_config.clone())?;
-        hosts.push(PlannedHost { name, kind, rack: None, config });
+        hosts.push(controller_host(k, scenario.controller_config.clone())?);
     }
     if scenario.cluster.features.get(ELIGIBLE_LEADER_REPLICAS).is_none_or(|level| *level > 0) {
         apply_cluster_min_isr(&mut hosts)?;
@@ -315,6 +314,14 @@ fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
         standby: (brokers..brokers + standby).map(HostId).collect(),
         observers: (count - observers..count).map(HostId).collect(),
     })
+}
+
+/// Returns the host of the dedicated controller `controller(k)`.
+pub(super) fn controller_host(k: u32, config: ConfigMap) -> Result<PlannedHost, PlanError> {
+    let node_id = NodeId(FIRST_CONTROLLER_ID + k as i32);
+    let kind = HostKind::Node { node_id, is_broker: false, is_controller: true };
+    let name = format!("controller-{k}");
+    Ok(PlannedHost { config: parse_configs(&name, config)?, name, kind, rack: None })
 }
 
 /// Returns the host of a broker, whose own overrides apply on top of `config`.

@@ -48,7 +48,7 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
     }
     if let Some(partition) = &chaos.partition {
         random_faults.kind("partition", partition.mean_every, &partition.hold, &mut all, |rng| {
-            Some(network_partition(*weighted(&partition.shapes, rng)?, partition, rng))
+            Some(network_partition(*weighted(&partition.shapes, rng)?, partition, plan, rng))
         });
     }
     if let Some(link) = &chaos.link {
@@ -174,18 +174,24 @@ fn skew(table: &ChaosClock, rng: &mut ChaCha8Rng) -> Option<FaultAction> {
     }))
 }
 
-fn network_partition(shape: ChaosShape, table: &ChaosPartition, rng: &mut ChaCha8Rng) -> FaultAction {
+fn network_partition(
+    shape: ChaosShape,
+    table: &ChaosPartition,
+    plan: &Plan,
+    rng: &mut ChaCha8Rng,
+) -> FaultAction {
     use scenarios::model::Direction::{Inbound, Outbound};
-    let any = || Target::nodes().random(1);
+    let nodes = || if plan.migrates() { Target::nodes() + Target::Zookeepers } else { Target::nodes() };
+    let any = || nodes().random(1);
     // Sample only the keys that the scenario has, so that an absent key does not shift other samples.
     let target = table.targets.as_ref().and_then(|targets| weighted(targets, rng)).cloned();
     let links = table.links.as_ref().and_then(|links| weighted(links, rng)).copied();
     let isolate = || PartitionShape::Isolate { isolate: target.unwrap_or_else(any), from: None };
     let (shape, one_way) = match shape {
         ChaosShape::Isolate => (isolate(), None),
-        ChaosShape::Halves => (PartitionShape::Halves(Halves::Drawn { of: Target::nodes() }), None),
+        ChaosShape::Halves => (PartitionShape::Halves(Halves::Drawn { of: nodes() }), None),
         ChaosShape::Bridge => (PartitionShape::Bridge { bridge: any() }, None),
-        ChaosShape::Ring => (PartitionShape::Ring { ring: Target::nodes() }, None),
+        ChaosShape::Ring => (PartitionShape::Ring { ring: nodes() }, None),
         ChaosShape::OneWay => (isolate(), Some(if below(2, rng) == 0 { Inbound } else { Outbound })),
     };
     FaultAction::Partition { shape, one_way, links: links.unwrap_or(Links::All), bind: None }
@@ -193,10 +199,11 @@ fn network_partition(shape: ChaosShape, table: &ChaosPartition, rng: &mut ChaCha
 
 fn node_targets(plan: &Plan) -> Vec<Target> {
     let brokers = plan.brokers();
-    let places = plan.quorum_hosts().into_iter().enumerate();
+    let places = plan.controller_targets().into_iter().enumerate();
     let lone = places.filter(|(_, host)| !brokers.contains(host));
     let lone: Vec<Target> = lone.map(|(place, _)| Target::Controller(place as u32)).collect();
-    (0..brokers.len() as u32).map(Target::Broker).chain(lone).collect()
+    let servers = (0..plan.zookeepers().len() as u32).filter(|_| plan.migrates()).map(Target::Zookeeper);
+    (0..brokers.len() as u32).map(Target::Broker).chain(lone).chain(servers).collect()
 }
 
 fn two_of(nodes: &[Target], rng: &mut ChaCha8Rng) -> Option<(Target, Target)> {

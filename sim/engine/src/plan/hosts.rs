@@ -33,6 +33,17 @@ impl HostKind {
     }
 }
 
+/// The mode that a Kafka node's config files select in a migration from ZooKeeper to KRaft (KIP-866).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum NodeMode {
+    /// A broker that knows only ZooKeeper.
+    ZooKeeper,
+    /// A broker in ZooKeeper mode or a KRaft controller, with `zookeeper.metadata.migration.enable`.
+    Migrating,
+    /// A broker or controller that knows only the KRaft quorum.
+    KRaft,
+}
+
 /// The kind of hosts whose majority keeps the cluster's metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MetadataQuorum {

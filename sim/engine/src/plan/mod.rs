@@ -9,7 +9,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `hosts.rs` | host ids and kinds: brokers, controllers, ZooKeeper servers, clients; [`MetadataQuorum`] |
-//! | `zookeeper.rs` | the hosts of a cluster in ZooKeeper mode |
+//! | `zookeeper.rs` | the hosts of a cluster in ZooKeeper mode, and of its migration |
 //! | `model.rs` | [`Plan`] and its parts, lookups, digest |
 //! | `fault.rs` | [`PlannedFault`]: one scripted or random fault |
 //! | `build.rs` | [`Plan::build`]: cluster, topics, clients, phases, faults |
@@ -48,7 +48,7 @@ pub use application::{PlannedTransactions, ProducerExit};
 pub use build::PlanError;
 pub use clocks::{ClockErrors, clock_errors, clock_errors_of, max_timestamp_age};
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};
-pub use hosts::{HostId, HostKind, MetadataQuorum};
+pub use hosts::{HostId, HostKind, MetadataQuorum, NodeMode};
 pub use misconfiguration::{Fix, Misconfiguration};
 pub use model::{
     ChaosLimits, Plan, PlannedConsumer, PlannedDisk, PlannedHost, PlannedLink, PlannedMember, PlannedNetwork,

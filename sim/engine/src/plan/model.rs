@@ -29,7 +29,7 @@ pub struct Plan {
     pub source_digest: String,
     /// Names of the injected defects, sorted.
     pub defects: Vec<String>,
-    /// All machines, indexed by [`HostId`]: brokers first, then dedicated controllers or ZooKeeper servers,
+    /// All machines, indexed by [`HostId`]: brokers first, then ZooKeeper servers, then dedicated controllers,
     /// then clients.
     pub hosts: Vec<PlannedHost>,
     /// Rack name to the hosts in it.
@@ -453,13 +453,15 @@ impl Plan {
         let both = |a: &Target, b: &Target| (self.static_members(a), self.static_members(b));
         match target {
             Target::Broker(id) => self.node(NodeId(*id as i32)).into_iter().collect(),
-            Target::Controller(k) => self.quorum_hosts().get(*k as usize).copied().into_iter().collect(),
+            Target::Controller(k) => {
+                self.controller_targets().get(*k as usize).copied().into_iter().collect()
+            }
             Target::Zookeeper(n) => self.zookeepers().get(*n as usize).copied().into_iter().collect(),
             Target::Zookeepers => self.zookeepers(),
             Target::Client(name) => self.client(name).into_iter().collect(),
             Target::Rack(name) => self.racks.get(name).cloned().unwrap_or_default(),
             Target::Brokers => self.brokers(),
-            Target::Controllers => self.quorum_hosts(),
+            Target::Controllers => self.controller_targets(),
             Target::Clients => self.clients(),
             Target::Members(group) => self
                 .members

@@ -5,7 +5,7 @@ use broker::release::Release;
 use broker::time::Duration;
 use scenarios::model::{ConfigMap, Mode, Scenario};
 
-use super::build::{Nodes, broker_host};
+use super::build::{Nodes, broker_host, controller_host};
 use super::sample::sample_value;
 use super::{HostId, HostKind, MetadataQuorum, Plan, PlanError, PlannedHost};
 use crate::config::Configs;
@@ -14,8 +14,8 @@ use crate::seed::Seed;
 /// ZooKeeper's `tickTime`. A session lasts 2 to 20 ticks, and expires at the end of a tick.
 pub const ZOOKEEPER_TICK: Duration = Duration::from_secs(2);
 
-/// Returns the brokers, followed by `servers` ZooKeeper servers. Any broker can be the controller, so each
-/// also has the controllers' configs.
+/// Returns the brokers, `servers` ZooKeeper servers, and the controllers of a migration. Any broker can be the
+/// controller, and the KRaft controllers must keep its defaults, so all have the configs of both roles.
 pub(super) fn nodes(scenario: &Scenario, brokers: u32, servers: u32, seed: Seed) -> Result<Nodes, PlanError> {
     let standby = sample_value(&scenario.cluster.standby, &mut seed.stream("plan/cluster/standby"));
     let defaults = Release::ZooKeeper.broker_defaults().iter();
@@ -30,12 +30,17 @@ pub(super) fn nodes(scenario: &Scenario, brokers: u32, servers: u32, seed: Seed)
         rack: None,
         config: Configs::defaults().clone(),
     }));
+    if let Some(count) = scenario.migration_controller_count() {
+        for k in 0..sample_value(count, &mut seed.stream("plan/cluster/migration/controllers")) {
+            hosts.push(controller_host(k, config.clone())?);
+        }
+    }
     Ok(Nodes { hosts, standby: (brokers..brokers + standby).map(HostId).collect(), observers: Vec::new() })
 }
 
 impl Plan {
     /// Applies the feature levels of ZooKeeper mode. Unless the controllers are `isolated`, also puts each
-    /// server that has no rack into that of the broker with its number, where a combined controller would be.
+    /// server or controller without a rack into that of the broker with its number, as if it were combined.
     pub(super) fn complete_zookeeper_mode(&mut self, scenario: &Scenario) {
         let features = Release::ZooKeeper.fixed_features().iter();
         self.features = features.map(|(name, level)| (name.to_string(), *level)).collect();
@@ -43,7 +48,8 @@ impl Plan {
         {
             return;
         }
-        for (server, id) in self.zookeepers().into_iter().zip(0..) {
+        let numbered = [self.zookeepers(), self.controllers()].map(|hosts| hosts.into_iter().zip(0..));
+        for (server, id) in numbered.into_iter().flatten() {
             let rack = self.node(NodeId(id)).and_then(|broker| self.hosts[broker.0 as usize].rack.clone());
             if let Some(rack) = rack.filter(|_| !self.racks.values().any(|hosts| hosts.contains(&server))) {
                 self.racks.entry(rack).or_default().push(server);
@@ -65,7 +71,23 @@ impl Plan {
         self.quorum() == MetadataQuorum::ZooKeeper
     }
 
-    /// Returns the hosts of the target `controllers`: the KRaft controllers, or in ZooKeeper mode the servers.
+    /// Returns whether the cluster starts in ZooKeeper mode, and has KRaft controllers to migrate to.
+    pub fn migrates(&self) -> bool {
+        !self.migration_controllers().is_empty()
+    }
+
+    /// Returns the controllers of a migration to KRaft. They are down until the operator provisions them.
+    pub fn migration_controllers(&self) -> Vec<HostId> {
+        if self.is_zookeeper_mode() { self.controllers() } else { Vec::new() }
+    }
+
+    /// Returns the hosts of the target `controllers`: the KRaft controllers or, if there are none, the ZooKeeper
+    /// servers.
+    pub fn controller_targets(&self) -> Vec<HostId> {
+        if self.migrates() { self.controllers() } else { self.quorum_hosts() }
+    }
+
+    /// Returns the hosts of the quorum that the run starts with: the KRaft controllers, or the ZooKeeper servers.
     pub fn quorum_hosts(&self) -> Vec<HostId> {
         self.quorum().hosts(self.kinds()).collect()
     }

@@ -11,8 +11,9 @@ use broker::wire::ApiKey;
 use reports::model::ProcessExit;
 use scenarios::model::CrashMode;
 
+use super::MigrationStep;
 use crate::history::{HistoryEvent, Value};
-use crate::plan::HostId;
+use crate::plan::{HostId, NodeMode};
 
 /// The failure that keeps a host out of service. Each `error` is a [`ProcessExit::error`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -128,6 +129,11 @@ pub enum WorldEvent {
     /// An InitProducerId request for the client's `transactional.id` reaches `broker`, although the client
     /// has closed the connection, or the process that sent it has stopped.
     LateInitProducerId { broker: HostId, is_of_stopped_process: bool },
+    /// The node's next process has this mode. Directly precedes each `Started` of a node whose config files a
+    /// migration has changed.
+    Configured { mode: NodeMode },
+    /// The operator begins a step of a migration or of its rollback.
+    MigrationStep { step: MigrationStep },
 }
 
 /// One event of a run.

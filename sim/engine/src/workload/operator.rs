@@ -3,7 +3,7 @@
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;
 
-use crate::client::{AdminConfig, NewTopic, Operator};
+use crate::client::{AdminConfig, NewTopic, Operator, ZooKeeperShell};
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::world::StartError;
 
@@ -14,6 +14,8 @@ pub struct OperatorProgram {
     pub name: String,
     /// `bootstrap.servers`.
     pub bootstrap: Vec<Address>,
+    /// The client ports of the ZooKeeper servers, if there are any.
+    pub zookeeper: Vec<Address>,
     /// Settings of the admin client.
     pub config: AdminConfig,
     /// The topics as the scenario declares them, for re-creating them.
@@ -24,20 +26,30 @@ impl Program for OperatorProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let topics = self.topics.clone();
         let operator = Operator::new(self.config.clone(), &self.name, &self.bootstrap, topics, boot.seed);
-        Ok(Box::new(OperatorMachine { operator }))
+        Ok(Box::new(OperatorMachine {
+            operator,
+            shell: ZooKeeperShell::new(self.zookeeper.clone(), boot.seed),
+        }))
     }
 }
 
 struct OperatorMachine {
     operator: Operator,
+    shell: ZooKeeperShell,
 }
 
 impl Machine for OperatorMachine {
     fn step(&mut self, now: Instant, input: Input, _disk: &mut dyn Disk, out: &mut Outputs) {
-        self.operator.step(now, input, out);
+        if matches!(input, Input::TimerDue) {
+            self.shell.step(now, Input::TimerDue, out);
+        }
+        match ZooKeeperShell::owns(&input) {
+            true => self.shell.step(now, input, out),
+            false => self.operator.step(now, input, out),
+        }
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        self.operator.next_deadline()
+        self.operator.next_deadline().into_iter().chain(self.shell.next_deadline()).min()
     }
 }

@@ -8,7 +8,7 @@ use broker::time::{Duration, Instant};
 use scenarios::model::{DiskMode, Milli};
 
 use super::latency::LatencyDist;
-use crate::plan::HostId;
+use crate::plan::{HostId, NodeMode};
 use crate::seed::Seed;
 use crate::trace::{CrashMode, EventData, HostState};
 
@@ -157,6 +157,8 @@ pub trait Control {
     }
     /// Like [`Control::start`], but the boot takes `delay` longer.
     fn start_after(&mut self, host: HostId, delay: Duration) -> bool;
+    /// Changes a node's config files, so that it has this mode from its next boot on.
+    fn configure(&mut self, host: HostId, mode: NodeMode);
     /// Copies a machine's files, unsynced writes included, in place of its last copy.
     fn back_up_disk(&mut self, host: HostId);
     /// Stops a machine as a wipe does, and puts its last copy on the new disk. Returns `false` if it has no copy.

@@ -21,7 +21,7 @@ use super::latency::Sampler;
 use super::net::{Links, NetContext, SimNet, Termination};
 use super::panics::catch_panic;
 use super::spec::WorldSpec;
-use crate::plan::HostId;
+use crate::plan::{HostId, NodeMode};
 use crate::seed::Seed;
 use crate::trace::{CrashMode, EventData, HostState, StopKind, WorldEvent};
 
@@ -177,6 +177,10 @@ impl Core {
         slot.incarnation = slot.boots;
         slot.boots += 1;
         let incarnation = slot.incarnation;
+        if let Some(mode) = slot.mode {
+            slot.program.set_mode(mode);
+            self.record(host, WorldEvent::Configured { mode });
+        }
         self.record(host, WorldEvent::Started { incarnation });
         self.lifecycle.push(Lifecycle::Start(host));
     }
@@ -300,6 +304,10 @@ impl Control for Core {
             self.start_incarnation(host.0);
         }
         true
+    }
+
+    fn configure(&mut self, host: HostId, mode: NodeMode) {
+        self.hosts[host.0 as usize].mode = Some(mode);
     }
 
     fn back_up_disk(&mut self, host: HostId) {

@@ -9,6 +9,7 @@ use super::clock::SkewedClock;
 use super::disk::SimDisk;
 use super::event_queue::{Event, EventQueue};
 use super::machine::{Machine, Program};
+use crate::plan::NodeMode;
 use crate::trace::HostState;
 
 /// A machine's timer. Queued events cannot be cancelled, so they are validated when they fire.
@@ -27,6 +28,8 @@ pub(crate) struct HostSlot {
     pub(crate) name: String,
     pub(crate) program: Box<dyn Program>,
     pub(crate) is_node: bool,
+    /// The mode in the node's config files, if a migration has changed them.
+    pub(crate) mode: Option<NodeMode>,
     pub(crate) clock: SkewedClock,
     pub(crate) disk: SimDisk,
     pub(crate) state: HostState,
@@ -56,6 +59,7 @@ impl HostSlot {
             name,
             program,
             is_node,
+            mode: None,
             clock,
             disk,
             state: HostState::Down,

@@ -4,6 +4,7 @@ use broker::io::{Disk, Effects, Input};
 use broker::time::{Duration, Instant};
 
 use crate::history::{HistoryEvent, Value};
+use crate::plan::NodeMode;
 
 /// The output of one step of a machine: effects for the world, and history events for the checker.
 #[derive(Debug, Default)]
@@ -82,4 +83,7 @@ pub trait Program: Send {
     ///
     /// Fails if the machine cannot start.
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError>;
+
+    /// Sets the mode of the incarnations that boot from now on. Only Kafka nodes have one.
+    fn set_mode(&mut self, _mode: NodeMode) {}
 }

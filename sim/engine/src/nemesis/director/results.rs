@@ -35,7 +35,8 @@ impl Director {
             self.plan.faults.iter().enumerate().filter(|(index, _)| self.pending_operations.contains(index));
         let tasks =
             at_work.map(|(_, fault)| format!("the admin operation of {} is still in progress", fault.id));
-        view.unsettled().into_iter().chain(tasks).collect()
+        let migration = self.migration.describe_wait(&self.plan, view);
+        view.unsettled().into_iter().chain(tasks).chain(migration).collect()
     }
 
     /// Returns whether the failure to recover at the end of the run is expected: only clients with a known
@@ -71,6 +72,7 @@ impl Director {
                 && view.intercepted(&fault.id) == 0;
             let operator_failure = match &watch.refusal {
                 Some(_) => Some(UnfiredReason::Rejected),
+                None if self.migration.is_pending(index) => Some(UnfiredReason::Unfinished),
                 None => (self.pending_operations.contains(&index)
                     && self.stuck_reassignment(&fault.action, view).is_none())
                 .then_some(UnfiredReason::Unfinished),
@@ -84,6 +86,9 @@ impl Director {
             let detail = match reason {
                 _ if is_empty => "the fault fired, but no matching message was sent".to_owned(),
                 UnfiredReason::Rejected => watch.refusal.clone().unwrap_or_default(),
+                UnfiredReason::Unfinished if self.migration.is_pending(index) => {
+                    self.migration.describe_wait(&self.plan, view).unwrap_or_default()
+                }
                 UnfiredReason::Unfinished => {
                     "the admin operation was still in progress when the run ended".to_owned()
                 }

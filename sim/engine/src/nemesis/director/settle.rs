@@ -114,7 +114,9 @@ impl Director {
     /// Returns the earliest time at which the settle phase that began at `start` may end.
     pub(super) fn earliest_settle_end(&self, start: Instant) -> Instant {
         let restarts = self.supervisors.values().filter_map(|one| one.restart_time());
-        let end = restarts.fold(start.max(self.last_shutdown_at), Instant::max) + MIN_SETTLE_TIME;
+        let end =
+            restarts.chain([self.last_shutdown_at, self.migration.last_progress()]).fold(start, Instant::max)
+                + MIN_SETTLE_TIME;
         let end = end.max(self.processing_end());
         self.last_load.1.map_or(end, |loaded| end.max(loaded + TIME_AFTER_LOAD))
     }
@@ -135,9 +137,11 @@ impl Director {
 
     /// Returns the settle deadline without the waits for backoffs and aborts. It is extended while clients and
     /// replicas make progress, until producers' delivery timeouts expire, and until a broker whose controlled
-    /// shutdown is not approved exits on its own. It counts from the last restart by a restart policy.
+    /// shutdown is not approved exits on its own. It counts from the last restart by a restart policy or a
+    /// migration.
     pub(super) fn ordinary_deadline(&self, start: Instant) -> Instant {
         let start = start.max(self.last_shutdown_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT));
+        let start = start.max(self.migration.last_progress());
         let probed =
             self.supervisors.values().map(|one| one.restart_time().unwrap_or(start) + one.startup_limit());
         let start = probed.fold(start.max(self.processing_end()), Instant::max);

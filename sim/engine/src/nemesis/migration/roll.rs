@@ -1,0 +1,95 @@
+//! A rolling restart that changes the mode of nodes, and the health checks between its restarts.
+
+use broker::time::{Duration, Instant};
+
+use super::{Context, Wait};
+use crate::plan::{HostId, NodeMode};
+use crate::world::HostState;
+
+/// How long a node is down before the operator starts it. Source: ours, as in a `rolling_restart`.
+const DOWN_TIME: Duration = Duration::from_secs(1);
+
+/// A rolling restart of some nodes into one mode.
+#[derive(Debug)]
+pub(super) struct Roll {
+    pub hosts: Vec<HostId>,
+    pub mode: NodeMode,
+    /// The node that is being restarted, and the time of its next start if it is down.
+    current: Option<(HostId, Option<Instant>)>,
+}
+
+impl Context<'_> {
+    /// Returns whether the operator leaves a node out: it is in standby, or stays down for good.
+    fn is_left_out(&self, host: HostId) -> bool {
+        self.active_faults.is_standby(host) || self.active_faults.is_stopped_permanently(host)
+    }
+
+    fn is_serving(&self, host: HostId) -> bool {
+        !self.active_faults.is_impaired(host, self.control)
+            && !self.active_faults.stopping.contains_key(&host)
+            && self.view.migration().has_started(host)
+            && self.view.is_in_service(host)
+    }
+
+    /// Checks that one more node can be stopped: every node serves, every ISR is full, and there is a controller.
+    pub(super) fn check_health(&self, needs_zookeeper: bool) -> Result<(), Wait> {
+        let nodes = [self.plan.brokers(), self.plan.controllers()].concat();
+        let mut nodes = nodes.into_iter().filter(|host| !self.is_left_out(*host));
+        if let Some(host) = nodes.clone().find(|host| !self.is_serving(*host)) {
+            return Err(Wait::Node(host));
+        }
+        let works = |host| !self.active_faults.is_impaired(host, self.control);
+        if needs_zookeeper && !self.view.ensemble().has_quorum(works) {
+            return Err(Wait::Ensemble);
+        }
+        self.view.active_controller().ok_or(Wait::Controller)?;
+        nodes.find(|host| !self.view.is_ready(*host)).map_or(Ok(()), |host| Err(Wait::Node(host)))
+    }
+}
+
+impl Roll {
+    pub fn new(hosts: Vec<HostId>, mode: NodeMode) -> Roll {
+        Roll { hosts, mode, current: None }
+    }
+
+    /// Returns the node that is being restarted.
+    pub fn current(&self) -> Option<HostId> {
+        self.current.map(|(host, _)| host)
+    }
+
+    /// Returns the nodes whose last process is not in the new mode.
+    pub fn remaining<'a>(&'a self, cx: &'a Context<'_>) -> impl Iterator<Item = HostId> + 'a {
+        let is_pending = |host: &HostId| cx.view.migration().mode(*host) != self.mode;
+        self.hosts.iter().copied().filter(is_pending).filter(|host| !cx.is_left_out(*host))
+    }
+
+    /// Changes the config files of all nodes. Each takes the new mode at its next start.
+    pub fn configure_all(&self, cx: &mut Context<'_>) {
+        self.hosts.iter().for_each(|host| cx.control.configure(*host, self.mode));
+    }
+
+    /// Changes a node's config files, and asks it to shut down.
+    pub fn restart(&mut self, host: HostId, cx: &mut Context<'_>) {
+        cx.control.configure(host, self.mode);
+        cx.active_faults.shut_down(host, cx.control);
+        self.current = Some((host, None));
+    }
+
+    /// Starts the current node whenever it is down, until it serves in the new mode. A node that another fault
+    /// has stopped is left to that fault.
+    pub fn finish_restart(&mut self, cx: &mut Context<'_>) -> Result<(), Wait> {
+        let Some((host, start_at)) = &mut self.current else { return Ok(()) };
+        let (host, now) = (*host, cx.control.now());
+        if cx.is_left_out(host) || cx.view.migration().mode(host) == self.mode && cx.is_serving(host) {
+            self.current = None;
+            return Ok(());
+        }
+        if cx.control.state(host) != HostState::Down || cx.active_faults.keeps_down(host) {
+            *start_at = None;
+        } else if now >= *start_at.get_or_insert(now + DOWN_TIME) {
+            *start_at = None;
+            cx.control.start(host);
+        }
+        Err(start_at.map_or(Wait::Node(host), Wait::Until))
+    }
+}
