@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::migration::MigrationEvent;
 use super::znodes::{self, MigrationProgress, PartitionState, TopicAssignment};
-use crate::ids::{BrokerEpoch, LeaderEpoch, LogId, NodeId, Offset, PartitionEpoch, TopicPartition};
+use crate::ids::{BrokerEpoch, LeaderEpoch, LogId, NodeId, PartitionEpoch, TopicPartition};
 use crate::zookeeper::{Stat, Version, Zxid};
 
 /// An event of a broker in ZooKeeper mode.
@@ -49,8 +49,8 @@ pub enum ZnodeWrite {
     DeletionMarker { topic: Arc<str>, exists: bool },
     /// A topic's znode, which assigned these replicas, was deleted.
     TopicRemoved { topic: Arc<str>, replicas: Vec<(TopicPartition, NodeId)> },
-    /// `/migration` has this offset of the metadata log (-1 before the copy), or was deleted.
-    Migration(Option<Offset>),
+    /// `/migration` has this content, or was deleted.
+    Migration(Option<MigrationProgress>),
     /// `/controller` names a KRaft controller with this quorum epoch, or (`None`) no longer does.
     KRaftController(Option<LeaderEpoch>),
 }
@@ -77,9 +77,7 @@ impl ZnodeWrite {
                 });
                 Self::TopicRemoved { topic: (*topic).into(), replicas: replicas.collect() }
             }
-            (["migration"], Some((data, _))) => {
-                Self::Migration(Some(znodes::decode::<MigrationProgress>(data)?.kraft_metadata_offset))
-            }
+            (["migration"], Some((data, _))) => Self::Migration(Some(znodes::decode(data)?)),
             (["migration"], None) => Self::Migration(None),
             (["controller"], _) => {
                 let epoch = |znode: Option<&(Bytes, Stat)>| {
@@ -103,7 +101,7 @@ impl fmt::Display for ZnodeWrite {
             Self::DeletionMarker { topic, exists: true } => write!(f, "the deletion marker of {topic}"),
             Self::DeletionMarker { topic, .. } => write!(f, "the removal of the deletion marker of {topic}"),
             Self::TopicRemoved { topic, .. } => write!(f, "the removal of topic {topic}"),
-            Self::Migration(Some(offset)) => write!(f, "/migration with offset {offset}"),
+            Self::Migration(Some(to)) => write!(f, "/migration with offset {}", to.kraft_metadata_offset),
             Self::Migration(None) => write!(f, "the removal of /migration"),
             Self::KRaftController(Some(epoch)) => write!(f, "the KRaft controller of quorum epoch {epoch}"),
             Self::KRaftController(None) => write!(f, "the removal of the KRaft controller"),

@@ -217,7 +217,7 @@ pub struct LogDirEvent {
 }
 
 /// The position in the metadata log up to which ZooKeeper is current, and the KRaft controller that wrote it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct MigrationProgress {
     /// The controller's node id.
     pub kraft_controller_id: NodeId,

@@ -51,6 +51,13 @@ pub enum OutageCause {
     TopicDeleted,
     /// The leader rejects the producer's batches with `OUT_OF_ORDER_SEQUENCE_NUMBER`, and the producer retries them.
     SequenceGap,
+    /// During the migration, the KRaft controller has not written a change to ZooKeeper, and so has not sent it to
+    /// the brokers in ZooKeeper mode.
+    ZookeeperWriteBehind,
+    /// After a rollback of the migration, the partition's state has a higher controller epoch than the controller.
+    HighQuorumEpoch,
+    /// The KRaft controller had fenced a failed replica's broker before the migration copied the partition.
+    FencedBeforeCopy,
 }
 
 impl OutageCause {
@@ -64,6 +71,15 @@ impl OutageCause {
             }
             OutageCause::NoEligibleReplica => "no replica eligible to lead",
             OutageCause::BelowMinIsr => "ISR below min.insync.replicas",
+            OutageCause::ZookeeperWriteBehind => {
+                "brokers in ZooKeeper mode did not get the KRaft controller's changes"
+            }
+            OutageCause::HighQuorumEpoch => {
+                "the rollback left partition states that the controller may not change (KAFKA-20488)"
+            }
+            OutageCause::FencedBeforeCopy => {
+                "the migration copied an ISR with a broker that was already fenced"
+            }
             OutageCause::DiskFull => "disk full",
             OutageCause::SlowDisk => "slow disk",
             OutageCause::Throttled => "throttled",

@@ -164,6 +164,10 @@ pub enum NoticeKind {
     RetentionPerPartition,
     /// A Java producer waited for the end of its transaction for longer than `max.block.ms`.
     BlockedCommit,
+    /// The migration driver of the active KRaft controller stopped writing to ZooKeeper (KIP-866).
+    MigrationDriverFailed,
+    /// After a rollback of the migration, the controller could not change some partitions (KAFKA-20488).
+    ElectionsBlocked,
 }
 
 impl NoticeKind {

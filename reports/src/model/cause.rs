@@ -39,7 +39,7 @@ causes! {
     Repartitioned = "repartitioned", "Partitions were added to a topic.";
     NoEligibleLeader = "no-eligible-leader", "A configuration change left a partition without a replica that may lead.";
     Blocked = "blocked", "A quota or a setting keeps a client or a follower from making progress.";
-    MetadataLost = "metadata-lost", "The quorum lacks committed metadata that was on a replaced disk.";
+    MetadataLost = "metadata-lost", "The quorum lacks committed metadata that was on a replaced disk, or a migration to KRaft broke down.";
     DiskDamaged = "disk-damaged", "A batch was damaged in a segment that recovery does not check.";
     QuerySemantics = "query-semantics", "By design, Kafka Streams results differ from a batch query's.";
     OffsetsReset = "offsets-reset", "An operator reset a group's offsets or deleted the group.";

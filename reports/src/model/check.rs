@@ -9,6 +9,9 @@ use super::{CauseKind, Offset};
 /// The location of an anomaly of the metadata in ZooKeeper, in place of a partition.
 pub const ZNODES: &str = "znodes of ZooKeeper";
 
+/// The location of the breakdown of a migration to KRaft, in place of a partition.
+pub const MIGRATION: &str = "migration to KRaft";
+
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

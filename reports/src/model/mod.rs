@@ -70,8 +70,8 @@ pub use bench::{BenchReport, Limit, Measurement, Threshold};
 pub use cause::CauseKind;
 pub use certificate::{Certificate, FaultTypeResult};
 pub use check::{
-    Anomaly, Check, CheckLevel, CheckResult, Panic, PermittedAnomaly, ResponsibleEvent, Skipped, Step,
-    Witness, ZNODES,
+    Anomaly, Check, CheckLevel, CheckResult, MIGRATION, Panic, PermittedAnomaly, ResponsibleEvent, Skipped,
+    Step, Witness, ZNODES,
 };
 pub use clients::{Clients, Config, Coverage, Group, Lag};
 pub use cluster::{Availability, ControllerElection, Elections, Failover, IsrChange, Window};

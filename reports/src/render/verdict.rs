@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::style::{Style, Tone, counted, printable};
 use super::{application, guarantees, operations, outage, witness};
 use crate::model::{
-    Advice, Anomaly, CauseKind, Check, CheckLevel, CheckResult, EndReason, FailureMode, Outcome, Report,
-    ResponsibleEvent, UnfiredReason, Verdict, ZNODES,
+    Advice, Anomaly, CauseKind, Check, CheckLevel, CheckResult, EndReason, FailureMode, MIGRATION, Outcome,
+    Report, ResponsibleEvent, UnfiredReason, Verdict, ZNODES,
 };
 use crate::time::seconds;
 
@@ -36,7 +36,14 @@ pub(super) fn section(report: &Report, style: &Style) -> String {
 /// The partition of the KRaft metadata log.
 const METADATA: &str = "__cluster_metadata/0";
 
-const ZNODES_LOST: &str = "ZooKeeper lost committed metadata";
+/// Describes the anomaly at a location that is neither a partition nor a group.
+fn control_plane_failure(location: &str) -> Option<&'static str> {
+    match location {
+        ZNODES => Some("ZooKeeper lost committed metadata"),
+        MIGRATION => Some("the migration to KRaft broke down"),
+        _ => None,
+    }
+}
 
 pub(super) const EXPECTED_LOSS: &str = "EXPECTED LOSS";
 pub(super) const EXPECTED_ANOMALY: &str = "EXPECTED ANOMALY";
@@ -223,8 +230,11 @@ fn permission(report: &Report) -> &'static str {
 
 /// Summarises the permitted anomalies: `61 records were lost, 3 duplicated`.
 pub(super) fn counts(report: &Report) -> String {
-    if let Some(loss) = report.permitted_anomalies.iter().find(|loss| loss.partition == ZNODES) {
-        return format!("{ZNODES_LOST} ({})", loss.reason);
+    let mut losses = report.permitted_anomalies.iter();
+    if let Some((failure, loss)) =
+        losses.find_map(|loss| control_plane_failure(&loss.partition).zip(Some(loss)))
+    {
+        return format!("{failure} ({})", loss.reason);
     }
     if let Some(loss) = report.permitted_anomalies.iter().find(|loss| loss.partition == METADATA) {
         return format!("{} ({})", metadata_failure(report, loss.anomaly), loss.reason);
@@ -276,7 +286,7 @@ pub(super) fn is_internal(name: &str) -> bool {
 fn record_noun(location: &str) -> &'static str {
     match location {
         group if group.starts_with("group ") => COMMITTED_OFFSET,
-        partition if is_internal(partition) || partition == ZNODES => INTERNAL_RECORD,
+        partition if is_internal(partition) || control_plane_failure(partition).is_some() => INTERNAL_RECORD,
         _ => RECORD,
     }
 }
@@ -357,7 +367,7 @@ impl AnomalyTotal<'_> {
                 &Vec::from_iter(self.partitions.iter().copied()),
                 self.partitions.len(),
             ),
-            _ if self.first.partition == ZNODES => ZNODES_LOST.to_owned(),
+            _ if let Some(failure) = control_plane_failure(&self.first.partition) => failure.to_owned(),
             0 => metadata_failure(report, self.anomaly),
             count => {
                 format!(

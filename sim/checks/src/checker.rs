@@ -296,7 +296,7 @@ impl Checker {
         self.finish_checks(end);
         let mut measurements = self.meter.finish(end, &self.model);
         if self.metadata_lost_at.is_some() {
-            measurements.end_at_metadata_loss(self.model.now(), self.model.cluster().quorum());
+            measurements.end_at_metadata_loss(self.model.now(), self.model.cluster());
         }
         let remedies = Remedies::new(&self.causes, &self.model, &measurements, end);
         self.checks.iter_mut().for_each(|checker| checker.tolerated.add_remedies(&remedies));

@@ -727,6 +727,11 @@ impl CheckerConfig {
         MetadataQuorum::initial(&self.hosts) == MetadataQuorum::ZooKeeper
     }
 
+    /// Returns whether the cluster starts in ZooKeeper mode and has KRaft controllers to migrate to.
+    pub fn migrates(&self) -> bool {
+        self.is_zookeeper_mode() && self.has_controllers()
+    }
+
     /// Returns the ZooKeeper servers, in order of id.
     pub fn zookeepers(&self) -> impl Iterator<Item = HostId> {
         MetadataQuorum::ZooKeeper.hosts(&self.hosts)

@@ -7,7 +7,7 @@ use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use engine::plan::{HostId, MetadataQuorum};
 use engine::trace::TraceEvent;
-use reports::model::{Anomaly as Harm, CauseKind, CheckResult, ZNODES};
+use reports::model::{Anomaly as Harm, CauseKind, CheckResult, MIGRATION, ZNODES};
 use scenarios::model::Level;
 
 use crate::anomaly::Anomaly;
@@ -126,6 +126,7 @@ impl PermittedLoss {
             _ if matches!(self.cause, Cause::MetadataLost { quorum: MetadataQuorum::ZooKeeper, .. }) => {
                 ZNODES.to_owned()
             }
+            _ if matches!(self.cause, Cause::MigrationBrokeDown(_)) => MIGRATION.to_owned(),
             WHOLE_TOPIC => self.partition.topic.to_string(),
             _ => self.partition.to_string(),
         }

@@ -100,6 +100,7 @@ mod liveness;
 mod log;
 mod measure;
 mod metadata;
+mod migration;
 mod model;
 mod outline;
 mod producer;

@@ -28,7 +28,7 @@ impl SnapshotAtLogStart {
     }
 
     fn written(&mut self, host: HostId, offset: Offset, epoch: LeaderEpoch, model: &Model) -> Option<String> {
-        self.ends.entry((host, model.disk_generation(host))).or_default().insert(offset);
+        self.ends.entry((host, model.metadata_log_generation(host))).or_default().insert(offset);
         let (_, log) = model.metadata_log()?;
         let committed = log.committed.end();
         if offset > committed {
@@ -49,7 +49,7 @@ impl Check for SnapshotAtLogStart {
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
-        let key = (host, model.disk_generation(host));
+        let key = (host, model.metadata_log_generation(host));
         let problem = match observation {
             Observation::SnapshotWritten { offset, epoch, .. } => self.written(host, *offset, *epoch, model),
             Observation::SnapshotLoaded { offset, .. } => {

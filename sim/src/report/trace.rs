@@ -12,7 +12,7 @@ use reports::model::Step;
 use crate::checks::record_name;
 use crate::history::{Acks, HistoryEvent, PositionReason, StreamEvent, Value};
 use crate::plan::{HostId, NodeMode, Plan};
-use crate::trace::{CommittedMetadata, CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
+use crate::trace::{Commit, CommittedMetadata, CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
 /// How much of a trace is printed.
 #[derive(std::fmt::Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
@@ -57,8 +57,10 @@ impl<'a> TracePrinter<'a> {
             EventData::Node(data) => node(data),
             EventData::Client(data) => client(self.plan, data),
         };
-        if let EventData::Node(Observation::MetadataCommitted { offset, .. }) = &event.data
-            && !self.committed.is_first_report(*offset)
+        let commit = self.committed.observe(event.host, &event.data);
+        if let EventData::Node(Observation::MetadataCommitted { record, .. }) = &event.data
+            && commit != Commit::Valid
+            && !(commit == Commit::Inactive && matches!(record, MetadataEvent::MigrationStateChanged { .. }))
         {
             from = Debug;
         }

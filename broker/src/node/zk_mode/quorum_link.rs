@@ -2,7 +2,7 @@
 //! learn the quorum's leader and its own progress; it applies nothing from it.
 
 use crate::config::NodeConfig;
-use crate::ids::{BrokerEpoch, METADATA_TOPIC, NodeId, Offset};
+use crate::ids::{BrokerEpoch, LogId, METADATA_TOPIC, NodeId, Offset};
 use crate::io::{Disk, DiskError, SyncToken};
 use crate::node::broker_role::BrokerRole;
 use crate::node::channels::CompletedCall;
@@ -38,6 +38,7 @@ impl QuorumLink {
         let directory = format!("{METADATA_TOPIC}-0");
         if !disk.list(&directory).is_empty() {
             disk.remove_dir(&directory)?;
+            out.emit(Observation::LogDeleted { log: LogId::metadata() });
         }
         let raft = Raft::boot(config, seed, now, disk, out)?;
         Ok(QuorumLink { raft, lifecycle: None, highest_offset: -1, broker_epoch: -1, may_stop: false })

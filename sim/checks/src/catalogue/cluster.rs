@@ -1,6 +1,7 @@
 //! The checks of the state and the decisions of brokers and controllers.
 
 use super::{CheckDefinition, CheckKind, always, row};
+use crate::migration::OfQuorum;
 use crate::witness::EvidenceKind::{
     Ack, Append, Change, Cleaning, Commit, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read, Restart,
     Role, Truncation,
@@ -130,7 +131,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
-    row::<quorum::QuorumElectionSafety>(
+    row::<OfQuorum<quorum::QuorumElectionSafety>>(
         "quorum-election-safety",
         CheckKind::State,
         "the metadata quorum has at most one leader per epoch",
@@ -138,7 +139,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::QuorumLogMatching>(
+    row::<OfQuorum<quorum::QuorumLogMatching>>(
         "quorum-log-matching",
         CheckKind::State,
         "metadata logs with the same epoch at an offset are identical up to that offset",
@@ -170,7 +171,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change, Append, Commit, Truncation, Lost, Role],
         always,
     ),
-    row::<quorum::QuorumCommitDurable>(
+    row::<OfQuorum<quorum::QuorumCommitDurable>>(
         "quorum-commit-durable",
         CheckKind::State,
         "every committed metadata record is in the log of every later quorum leader, and on the disk of at least one voter",
@@ -178,7 +179,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::QuorumCommitOnMajority>(
+    row::<OfQuorum<quorum::QuorumCommitOnMajority>>(
         "quorum-commit-on-majority",
         CheckKind::State,
         "the quorum leader commits a record only when it is on the disks of a majority of voters",
@@ -186,7 +187,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::PreVoteQuiet>(
+    row::<OfQuorum<quorum::PreVoteQuiet>>(
         "pre-vote-quiet",
         CheckKind::State,
         "a voter increases the quorum epoch only if a majority would vote for it (pre-vote)",
@@ -194,7 +195,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::SingleActiveController>(
+    row::<OfQuorum<quorum::SingleActiveController>>(
         "single-active-controller",
         CheckKind::State,
         "two controllers are never both active for more than a bounded time",
@@ -210,7 +211,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change, Append, Commit, Truncation, Lost, Read],
         CheckerConfig::has_standalone_consumers,
     ),
-    row::<quorum::OneVote>(
+    row::<OfQuorum<quorum::OneVote>>(
         "one-vote",
         CheckKind::State,
         "a voter votes for at most one candidate per epoch, and persists the vote first",
@@ -218,7 +219,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::QuorumEpochMonotone>(
+    row::<OfQuorum<quorum::QuorumEpochMonotone>>(
         "quorum-epoch-monotone",
         CheckKind::State,
         "metadata quorum epochs never decrease, and a node persists an epoch before acting in it",
@@ -226,7 +227,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::QuorumHighWatermarkMonotone>(
+    row::<OfQuorum<quorum::QuorumHighWatermarkMonotone>>(
         "quorum-high-watermark-monotone",
         CheckKind::State,
         "the quorum's high watermark and each node's applied metadata offset never decrease",
@@ -234,7 +235,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::NoTruncationBelowCommit>(
+    row::<OfQuorum<quorum::NoTruncationBelowCommit>>(
         "no-truncation-below-commit",
         CheckKind::State,
         "a node never truncates metadata records that it knows to be committed",
@@ -242,7 +243,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::CommitInOwnEpoch>(
+    row::<OfQuorum<quorum::CommitInOwnEpoch>>(
         "commit-in-own-epoch",
         CheckKind::State,
         "a quorum leader advances the high watermark only once a record of its own epoch is committed",
@@ -250,7 +251,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::QuorumRolesLegal>(
+    row::<OfQuorum<quorum::QuorumRolesLegal>>(
         "quorum-roles-legal",
         CheckKind::State,
         "quorum nodes make only valid role transitions, and recognise one leader per epoch",
@@ -258,7 +259,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<metadata::SnapshotAtLogStart>(
+    row::<OfQuorum<metadata::SnapshotAtLogStart>>(
         "snapshot-at-log-start",
         CheckKind::State,
         "the start offset of the metadata log advances only up to a snapshot of committed records",
@@ -266,7 +267,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::VotersOneAtATime>(
+    row::<OfQuorum<quorum::VotersOneAtATime>>(
         "voters-one-at-a-time",
         CheckKind::State,
         "the voter set changes by one voter at a time, and each change is committed before the next",
@@ -274,7 +275,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<metadata::MetadataLogMatching>(
+    row::<OfQuorum<metadata::MetadataLogMatching>>(
         "metadata-log-matching",
         CheckKind::State,
         "all nodes have the same metadata at the same offset of the metadata log",
@@ -322,7 +323,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
-    row::<quorum::SyncedBeforePromised>(
+    row::<OfQuorum<quorum::SyncedBeforePromised>>(
         "synced-before-promised",
         CheckKind::State,
         "a voter acknowledges only records that are synced to its disk",

@@ -3,7 +3,7 @@
 use super::{CheckDefinition, CheckKind, row};
 use crate::CheckerConfig;
 use crate::witness::EvidenceKind::{Fault, Heal, Quorum, Restart};
-use crate::zk_mode::InZooKeeperMode;
+use crate::zk_mode::WithZooKeeper;
 use crate::zookeeper::{
     CommitDurable, CommitOnQuorum, ElectionSafety, EnsembleCheck, EphemeralsLegal, ExpiryLegal,
     HistoriesAgree, Property,
@@ -15,7 +15,7 @@ const fn ensemble_row<P: Property + 'static>(
     source: &'static str,
 ) -> CheckDefinition {
     let evidence = &[Fault, Heal, Restart, Quorum];
-    row::<InZooKeeperMode<EnsembleCheck<P>>>(
+    row::<WithZooKeeper<EnsembleCheck<P>>>(
         name,
         CheckKind::State,
         property,

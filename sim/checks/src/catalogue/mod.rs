@@ -4,6 +4,7 @@
 mod clients;
 mod cluster;
 mod ensemble;
+mod migration;
 mod recovery;
 mod zk_mode;
 
@@ -66,5 +67,6 @@ fn always(_config: &CheckerConfig) -> bool {
 }
 
 /// Every check, in the order of the report.
-pub static CHECKS: LazyLock<Vec<CheckDefinition>> =
-    LazyLock::new(|| [clients::ROWS, cluster::ROWS, ensemble::ROWS, zk_mode::ROWS, recovery::ROWS].concat());
+pub static CHECKS: LazyLock<Vec<CheckDefinition>> = LazyLock::new(|| {
+    [clients::ROWS, cluster::ROWS, ensemble::ROWS, zk_mode::ROWS, migration::ROWS, recovery::ROWS].concat()
+});

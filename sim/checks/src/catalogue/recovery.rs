@@ -1,6 +1,7 @@
 //! The checks of the state in which a run ends.
 
 use super::{CheckDefinition, CheckKind, always, row};
+use crate::migration::OfQuorum;
 use crate::{CheckerConfig, limits, liveness};
 
 pub(super) const ROWS: &[CheckDefinition] = &[
@@ -20,7 +21,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[],
         always,
     ),
-    row::<liveness::MetadataConverges>(
+    row::<OfQuorum<liveness::MetadataConverges>>(
         "metadata-converges",
         CheckKind::Liveness,
         "after faults heal, every node catches up with the committed metadata",
@@ -60,7 +61,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[],
         always,
     ),
-    row::<liveness::QuorumLeaderElected>(
+    row::<OfQuorum<liveness::QuorumLeaderElected>>(
         "quorum-leader-elected",
         CheckKind::Liveness,
         "after faults heal, the metadata quorum has a leader that every voter follows",
@@ -68,7 +69,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[],
         CheckerConfig::has_controllers,
     ),
-    row::<liveness::QuorumProgress>(
+    row::<OfQuorum<liveness::QuorumProgress>>(
         "quorum-progress",
         CheckKind::Liveness,
         "after faults heal, the records that the quorum leader appends are committed",
@@ -76,7 +77,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[],
         CheckerConfig::has_controllers,
     ),
-    row::<liveness::VoterChangesComplete>(
+    row::<OfQuorum<liveness::VoterChangesComplete>>(
         "voter-changes-complete",
         CheckKind::Liveness,
         "after faults heal, every change of the voter set completes",
@@ -84,7 +85,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[],
         CheckerConfig::has_controllers,
     ),
-    row::<liveness::ProspectiveLeaves>(
+    row::<OfQuorum<liveness::ProspectiveLeaves>>(
         "prospective-leaves",
         CheckKind::Liveness,
         "after faults heal, no voter stays in the Prospective (pre-vote) state indefinitely",

@@ -2,7 +2,7 @@
 
 use super::{CheckDefinition, CheckKind, row};
 use crate::witness::EvidenceKind::{self, Change, Fault, Heal, Proposal, Restart, Role};
-use crate::zk_mode::{self, Converges, InZooKeeperMode};
+use crate::zk_mode::{self, Converges, OfZkController, WithZooKeeper};
 use crate::{Check, CheckerConfig};
 
 const EVIDENCE: &[EvidenceKind] = &[Fault, Heal, Restart, Change, Proposal, Role];
@@ -12,7 +12,7 @@ const fn zk_row<C: Check + Default + 'static>(
     property: &'static str,
     source: &'static str,
 ) -> CheckDefinition {
-    row::<InZooKeeperMode<C>>(
+    row::<WithZooKeeper<C>>(
         name,
         CheckKind::State,
         property,
@@ -23,7 +23,7 @@ const fn zk_row<C: Check + Default + 'static>(
 }
 
 pub(super) const ROWS: &[CheckDefinition] = &[
-    zk_row::<zk_mode::ControllerEpochsFenced>(
+    zk_row::<OfZkController<zk_mode::ControllerEpochsFenced>>(
         "controller-epochs-fenced",
         "one broker wins each controller epoch, and ZooKeeper applies no partition state from an earlier epoch",
         "KAFKA-6082",
@@ -33,7 +33,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "a broker applies no request from an earlier controller, or for an earlier registration",
         "KIP-380",
     ),
-    zk_row::<zk_mode::PartitionWritesLegal>(
+    zk_row::<OfZkController<zk_mode::PartitionWritesLegal>>(
         "partition-writes-legal",
         "every write of a partition's state to ZooKeeper raises the leader epoch by one, unless the leader proposed it",
         "KIP-497",
@@ -43,17 +43,17 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "with ZooKeeper and min.insync.replicas=1, a leader that shrinks its ISR to itself commits its log at once",
         "KAFKA-13091",
     ),
-    zk_row::<zk_mode::DeletionConfirmed>(
+    zk_row::<OfZkController<zk_mode::DeletionConfirmed>>(
         "topic-deletion-confirmed",
         "a topic is removed from ZooKeeper only after all its replicas are deleted",
         "TopicDeletionManager",
     ),
-    zk_row::<Converges<zk_mode::DeletionsComplete>>(
+    zk_row::<OfZkController<Converges<zk_mode::DeletionsComplete>>>(
         "topic-deletion-completes",
         "without faults and with all brokers running, no topic stays marked for deletion in ZooKeeper",
         "TopicDeletionManager",
     ),
-    zk_row::<Converges<zk_mode::OneController>>(
+    zk_row::<OfZkController<Converges<zk_mode::OneController>>>(
         "controller-elected",
         "without faults, exactly one broker acts as the ZooKeeper controller",
         "KAFKA-3083, KAFKA-13461",

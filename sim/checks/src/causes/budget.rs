@@ -20,7 +20,7 @@
 use broker::collections::sort_by_key;
 use broker::ids::{NodeId, Offset};
 use broker::time::Duration;
-use engine::plan::HostId;
+use engine::plan::{HostId, MetadataQuorum};
 use engine::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::cause::{Cause, CopyLimit, LossReason, LossRemedy, StorageFailure};
@@ -243,7 +243,12 @@ pub(super) fn quorum_taint(Observed { event, model, .. }: Observed<'_>) -> Optio
     if !model.has_replaced_disks() {
         return None;
     }
-    let wiped: Vec<HostId> = model.quorum_hosts().filter(|host| model.has_lost_metadata(*host)).collect();
+    // A migration has both kinds of quorum.
+    let members = |quorum: MetadataQuorum| quorum.hosts(&model.config().hosts);
+    let mut own = [MetadataQuorum::KRaft, MetadataQuorum::ZooKeeper].into_iter();
+    let quorum = own.find(|quorum| members(*quorum).any(|host| Some(host) == event.host));
+    let quorum = quorum.unwrap_or(model.cluster().quorum());
+    let wiped: Vec<HostId> = members(quorum).filter(|host| model.has_lost_metadata(*host)).collect();
     let is_wipe = matches!(
         event.data,
         EventData::World(WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Wipe) })
@@ -252,11 +257,7 @@ pub(super) fn quorum_taint(Observed { event, model, .. }: Observed<'_>) -> Optio
         if is_wipe && event.host.is_some_and(|host| model.was_last_voter(host)) { 0 } else { wiped.len() };
     let responsible: Vec<ContributingEvent> =
         wiped.iter().filter_map(|host| model.fault_at(*host, u64::MAX)).collect();
-    let cause = Cause::MetadataLost {
-        lost,
-        controllers: model.quorum_hosts().count(),
-        quorum: model.cluster().quorum(),
-    };
+    let cause = Cause::MetadataLost { lost, controllers: members(quorum).count(), quorum };
     (!responsible.is_empty())
         .then(|| Taint::new(cause, Subject::Quorum.whole(), event.event).with_responsible(responsible))
 }

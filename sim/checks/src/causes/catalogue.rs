@@ -307,6 +307,16 @@ pub const CAUSES: &[CauseRow] = &[
         source: "KIP-853",
     },
     CauseRow {
+        kind: MetadataLost,
+        recorded_when: "A migration breaks down: an operator left `/migration` behind, deleted `/controller` while \
+            the quorum runs, or rolled back while ZooKeeper lacked changes; or the controller changed between \
+            committing the copy and recording it.",
+        scope: "The metadata as a whole.",
+        closes: "Never; all checks stop.",
+        explains: "The breakdown",
+        source: "KIP-866, KAFKA-17146",
+    },
+    CauseRow {
         kind: DiskDamaged,
         recorded_when: "A fault damages a batch in a closed segment.",
         scope: "That batch.",

@@ -47,6 +47,8 @@ pub enum Cause {
     /// `lost` of `controllers` voters had their disks replaced; `lost` is 0 if an operator had left a single
     /// voter.
     MetadataLost { lost: usize, controllers: usize, quorum: MetadataQuorum },
+    /// A migration to KRaft has left no metadata that all nodes follow.
+    MigrationBrokeDown(engine::trace::MigrationBreakdown),
     /// A batch was damaged in a closed segment.
     DiskDamaged,
     /// Kafka Streams legitimately differs from the checker's reference evaluation of a SQL query.
@@ -445,7 +447,7 @@ impl Cause {
             Cause::Repartitioned(_) => CauseKind::Repartitioned,
             Cause::NoEligibleLeader { .. } => CauseKind::NoEligibleLeader,
             Cause::Blocked(_) => CauseKind::Blocked,
-            Cause::MetadataLost { .. } => CauseKind::MetadataLost,
+            Cause::MetadataLost { .. } | Cause::MigrationBrokeDown(_) => CauseKind::MetadataLost,
             Cause::OffsetsReset(..) => CauseKind::OffsetsReset,
             Cause::DiskDamaged => CauseKind::DiskDamaged,
             Cause::QuerySemantics(_) => CauseKind::QuerySemantics,

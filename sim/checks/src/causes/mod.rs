@@ -36,6 +36,7 @@
 //! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
 //! | `stream_timeouts.rs` | stream threads that fail after timeouts |
 //! | `permanent.rs` | what cannot recover because hosts stay out of service |
+//! | `migration.rs` | the breakdowns of a migration to KRaft |
 //! | `bootstrap.rs` | clients that reach no broker of their `bootstrap.servers` |
 //! | `blocked.rs` | clients that cannot make progress |
 
@@ -53,6 +54,7 @@ mod failed_commits;
 mod forks;
 mod groups;
 mod late_requests;
+mod migration;
 mod offset_resets;
 mod outages;
 mod oversized;
@@ -129,7 +131,8 @@ pub struct Causes {
     offset_resets: offset_resets::OffsetResets,
     streams: streams::Streams,
     stream_timeouts: stream_timeouts::StreamTimeouts,
-    /// Whether the quorum has lost committed metadata, because the disks of voters were replaced.
+    /// Whether the quorum has lost committed metadata, because the disks of voters were replaced, or a
+    /// migration has broken down.
     is_metadata_lost: bool,
 }
 
@@ -166,6 +169,12 @@ impl Causes {
         if let Some(taint) = budget::quorum_taint(observed) {
             self.is_metadata_lost = step.is_quorum_incomplete;
             taints.add_for_current_event(taint);
+        }
+        if model.cluster().migration().breakdown().is_some() {
+            self.is_metadata_lost = true;
+            migration::breakdown_taint(observed)
+                .into_iter()
+                .for_each(|taint| taints.add_for_current_event(taint));
         }
         if step.log.is_some_and(|log| model.log(log).id.is_metadata())
             || self.forks.is_empty() && is_routine(observed)

@@ -14,10 +14,10 @@ use engine::trace::{CrashMode, EventData, StopKind, WorldEvent};
 use reports::model::OutageCause;
 use scenarios::model::DiskMode;
 
-use super::Observed;
 use super::bootstrap::BootstrapWaits;
 use super::quotas::{PRODUCER_RATE, describe_quota};
-use crate::model::{LogModel, Model};
+use super::{Observed, migration};
+use crate::model::{ElectionBlock, LogModel, Model};
 use crate::outline::Traffic;
 
 /// An [`OutageCause`] with the details that its text needs.
@@ -55,10 +55,22 @@ pub enum RootCause {
     ZombieLeader,
     /// The producer uses a connection that the network has dropped after this idle time.
     IdleConnection(Duration),
+    /// The partition has changed in the KRaft quorum, and the brokers in ZooKeeper mode have not been told.
+    WriteBehind(WriteBehind),
+    /// The migration keeps the controller from replacing a failed replica.
+    ElectionBlocked(ElectionBlock),
     NoBootstrapBroker,
     NoKnownBroker,
     TopicDeleted,
     SequenceGap,
+}
+
+/// The reason why the migration driver has not written a change to ZooKeeper.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WriteBehind {
+    NoZooKeeperQuorum,
+    DriverFailed,
+    Backlog,
 }
 
 /// Returns the cause of an outage without this quorum.
@@ -74,6 +86,9 @@ impl RootCause {
         match self {
             RootCause::NoQuorum { quorum, .. } => no_quorum(quorum),
             RootCause::ZombieLeader => OutageCause::ZombieLeader,
+            RootCause::WriteBehind(_) => OutageCause::ZookeeperWriteBehind,
+            RootCause::ElectionBlocked(ElectionBlock::HighQuorumEpoch) => OutageCause::HighQuorumEpoch,
+            RootCause::ElectionBlocked(ElectionBlock::FencedBeforeCopy) => OutageCause::FencedBeforeCopy,
             RootCause::NoEligibleReplica => OutageCause::NoEligibleReplica,
             RootCause::BelowMinIsr { .. } => OutageCause::BelowMinIsr,
             RootCause::DiskFull => OutageCause::DiskFull,
@@ -106,6 +121,11 @@ impl fmt::Display for RootCause {
                 let but = if running * 2 > *voters { ", but none stayed the leader" } else { "" };
                 write!(f, " ({running} of {voters} {members} running{but})")
             }
+            RootCause::WriteBehind(reason) => f.write_str(match reason {
+                WriteBehind::NoZooKeeperQuorum => " (no ZooKeeper quorum)",
+                WriteBehind::DriverFailed => " (the migration driver had failed)",
+                WriteBehind::Backlog => " (ZkWriteBehindLag)",
+            }),
             RootCause::BelowMinIsr { wanted, in_sync } => {
                 write!(f, "={wanted} ({in_sync} in sync, NOT_ENOUGH_REPLICAS)")
             }
@@ -137,6 +157,8 @@ pub(super) struct Outages {
     absent_nodes: Option<Vec<NodeId>>,
     /// The time at which each log directory failed, and the logs that it had.
     failed_log_dirs: Vec<(Instant, Vec<usize>)>,
+    /// Why brokers in ZooKeeper mode wait for changes of the KRaft quorum, if they do.
+    write_behind: Option<WriteBehind>,
     /// When a fault last ended.
     pub healed_at: Option<Instant>,
     /// Each change of a leader, with its log.
@@ -175,6 +197,10 @@ pub(super) struct Outages {
 impl Outages {
     #[inline]
     pub fn observe(&mut self, Observed { event, step, model }: Observed<'_>) {
+        if model.cluster().migrates() && self.write_behind != migration::write_behind(model) {
+            self.write_behind = migration::write_behind(model);
+            self.update_all(model);
+        }
         if let Some(change) = &step.partition {
             self.on_partition_changed(change.log, change.before.as_ref(), model);
         }
@@ -486,6 +512,10 @@ impl Outages {
     /// others follow from.
     fn current_cause(&self, index: usize, model: &Model) -> Option<RootCause> {
         let log = model.log(index);
+        if let Some(reason) = self.write_behind.filter(|_| model.write_behind_since() <= Some(log.changed_at))
+        {
+            return Some(RootCause::WriteBehind(reason));
+        }
         let state = log.partition.as_ref().filter(|state| !self.is_known_writable(state))?;
         let works = |node: &NodeId| is_working(log, *node, model);
         // A restarted broker cannot register until its previous session has expired.
@@ -515,6 +545,9 @@ impl Outages {
             }
             () if (voters > 0 && running * 2 <= voters) || is_quorum_split => {
                 RootCause::NoQuorum { running, voters, quorum }
+            }
+            () if let Some(block) = model.election_block(log).filter(|_| !model.is_writable(log)) => {
+                RootCause::ElectionBlocked(block)
             }
             () if state.leader.is_none() => RootCause::NoEligibleReplica,
             () if state.isr.len() < wanted => {
@@ -604,9 +637,10 @@ fn brokers_out(model: &Model) -> Vec<NodeId> {
 pub(crate) fn running_voters(model: &Model) -> (usize, usize) {
     let controllers = || model.controllers().filter_map(|host| model.host(host));
     let mut views = controllers().map(|host| &host.voters).chain(controllers().map(|host| &host.last_voters));
-    let voters: Vec<HostId> = match views.find(|voters| !voters.is_empty()) {
-        Some(voters) => voters.iter().filter_map(|node| model.host_of(*node)).collect(),
-        None => model.quorum_hosts().collect(),
-    };
+    let voters: Vec<HostId> =
+        match views.find(|voters| !voters.is_empty() && !model.cluster().is_zookeeper_mode()) {
+            Some(voters) => voters.iter().filter_map(|node| model.host_of(*node)).collect(),
+            None => model.quorum_hosts().collect(),
+        };
     (voters.iter().filter(|host| model.is_running(**host)).count(), voters.len())
 }

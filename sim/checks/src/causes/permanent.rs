@@ -23,9 +23,9 @@ fn taint(loss: HostLoss, scope: Scope, selects: impl Fn(HostId) -> bool, model: 
 }
 
 fn quorum(model: &Model) -> Option<Taint> {
-    let is_controller = |host| model.quorum_hosts().any(|one| one == host);
-    let loss = HostLoss::Outage(PermanentOutage::NoQuorum(model.cluster().quorum()));
-    taint(loss, Subject::Quorum.whole(), is_controller, model).filter(|_| model.is_quorum_lost_permanently())
+    let quorum = model.lost_quorum()?;
+    let is_member = |host| quorum.hosts(&model.config().hosts).any(|one| one == host);
+    taint(HostLoss::Outage(PermanentOutage::NoQuorum(quorum)), Subject::Quorum.whole(), is_member, model)
 }
 
 /// Returns the cause for a partition that cannot recover. Below `min.insync.replicas`, what is committed must

@@ -124,7 +124,7 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
             (OutputNotProduced, None),
         ]],
         Cause::Blocked(_) => &[&[(Unresolved, FAILED), (Exited, None)], NO_PROGRESS],
-        Cause::MetadataLost { .. } => &[&[(Lost, LOST), (Incomplete, None)]],
+        Cause::MetadataLost { .. } | Cause::MigrationBrokeDown(_) => &[&[(Lost, LOST), (Incomplete, None)]],
         Cause::OffsetsReset(_, OffsetChange::GroupDeleted { reset_policy: None }) => &[OFFSETS_REMOVED],
         Cause::OffsetsReset(..) => {
             &[&[(Unread, UNREAD), (OutputNotProduced, None), (Duplicate, DUPLICATED), (ChangedResult, LOST)]]

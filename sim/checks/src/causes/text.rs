@@ -80,6 +80,10 @@ impl Cause {
                 )
             }
             Cause::Blocked(block) => blocked(block),
+            Cause::MigrationBrokeDown(breakdown) => {
+                let (reason, suggestion) = super::migration::describe(*breakdown);
+                text(reason, suggestion)
+            }
             Cause::MetadataLost { lost: 0, .. } => {
                 text("the disk of the only voter was replaced", "a quorum of 3 controllers")
             }

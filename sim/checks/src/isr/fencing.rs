@@ -28,7 +28,7 @@ const RECONNECT: Duration = Duration::from_secs(10);
 /// Returns why fencing a broker now would be too early, if it would.
 fn check_session_expired(model: &Model) -> Option<String> {
     let config = model.config();
-    let session = config.broker_session_timeout;
+    let session = model.broker_session_timeout();
     let nodes = config.settings.nodes.iter();
     let silence = match model.cluster().quorum() {
         MetadataQuorum::KRaft => nodes.map(|node| node.heartbeat_interval * 2).max(),

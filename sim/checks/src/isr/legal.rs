@@ -72,7 +72,11 @@ fn check_isr(
     let stays = |member: &NodeId| is_lagging && before.is_some_and(|before| before.isr.contains(member));
     let non_replica = current.isr.iter().find(|member| !current.replicas.contains(member) && !stays(member));
     let is_fenced = |member: &&NodeId| {
-        model.cluster().is_fenced(**member) != Some(false) && !(is_lagging && model.may_seem_live(**member))
+        let was_copied =
+            model.is_fenced_before_copy(**member) && before.is_some_and(|it| it.isr.contains(member));
+        model.cluster().is_fenced(**member) != Some(false)
+            && !was_copied
+            && !(is_lagging && model.may_seem_live(**member))
     };
     let fenced = current.isr.iter().find(is_fenced).filter(|_| current.isr.len() > 1);
 

@@ -22,7 +22,8 @@ type Epochs = (LeaderEpoch, Option<PartitionEpoch>);
 /// has a higher broker epoch than the previous one. Source: P-11, CTL-2, CTL-5, KAFKA-6082, KIP-380.
 #[derive(Debug, Default)]
 pub struct EpochsMonotone {
-    brokers: VecMap<NodeId, BrokerEpoch>,
+    /// The last epoch of each broker, by the number of handovers in a migration: each side has its own epochs.
+    brokers: VecMap<(u32, NodeId), BrokerEpoch>,
     /// The epochs that each broker has applied, by log.
     applied: BTreeMap<(usize, HostId), Epochs>,
 }
@@ -32,10 +33,14 @@ impl EpochsMonotone {
         &mut self,
         broker: NodeId,
         epoch: BrokerEpoch,
+        model: &Model,
         findings: &mut Findings,
     ) -> Option<String> {
         findings.evaluations += 1;
-        let before = self.brokers.insert(broker, epoch).filter(|before| *before >= epoch)?;
+        let before = self
+            .brokers
+            .insert((model.cluster().migration().handovers(), broker), epoch)
+            .filter(|before| *before >= epoch)?;
         Some(format!(
             "broker {broker} registered with broker epoch {epoch}, expected an epoch higher than its \
              previous epoch {before}"
@@ -95,7 +100,7 @@ impl Check for EpochsMonotone {
         let problem = match (observation, step.log) {
             (Observation::MetadataCommitted { record, .. }, _) if step.is_new_metadata => match record {
                 MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
-                    self.check_broker_epoch(*broker, *broker_epoch, findings)
+                    self.check_broker_epoch(*broker, *broker_epoch, model, findings)
                 }
                 _ => step.partition.as_ref().and_then(|change| {
                     let log = model.log(change.log);

@@ -114,13 +114,13 @@ impl LeaderElected {
             return;
         };
         let is_zookeeper_mode = model.cluster().is_zookeeper_mode();
-        let bound = model.config().broker_session_timeout + model.nodes_clock_loss() + Self::SLACK;
+        let bound = model.broker_session_timeout() + model.nodes_clock_loss() + Self::SLACK;
         let before = std::mem::take(&mut self.waiting);
         let elapsed = event.at - std::mem::replace(&mut self.evaluated_at, event.at);
         for (index, log) in partitions(model).filter(|(_, log)| needs_leader(log, model)) {
             let election =
                 self.waiting.entry(index).or_insert(before.get(&index).copied().unwrap_or_default());
-            let Some(node) = candidate(log, model) else {
+            let Some(node) = candidate(log, model).filter(|_| model.election_block(log).is_none()) else {
                 election.restart();
                 continue;
             };
@@ -178,7 +178,10 @@ impl Check for LeaderElected {
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let controller = model.cluster().controller();
         let is_active = match model.cluster().is_zookeeper_mode() {
-            true => controller.is_some_and(|host| model.is_running(host)),
+            true => {
+                controller.is_some_and(|host| model.is_running(host))
+                    && !model.cluster().migration().is_claimed()
+            }
             false => controller == event.host,
         };
         if is_active {
@@ -326,6 +329,7 @@ impl PartitionsReassigned {
     /// Returns whether a fault is active that can delay a rebalance.
     fn is_suspended(&self, state: &GroupFailover, group: &GroupSpec, model: &Model) -> bool {
         !state.active.is_empty()
+            || model.write_behind_since().is_some()
             || model.open_dropped_connection(&group.members).is_some()
             || !model.config().has_steady_network
             || self.has_only_new_members(group) && !model.are_all_brokers_available()

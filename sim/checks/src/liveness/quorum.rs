@@ -58,8 +58,10 @@ impl Check for QuorumLeaderElected {
             leader.since,
             format!("the leader of the quorum in epoch {newest} is not the active controller"),
         );
-        let active =
-            Condition { log: None, problem: model.cluster().controller().is_none().then_some(inactive) };
+        let active = Condition {
+            log: None,
+            problem: model.cluster().kraft_controller().is_none().then_some(inactive),
+        };
         let conditions: Vec<Condition> = conditions.chain([active]).collect();
         report_unmet(conditions, end, model, findings);
     }
@@ -167,6 +169,7 @@ impl Check for MetadataConverges {
         let then = Instant(end.at.as_micros().saturating_sub(GRACE_PERIOD.as_micros() as u64));
         let wanted = self.committed_at(then);
         let conditions: Vec<Condition> = running_nodes(model)
+            .filter(|(host, _)| !model.cluster().is_zookeeper_broker(*host) || model.quorum_state(*host).is_some())
             .map(|(host, _)| {
                 let known = log.replica(host).map_or(0, |replica| replica.high_watermark);
                 if known >= wanted {

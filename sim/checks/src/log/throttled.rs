@@ -247,7 +247,8 @@ impl Check for ReplicationThrottled {
                 self.record_append(key, batch, model);
             }
             Observation::HighWatermark { to, .. } => {
-                event.host.into_iter().for_each(|host| self.metadata.on_high_watermark(host, *to, event.at));
+                let host = event.host.filter(|host| !model.cluster().is_zookeeper_broker(*host));
+                host.into_iter().for_each(|host| self.metadata.on_high_watermark(host, *to, event.at));
             }
             // A restarted broker has an empty quota window.
             Observation::LogOpened { .. } => self.restart_measurements(),
@@ -264,6 +265,13 @@ impl Check for ReplicationThrottled {
                     );
                     findings.violation(Violation::detected_at(event, model, None, summary));
                 }
+            }
+            Observation::MetadataCommitted {
+                offset,
+                record: MetadataEvent::MigrationStateChanged { .. },
+            } if step.is_new_metadata => {
+                self.metadata.config_offset = *offset;
+                self.metadata.partitions.values_mut().for_each(|(changed, _)| *changed = *offset);
             }
             Observation::MetadataCommitted { offset, .. } => {
                 let Some(change) = &step.partition else { return };

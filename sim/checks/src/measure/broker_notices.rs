@@ -61,8 +61,9 @@ impl BrokerNotices {
                 let is_broker =
                     matches!(model.config().hosts[host.0 as usize], HostKind::Node { is_broker: true, .. });
                 // A broker in ZooKeeper mode exits instead of waiting.
-                self.unregistered
-                    .extend((is_broker && !model.cluster().is_zookeeper_mode()).then_some((host, event.at)));
+                self.unregistered.extend(
+                    (is_broker && !model.cluster().is_zookeeper_broker(host)).then_some((host, event.at)),
+                );
             }
             EventData::World(WorldEvent::Paused) => {
                 self.end_registration(host, event.at, model);

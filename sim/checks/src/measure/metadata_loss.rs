@@ -2,6 +2,7 @@
 
 use broker::time::Instant;
 use engine::plan::MetadataQuorum;
+use engine::trace::Cluster;
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
 
@@ -10,7 +11,7 @@ use super::Measurements;
 impl Measurements {
     /// Removes the waits that had not ended when the metadata was lost, and says so in a notice. No later event was
     /// observed, so their lengths are unknown.
-    pub(crate) fn end_at_metadata_loss(&mut self, at: Instant, quorum: MetadataQuorum) {
+    pub(crate) fn end_at_metadata_loss(&mut self, at: Instant, cluster: &Cluster) {
         for partition in self.availability.values_mut() {
             partition.windows.retain(|window| window.to_us <= at.0);
             if partition.unreadable_from_us + partition.unreadable_us > at.0 {
@@ -22,7 +23,15 @@ impl Measurements {
             let from_us = group.unconsumed_from_us;
             group.unconsumed_us.retain(|_, time| from_us + *time <= at.0);
         }
+        let quorum = if cluster.ensemble().has_lost_commits() {
+            MetadataQuorum::ZooKeeper
+        } else {
+            MetadataQuorum::KRaft
+        };
         let (description, effect) = match quorum {
+            _ if let Some(breakdown) = cluster.migration().breakdown() => {
+                super::migration::effects(breakdown)
+            }
             MetadataQuorum::KRaft => (
                 "clients get UNKNOWN_TOPIC_OR_PARTITION for each lost topic until it is created again",
                 "the lost metadata includes topics and their configs",

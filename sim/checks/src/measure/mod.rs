@@ -12,6 +12,7 @@
 //! | `sessions.rs` | suggestions of another session timeout |
 //! | `dropped.rs` | records that were never sent, or deleted early by retention |
 //! | `notices.rs` | effects that are neither anomalies nor outages |
+//! | `migration.rs` | a failed migration driver, and elections that a rollback blocks |
 //! | `broker_notices.rs` | offline log directories, late registrations and a lost quorum |
 //! | `metadata_loss.rs` | what is unknown after the metadata was lost |
 //! | `recreated.rs` | deleted topics that clients created again |
@@ -39,6 +40,7 @@ mod coverage;
 mod dropped;
 mod groups;
 mod metadata_loss;
+mod migration;
 mod notices;
 mod producer_waits;
 mod progress;
@@ -112,6 +114,7 @@ pub struct Meter {
     streams: streams::StreamMeter,
     notices: notices::NoticeMeter,
     broker_notices: broker_notices::BrokerNotices,
+    migration_notices: migration::MigrationNotices,
     /// When a partition of `__transaction_state` last changed.
     transaction_log_changed_at: Instant,
     /// The start and the end of the time for which each application was blocked since its last record.
@@ -143,6 +146,7 @@ impl Meter {
         self.streams.observe(event, model);
         self.notices.observe(event, model);
         self.broker_notices.observe(event, step, model);
+        self.migration_notices.observe(event, model);
         self.progress.observe(event, step, &self.commit_times, model);
         dropped::count(&mut self.measured.dropped_records, event, &self.commit_times, model);
         if let (Some(log), EventData::Node(observation)) = (step.log, &event.data) {
@@ -520,7 +524,7 @@ impl Meter {
         self.progress.finish(&mut self.measured, end.at, model);
         self.notices.finish(&mut self.measured, &self.commit_times, end, model);
         let of_brokers = self.broker_notices.finish(end.at, model);
-        self.measured.notices.extend(of_brokers);
+        self.measured.notices.extend(of_brokers.into_iter().chain(self.migration_notices.finish()));
         for failover in &mut self.measured.failovers {
             failover.detect_us = since(failover.fault_us, failover.detected_us);
             failover.elect_us = since(failover.detected_us, failover.elected_us);

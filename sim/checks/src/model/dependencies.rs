@@ -72,8 +72,10 @@ impl Model {
             let replica = self.metadata_log().and_then(|(_, log)| log.replica(host));
             self.is_serving(node)
                 && !self.is_node_out_of_service(node)
-                && (self.is_informed(host)
-                    || replica.is_some_and(|replica| replica.high_watermark > self.cluster.last_change))
+                && match self.cluster.is_zookeeper_broker(host) {
+                    true => self.is_informed(host),
+                    false => replica.is_some_and(|replica| replica.high_watermark > self.cluster.last_change),
+                }
         })
     }
 

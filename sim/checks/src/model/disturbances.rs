@@ -59,6 +59,11 @@ impl Disturbances {
         self.end(&Until::Loaded(host, log), now);
     }
 
+    /// Records a disturbance of the nodes that has just ended.
+    pub(super) fn add_past(&mut self, from: Instant, now: Instant) {
+        self.all.push(Disturbance { clients: Vec::new(), from, until: Until::Time(now) });
+    }
+
     pub(super) fn controller_changed(&mut self, now: Instant) {
         if self.controller_changed_at.replace(now).is_some() {
             self.add(Vec::new(), now, Until::Time(now));
@@ -138,13 +143,15 @@ impl Model {
         }
     }
 
-    /// Like [`Disturbances::of`], with the dropped connections that these clients have used.
+    /// Like [`Disturbances::of`], with the dropped connections that these clients have used, and the current
+    /// wait for the migration driver.
     fn disturbances_of<'a>(
         &'a self,
         clients: &'a [HostId],
     ) -> impl Iterator<Item = (Instant, Option<Instant>)> {
         let dropped = self.dropped_connections().iter().filter(|one| clients.contains(&one.client));
-        self.disturbances.of(clients).chain(dropped.map(|one| (one.from, one.to)))
+        let write_behind = self.long_write_behind().map(|since| (since, None));
+        self.disturbances.of(clients).chain(dropped.map(|one| (one.from, one.to))).chain(write_behind)
     }
 
     /// Returns whether the nodes and these clients have been fault-free since the start of the run, apart

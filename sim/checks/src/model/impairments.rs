@@ -46,10 +46,14 @@ impl Model {
     /// Returns whether a controller is degraded, or isolation leaves no majority of the voters.
     /// In ZooKeeper mode every broker can be the controller, and the servers are the voters.
     pub fn is_quorum_impaired(&self) -> bool {
-        if self.cluster.is_zookeeper_mode() {
-            let mut hosts = self.quorum_hosts().chain(self.cluster.nodes().map(|(_, host)| host));
-            return hosts.any(|host| self.is_degraded(host))
-                || self.quorum_hosts().any(|host| self.is_impaired(host)) && self.lacks_zookeeper_majority();
+        let servers = || self.config.zookeepers();
+        if self.uses_zookeeper() {
+            let mut hosts = servers().chain(self.cluster.nodes().map(|(_, host)| host));
+            let is_impaired = hosts.any(|host| self.is_degraded(host))
+                || servers().any(|host| self.is_impaired(host)) && self.lacks_zookeeper_majority();
+            if is_impaired || self.cluster.is_zookeeper_mode() {
+                return is_impaired;
+            }
         }
         let lacks_majority = |host: HostId| {
             let voters = self.voters(host);

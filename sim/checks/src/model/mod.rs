@@ -35,6 +35,7 @@ mod evidence;
 mod faults;
 mod impairments;
 mod logs;
+mod migration;
 mod offset_expiry;
 mod offset_resets;
 mod permanent;
@@ -66,6 +67,7 @@ pub use compacted::{Compacted, RecordStatus};
 pub use data_work::ThrottledFollower;
 pub use evidence::{ContributingEvent, EvidenceStep, StepState};
 pub use faults::is_instant;
+pub use migration::ElectionBlock;
 pub use offset_expiry::OffsetExpiryTracker;
 pub use offset_resets::{GroupRequest, OffsetMove};
 pub use permanent::{OutOfService, PermanentOutage};
@@ -121,6 +123,7 @@ pub struct Model {
     activities: Activities,
     transactional_ids: transaction_owners::TransactionalIds,
     zookeeper_mode: zookeeper::ZooKeeperMode,
+    migration: migration::MigrationModel,
     /// The time of the last event.
     now: Instant,
     recent_events: VecDeque<(Option<usize>, EvidenceStep)>,
@@ -165,6 +168,7 @@ impl Model {
             activities: Activities::default(),
             transactional_ids: VecMap::new(),
             zookeeper_mode: Default::default(),
+            migration: Default::default(),
             now: Instant::ZERO,
             recent_events: VecDeque::new(),
         }
@@ -357,7 +361,7 @@ impl Model {
 
     /// Returns whether a host's disk was ever replaced by an empty one.
     pub fn was_disk_replaced(&self, host: HostId) -> bool {
-        self.disk_generation(host) > 0
+        self.host(host).is_some_and(|host| host.lost_disks > 0)
     }
 
     /// Returns whether any host's disk was replaced.
@@ -393,12 +397,6 @@ impl Model {
         self.logs.iter().enumerate()
     }
 
-    /// Returns the number of a host's current disk, counted from 0. A new disk has none of the node's earlier
-    /// state.
-    pub fn disk_generation(&self, host: HostId) -> u32 {
-        self.host(host).map_or(0, |host| host.lost_disks)
-    }
-
     /// Returns the hosts that can be voters of the KRaft quorum.
     pub fn controllers(&self) -> impl Iterator<Item = HostId> {
         MetadataQuorum::KRaft.hosts(&self.config.hosts)
@@ -407,6 +405,12 @@ impl Model {
     /// Returns the hosts that can be members of the quorum that keeps the metadata now.
     pub fn quorum_hosts(&self) -> impl Iterator<Item = HostId> {
         self.cluster.quorum().hosts(&self.config.hosts)
+    }
+
+    /// Returns whether the cluster has ZooKeeper servers, and has not finalized a migration.
+    pub fn uses_zookeeper(&self) -> bool {
+        !self.cluster.ensemble().servers().is_empty()
+            && self.cluster.migration().state() != broker::metadata::ZkMigrationState::PostMigration
     }
 
     /// Returns whether ZooKeeper has a running leader that a majority of running servers follows.
@@ -464,9 +468,14 @@ impl Model {
         self.end_overdue_loads();
         self.track_failures(event);
         if let (EventData::Node(observation), Some(host)) = (&event.data, event.host) {
-            step.started_serving = self.cluster.noticed_broker(host, observation);
+            step.started_serving =
+                self.cluster.noticed_broker(host, observation).filter(|_| self.cluster.is_zookeeper_mode());
         }
-        step.is_new_metadata = self.cluster.observe(event.host, &event.data);
+        step.commit = self.cluster.observe(event.host, &event.data);
+        step.is_new_metadata = step.commit == engine::trace::Commit::Valid;
+        if self.cluster.migrates() {
+            self.track_migration(event, step);
+        }
         step.topic_deletion = self.topics.observe(event, step.is_new_metadata, &self.config);
         if step.is_new_metadata
             || matches!(event.data, EventData::World(_) | EventData::Client(HistoryEvent::Operated { .. }))
@@ -481,7 +490,7 @@ impl Model {
         match (&event.data, event.host) {
             (EventData::Node(observation), Some(host)) => {
                 self.node(event, host, observation, step);
-                if self.cluster.is_zookeeper_mode() {
+                if self.uses_zookeeper() {
                     self.track_zookeeper_mode(event, observation, step);
                 }
             }

@@ -55,12 +55,7 @@ impl Model {
             }
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { .. } }) => {
                 // In ZooKeeper mode a broker cannot start while its previous session lasts.
-                let is_registered = |node| {
-                    self.cluster.has_stale_registration(node) && self.cluster.is_fenced(node) == Some(false)
-                };
-                let is_early =
-                    self.cluster.is_zookeeper_mode() && self.node_of(id).is_some_and(is_registered);
-                self.is_server(id) && !kind.is_controlled_shutdown() && !is_early
+                self.is_server(id) && !kind.is_controlled_shutdown() && !self.cluster.has_stale_znode(id)
             }
             EventData::World(WorldEvent::Started { .. }) => {
                 if let Some(host) = self.hosts.get_mut(index) {
@@ -72,7 +67,7 @@ impl Model {
         };
         let is_healthy = self.undisturbed_since().is_some()
             && self.cluster.controller().is_some()
-            && (!self.cluster.is_zookeeper_mode() || self.has_zookeeper_quorum());
+            && (!self.uses_zookeeper() || self.has_zookeeper_quorum());
         let failures = &mut self.hosts[index].unexplained_failures;
         *failures = if is_overdue && is_healthy { *failures + 1 } else { 0 };
     }
@@ -101,7 +96,8 @@ impl Model {
     /// their last leaders.
     pub fn has_no_broker_left(&self) -> bool {
         let is_gone = |(_, host)| self.out_of_service.contains_key(&host) && !self.is_running(host);
-        self.cluster.is_zookeeper_mode() && self.cluster.nodes().all(is_gone)
+        let mut brokers = self.cluster.nodes().filter(|(_, host)| self.cluster.is_zookeeper_broker(*host));
+        self.cluster.is_zookeeper_mode() && brokers.all(is_gone)
     }
 
     /// Returns whether at least half of the ZooKeeper servers are out of service.
@@ -110,12 +106,25 @@ impl Model {
         2 * servers.iter().filter(|host| self.out_of_service.contains_key(*host)).count() >= servers.len()
     }
 
-    /// Returns whether the metadata quorum has no leader and never will: for each remaining voter, at least
-    /// half of the voters that it knows are out of service.
+    /// Returns whether brokers will never again get changes of the metadata.
     pub fn is_quorum_lost_permanently(&self) -> bool {
-        if self.cluster.is_zookeeper_mode() {
-            return self.lacks_zookeeper_majority() && !self.has_zookeeper_quorum();
+        self.lost_quorum().is_some()
+    }
+
+    /// Returns the quorum that the brokers need, and that will never have a leader again. During dual writes, those
+    /// in ZooKeeper mode need both.
+    pub fn lost_quorum(&self) -> Option<MetadataQuorum> {
+        let needs_zookeeper =
+            self.cluster.is_zookeeper_mode() || self.is_dual_writing() && self.has_zookeeper_brokers();
+        if needs_zookeeper && self.lacks_zookeeper_majority() && !self.has_zookeeper_quorum() {
+            return Some(MetadataQuorum::ZooKeeper);
         }
+        (!self.cluster.is_zookeeper_mode() && self.is_kraft_quorum_lost()).then_some(MetadataQuorum::KRaft)
+    }
+
+    /// Returns whether the KRaft quorum has no leader and never will: for each remaining voter, at least half of
+    /// the voters that it knows are out of service.
+    pub fn is_kraft_quorum_lost(&self) -> bool {
         let can_lead = |host: HostId| {
             let voters = self.voters(host);
             let lost = voters.iter().filter(|voter| self.is_node_out_of_service(**voter)).count();
@@ -124,7 +133,7 @@ impl Model {
         };
         !self.out_of_service.is_empty()
             && !self.controllers().any(can_lead)
-            && self.cluster.controller().is_none_or(|host| !self.is_running(host))
+            && self.cluster.kraft_controller().is_none_or(|host| !self.is_running(host))
     }
 
     /// Returns whether unclean elections have always been enabled for a partition. One that was enabled later
@@ -139,8 +148,8 @@ impl Model {
     /// Returns whether a broker has learned that the record with a partition's newest leader epoch is committed.
     /// Until then it neither leads nor fetches in that epoch.
     fn knows_leader_epoch(&self, log: &LogModel, node: NodeId) -> bool {
-        if self.cluster.is_zookeeper_mode() {
-            let host = self.host_of(node);
+        let host = self.host_of(node);
+        if host.is_some_and(|host| self.cluster.is_zookeeper_broker(host)) {
             return match host == self.leader_of(log) {
                 true => log.epoch_start.is_some(),
                 false => host.and_then(|host| log.replica(host)?.fetch_epoch) == Some(log.newest_epoch),
@@ -154,13 +163,12 @@ impl Model {
     pub fn permanent_outage(&self, log: &LogModel) -> Option<PermanentOutage> {
         let state = log.partition.as_ref().filter(|_| !log.is_deleted && !log.id.is_metadata())?;
         let is_lost = |node: &NodeId| self.is_node_out_of_service(*node);
-        if self.is_quorum_lost_permanently() {
+        if let Some(quorum) = self.lost_quorum() {
             let works = |node: &NodeId| {
                 self.is_serving(*node) && !is_lost(node) && self.knows_leader_epoch(log, *node)
             };
             let is_intact = state.isr.iter().all(works);
-            return (!is_intact || !self.is_writable(log))
-                .then_some(PermanentOutage::NoQuorum(self.cluster.quorum()));
+            return (!is_intact || !self.is_writable(log)).then_some(PermanentOutage::NoQuorum(quorum));
         }
         if self.has_no_broker_left() {
             return Some(PermanentOutage::Offline);

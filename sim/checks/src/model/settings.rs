@@ -224,7 +224,8 @@ impl Model {
                 .iter()
                 .all(|one| !matches!(one, ConfigChange::Alter { is_done: false, .. }))
             && self.cluster.controller().is_some()
-            && (!self.cluster.is_zookeeper_mode() || self.has_zookeeper_quorum())
+            && (!self.uses_zookeeper() || self.has_zookeeper_quorum())
+            && self.write_behind_since().is_none()
             && self.cluster.nodes().all(is_following)
     }
 }

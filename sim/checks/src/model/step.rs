@@ -12,6 +12,8 @@ use super::{CommittedLoss, ContributingEvent, Fork, RecordStatus, TopicDeletion}
 pub struct Host {
     /// The number of times that the host's disk was replaced by an empty one.
     pub lost_disks: u32,
+    /// The number of times that the host, as a migrating broker, has deleted its metadata log.
+    pub(super) deleted_metadata_logs: u32,
     /// The host's state in the metadata quorum, if it is up and has one.
     pub quorum_state: Option<QuorumState>,
     /// The voter set that the node last reported.
@@ -92,7 +94,9 @@ pub struct LogStartAdvance {
 pub struct Step {
     /// The log that the event is about.
     pub log: Option<usize>,
-    /// Whether the event is the first report of a committed metadata record.
+    /// What the event means, if it reports a committed metadata record.
+    pub commit: engine::trace::Commit,
+    /// Whether the event is the first report of a change of the cluster's metadata.
     pub is_new_metadata: bool,
     /// The partition change that the event committed.
     pub partition: Option<PartitionStep>,

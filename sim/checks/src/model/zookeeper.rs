@@ -29,6 +29,8 @@ pub enum UnnoticedRestart {
 struct Expansion {
     proposed: u64,
     committed: u64,
+    /// Whether a leader in KRaft mode made the proposal, so that the controller compared the broker epochs.
+    has_broker_epochs: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -48,13 +50,16 @@ pub(super) struct ZooKeeperMode {
 impl Model {
     /// Processes an event of a node or server, after the rest of the model.
     pub(super) fn track_zookeeper_mode(&mut self, event: &TraceEvent, data: &Observation, step: &mut Step) {
+        let is_zookeeper_broker = event.host.is_some_and(|host| self.cluster.is_zookeeper_broker(host));
         let state = &mut self.zookeeper_mode;
+        state.noticed.extend(step.started_serving.map(|broker| (broker, event.event)));
         match data {
-            Observation::ControllerActive { active: true, .. } => state.controller_event = event.event,
+            Observation::ControllerActive { active: true, .. } if is_zookeeper_broker => {
+                state.controller_event = event.event
+            }
             Observation::ZkMode(ZkModeEvent::ControlRequest { api, error: None, .. }) => {
                 state.informed.extend(event.host.filter(|_| *api == "UpdateMetadata"));
                 if let Some(broker) = step.started_serving {
-                    state.noticed.insert(broker, event.event);
                     self.on_broker_registered(broker);
                 }
             }
@@ -62,7 +67,8 @@ impl Model {
                 for key in
                     to.iter().filter(|node| !from.contains(node)).filter_map(|node| step.log.zip(Some(*node)))
                 {
-                    state.expansions.entry(key).or_default().proposed = event.event;
+                    let expansion = state.expansions.entry(key).or_default();
+                    (expansion.proposed, expansion.has_broker_epochs) = (event.event, !is_zookeeper_broker);
                 }
             }
             Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
@@ -111,7 +117,7 @@ impl Model {
     /// mode allows that.
     pub fn unnoticed_restart(&self, log: &LogModel, host: HostId) -> Option<UnnoticedRestart> {
         let (state, node) =
-            (&self.zookeeper_mode, self.node_of(host).filter(|_| self.cluster.is_zookeeper_mode())?);
+            (&self.zookeeper_mode, self.node_of(host).filter(|_| self.config.is_zookeeper_mode())?);
         let crash = log.replica(host)?.lost.as_ref()?.event;
         let expansion = state.expansions.get(&(self.index_of(&log.id)?, node)).copied().unwrap_or_default();
         let restart = state.noticed.get(&node).copied().filter(|noticed| *noticed > crash);
@@ -119,7 +125,9 @@ impl Model {
             return None;
         }
         match () {
-            () if expansion.committed > crash => Some(UnnoticedRestart::StaleProposal),
+            () if expansion.committed > crash => {
+                (!expansion.has_broker_epochs).then_some(UnnoticedRestart::StaleProposal)
+            }
             () => (state.controller_event > crash).then_some(UnnoticedRestart::NewController),
         }
     }
@@ -144,6 +152,8 @@ impl ZooKeeperMode {
     fn on_metadata_record(&mut self, event: &TraceEvent, record: &MetadataEvent, step: &Step) {
         match record {
             MetadataEvent::ConfigChanged { .. } | MetadataEvent::ProducerIdsAllocated { .. } => return,
+            // The KRaft controller has taken over.
+            MetadataEvent::MigrationStateChanged { .. } => self.controller_event = event.event,
             MetadataEvent::BrokerFenced { broker } => _ = self.expired_at.insert(*broker, event.at),
             MetadataEvent::PartitionChanged { election: Election::None, state, .. } => {
                 let before = step.partition.as_ref().and_then(|change| change.before.as_ref());

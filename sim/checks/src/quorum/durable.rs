@@ -156,7 +156,7 @@ impl Check for QuorumHighWatermarkMonotone {
                 })
             }
             EventData::Node(Observation::MetadataCommitted { offset, .. })
-                if !model.cluster().is_zookeeper_mode() =>
+                if event.host.is_some_and(|host| model.node_of(host).is_some()) =>
             {
                 check_monotone(
                     &mut reported_offsets.applied,

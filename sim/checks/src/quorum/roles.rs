@@ -276,7 +276,9 @@ impl Check for SingleActiveController {
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         // A ZooKeeper controller stays active for as long as it is cut off; the controller epoch fences it.
-        let Some(host) = event.host.filter(|_| !model.cluster().is_zookeeper_mode()) else { return };
+        let Some(host) = event.host.filter(|host| !model.cluster().is_zookeeper_broker(*host)) else {
+            return;
+        };
         let Some(active) = self.active.get_mut(host.0 as usize) else { return };
         match &event.data {
             EventData::Node(Observation::ControllerActive { active: is_active, .. }) => {

@@ -23,7 +23,9 @@ struct PersistedState {
 impl PersistedState {
     /// Records a persisted epoch. Returns the previous epoch if that was higher.
     fn record_epoch(&mut self, host: HostId, epoch: LeaderEpoch, model: &Model) -> Option<LeaderEpoch> {
-        self.epochs.insert((host, model.disk_generation(host)), epoch).filter(|before| *before > epoch)
+        self.epochs
+            .insert((host, model.metadata_log_generation(host)), epoch)
+            .filter(|before| *before > epoch)
     }
 
     /// Records a persisted vote. Returns a description of the violation if the node already voted for another
@@ -36,14 +38,14 @@ impl PersistedState {
         model: &Model,
     ) -> Option<String> {
         check_same_vote(
-            *self.votes.entry((host, model.disk_generation(host), epoch)).or_insert(vote),
+            *self.votes.entry((host, model.metadata_log_generation(host), epoch)).or_insert(vote),
             vote,
             epoch,
         )
     }
 
     fn has(&self, host: HostId, epoch: LeaderEpoch, vote: NodeId, model: &Model) -> bool {
-        self.votes.get(&(host, model.disk_generation(host), epoch)) == Some(&vote)
+        self.votes.get(&(host, model.metadata_log_generation(host), epoch)) == Some(&vote)
     }
 }
 
@@ -130,7 +132,7 @@ impl Check for OneVote {
                 self.on_disk.record_vote(host, *epoch, *vote, model)
             }
             Observation::VoteGranted { epoch, candidate } => {
-                let key = (host, model.disk_generation(host), *epoch);
+                let key = (host, model.metadata_log_generation(host), *epoch);
                 let known = *self.granted_votes.entry(key).or_insert(*candidate);
                 let early = (!self.on_disk.has(host, *epoch, *candidate, model)).then(|| {
                     format!(
@@ -167,7 +169,7 @@ impl QuorumEpochMonotone {
         step: &Step,
         model: &Model,
     ) -> Option<String> {
-        let durable = self.on_disk.epochs.get(&(host, model.disk_generation(host))).copied();
+        let durable = self.on_disk.epochs.get(&(host, model.metadata_log_generation(host))).copied();
         let before = step.quorum_state_before.map(|before| before.epoch);
         if let Some(newest) = before.max(durable).filter(|newest| *newest > epoch) {
             return Some(format!("goes back to quorum epoch {epoch} from epoch {newest}"));

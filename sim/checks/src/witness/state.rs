@@ -4,7 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset, PartitionEpoch, TopicPartition};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
 use engine::plan::HostId;
-use engine::trace::{CommittedMetadata, EventData, TraceEvent};
+use engine::trace::{Commit, CommittedMetadata, EventData, TraceEvent};
 
 use crate::StepState;
 
@@ -29,9 +29,10 @@ impl PartitionState {
     /// Updates the state with one event. Returns whether it is the first report of a committed change to the
     /// partition.
     pub fn observe(&mut self, partition: &TopicPartition, event: &TraceEvent) -> bool {
+        let commit = self.committed.observe(event.host, &event.data);
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return false };
-        if let Observation::MetadataCommitted { offset, record } = observation {
-            if !self.committed.is_first_report(*offset) {
+        if let Observation::MetadataCommitted { record, .. } = observation {
+            if commit != Commit::Valid {
                 return false;
             }
             return match record {

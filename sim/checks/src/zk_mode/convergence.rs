@@ -161,8 +161,11 @@ impl Goal for BrokerViews {
 
     fn problem(&self, model: &Model) -> Option<Problem> {
         let cluster = model.cluster();
-        let is_registered =
-            |(node, host): &(_, _)| model.is_running(*host) && cluster.is_fenced(*node) == Some(false);
+        let is_registered = |(node, host): &(_, _)| {
+            cluster.is_zookeeper_broker(*host)
+                && model.is_running(*host)
+                && cluster.is_fenced(*node) == Some(false)
+        };
         cluster.nodes().filter(is_registered).find_map(|(_, host)| {
             let mut logs = model.logs().filter(|(_, log)| !log.is_deleted);
             logs.find_map(|(index, log)| Some((Some(index), self.difference(host, index, log, model)?)))

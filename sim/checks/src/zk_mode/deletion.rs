@@ -76,7 +76,9 @@ impl Goal for DeletionsComplete {
 
     fn problem(&self, model: &Model) -> Option<Problem> {
         let (topic, cluster) = (self.marked.first()?, model.cluster());
-        let mut brokers = cluster.nodes().filter(|(_, host)| cluster.has_booted(*host));
+        let mut brokers = cluster
+            .nodes()
+            .filter(|(_, host)| cluster.is_zookeeper_broker(*host) && cluster.has_booted(*host));
         let all_serve = brokers.all(|(node, host)| model.is_serving(node) && !cluster.needs_restart(host));
         all_serve.then(|| {
             (None, format!("topic {topic} is still marked for deletion, although all brokers serve"))

@@ -59,8 +59,9 @@ impl Check for ControllerEpochsFenced {
 /// applied, and none that is addressed to an earlier registration. Source: KIP-380.
 #[derive(Debug, Default)]
 pub struct ControlRequestsFenced {
-    /// The highest controller epoch that each process has applied, and its broker epoch.
-    epochs: VecMap<HostId, (i32, BrokerEpoch)>,
+    /// The highest controller epoch that each process has applied, and its broker epochs: that in ZooKeeper, and
+    /// that in the quorum if it is migrating.
+    epochs: VecMap<HostId, (i32, [BrokerEpoch; 2])>,
 }
 
 impl Check for ControlRequestsFenced {
@@ -73,12 +74,21 @@ impl Check for ControlRequestsFenced {
         match zk_mode_event(event) {
             None if matches!(event.data, EventData::World(_)) => _ = self.epochs.remove(&host),
             Some(ZkModeEvent::Registered { broker_epoch }) => {
-                self.epochs.entry(host).or_default().1 = *broker_epoch
+                self.epochs.entry(host).or_default().1[0] = *broker_epoch
+            }
+            Some(ZkModeEvent::RegisteredWithQuorum { broker_epoch }) => {
+                self.epochs.entry(host).or_default().1[1] = *broker_epoch
             }
             Some(ZkModeEvent::ControlRequest {
-                api, controller_epoch, broker_epoch, error: None, ..
+                api,
+                is_kraft,
+                controller_epoch,
+                broker_epoch,
+                error: None,
+                ..
             }) => {
                 let (highest, own) = self.epochs.entry(host).or_default();
+                let own = &own[usize::from(*is_kraft)];
                 findings.count_comparison(1);
                 if controller_epoch < highest || broker_epoch < own {
                     let summary = format!(

@@ -26,13 +26,19 @@ use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, CheckerConfig, Findings, Interest, Model, Step};
 
-/// A check that sees events only while the cluster is in ZooKeeper mode, and costs nothing in other runs.
+/// A check that sees events for as long as the cluster uses ZooKeeper, and costs nothing in other runs.
 #[derive(Debug, Default)]
-pub struct InZooKeeperMode<C>(Option<C>);
+pub struct WithZooKeeper<C>(Option<C>);
 
-impl<C: Check + Default> Check for InZooKeeperMode<C> {
+impl<C> WithZooKeeper<C> {
+    fn current(&mut self, model: &Model) -> Option<&mut C> {
+        self.0.as_mut().filter(|_| model.uses_zookeeper())
+    }
+}
+
+impl<C: Check + Default> Check for WithZooKeeper<C> {
     fn new(config: &CheckerConfig) -> Self {
-        InZooKeeperMode(config.is_zookeeper_mode().then(|| C::new(config)))
+        WithZooKeeper(config.is_zookeeper_mode().then(|| C::new(config)))
     }
 
     fn interest(&self) -> Interest {
@@ -40,14 +46,41 @@ impl<C: Check + Default> Check for InZooKeeperMode<C> {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        if let Some(check) = self.0.as_mut().filter(|_| model.cluster().is_zookeeper_mode()) {
+        if let Some(check) = self.current(model) {
             check.observe(event, step, model, findings);
         }
     }
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        if let Some(check) = self.0.as_mut().filter(|_| model.cluster().is_zookeeper_mode()) {
+        if let Some(check) = self.current(model) {
             check.tick(event, model, findings);
+        }
+    }
+}
+
+/// A check of the ZooKeeper controller. While a KRaft controller has taken over, it follows the znodes and the
+/// brokers for a rollback, and reports nothing.
+#[derive(Debug, Default)]
+pub struct OfZkController<C>(C);
+
+impl<C: Check + Default> Check for OfZkController<C> {
+    fn interest(&self) -> Interest {
+        self.0.interest()
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        if model.controllers().any(|host| Some(host) == event.host) {
+            return;
+        }
+        match model.cluster().migration().is_claimed() {
+            true => self.0.observe(event, step, model, &mut Findings::default()),
+            false => self.0.observe(event, step, model, findings),
+        }
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        if !model.cluster().migration().is_claimed() {
+            self.0.tick(event, model, findings);
         }
     }
 }
@@ -59,14 +92,14 @@ fn zk_mode_event(event: &TraceEvent) -> Option<&ZkModeEvent> {
     }
 }
 
-/// Selects the first report of each committed write. Every server reports it, and again after a restart.
+/// Selects the first report of the first write of each transaction. Every server reports it, and again after a restart.
 #[derive(Debug, Default)]
-struct Writes {
+pub(crate) struct Writes {
     last: Zxid,
 }
 
 impl Writes {
-    fn first_report<'a>(&mut self, event: &'a TraceEvent) -> Option<&'a ZnodeWrite> {
+    pub fn first_report<'a>(&mut self, event: &'a TraceEvent) -> Option<&'a ZnodeWrite> {
         let ZkModeEvent::Committed { zxid, write } = zk_mode_event(event)? else { return None };
         let is_first = *zxid > self.last;
         self.last = self.last.max(*zxid);

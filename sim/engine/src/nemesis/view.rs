@@ -40,7 +40,7 @@ use crate::trace::Blocked;
 
 use crate::history::{HistoryEvent, StreamEvent};
 use crate::plan::{HostId, Plan};
-use crate::trace::{Cluster, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
+use crate::trace::{Cluster, Commit, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
 
 use crate::world::Control;
 
@@ -294,7 +294,7 @@ impl ClusterView {
 
     /// Updates the cluster state from one trace event of a node, a client or the simulator.
     pub fn observe(&mut self, host: Option<HostId>, data: &EventData) {
-        self.is_new_metadata = self.cluster.observe(host, data);
+        self.is_new_metadata = self.cluster.observe(host, data) == Commit::Valid;
         let change = match (data, host) {
             (EventData::Node(observation), Some(host)) => self.node(host, observation),
             (EventData::Client(event), Some(host)) => self.client(host, event),

@@ -2,15 +2,18 @@
 //! committed. The nemesis and the checker each keep a copy, because the checker receives events slightly
 //! later.
 
-use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, NodeId, Offset};
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LeaderEpoch, LogId, NodeId, Offset};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::node::SHUTTING_DOWN;
 use broker::trace::{MetadataEvent, Observation};
 use broker::zk::ZkModeEvent;
+use broker::zk::migration::MigrationEvent;
 
-use super::{CrashMode, Ensemble, EventData, StopKind, WorldEvent};
-use crate::plan::{HostId, HostKind, MetadataQuorum};
+use super::{
+    Commit, CommittedMetadata, CrashMode, Ensemble, EventData, Migration, MigrationStep, StopKind, WorldEvent,
+};
+use crate::plan::{HostId, HostKind, MetadataQuorum, NodeMode};
 
 /// The run state of a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -33,23 +36,6 @@ impl HostState {
     }
 }
 
-/// Deduplicates committed metadata records, which every controller reports, and reports again after a
-/// restart.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct CommittedMetadata {
-    last: Option<Offset>,
-}
-
-impl CommittedMetadata {
-    /// Records that a controller reported the metadata record at `offset` as committed. Returns `true` if the
-    /// offset is higher than every offset reported before, and `false` for a repeated report.
-    pub fn is_first_report(&mut self, offset: Offset) -> bool {
-        let is_first_report = self.last.is_none_or(|last| offset > last);
-        self.last = self.last.max(Some(offset));
-        is_first_report
-    }
-}
-
 /// The last committed state of one broker.
 #[derive(Debug, Clone, Default)]
 pub struct Broker {
@@ -69,7 +55,7 @@ struct Host {
     state: HostState,
     /// The current or last incarnation; `None` if the machine has never booted.
     incarnation: Option<u32>,
-    /// Whether its broker knows that its registration is invalid, or has a failed log directory.
+    /// See [`Cluster::needs_restart`].
     needs_restart: bool,
     /// The newest quorum epoch in which the node has persisted a vote.
     voted: Option<LeaderEpoch>,
@@ -77,6 +63,33 @@ struct Host {
 
 impl Host {
     const NEW: Host = Host { state: HostState::Down, incarnation: None, needs_restart: false, voted: None };
+}
+
+/// The brokers and the active controller of ZooKeeper or of the KRaft quorum. A migration has both.
+#[derive(Debug, Clone, Default)]
+struct ControlPlane {
+    brokers: VecMap<NodeId, Broker>,
+    controller: Option<(LeaderEpoch, HostId)>,
+}
+
+impl ControlPlane {
+    fn update_controller(&mut self, host: HostId, epoch: LeaderEpoch, is_active: bool) {
+        let newest = self.controller.map_or(LeaderEpoch::MIN, |(epoch, _)| epoch);
+        if is_active && epoch >= newest {
+            self.controller = Some((epoch, host));
+        } else if !is_active {
+            self.depose(host);
+        }
+    }
+
+    fn depose(&mut self, host: HostId) {
+        self.controller = self.controller.filter(|(_, leader)| *leader != host);
+    }
+
+    fn change(&mut self, broker: NodeId, change: impl FnOnce(&mut Broker)) {
+        // A broker that was loaded from a snapshot has no registration event.
+        change(self.brokers.entry(broker).or_insert(Broker { incarnation: Some(0), ..Broker::default() }));
+    }
 }
 
 /// The state of machines, brokers, features and the active controller.
@@ -88,13 +101,17 @@ pub struct Cluster {
     host_of: VecMap<NodeId, HostId>,
     hosts: Vec<Host>,
     committed: CommittedMetadata,
-    brokers: VecMap<NodeId, Broker>,
+    kraft: ControlPlane,
+    zookeeper: ControlPlane,
     features: VecMap<String, i16>,
-    controller: Option<(LeaderEpoch, HostId)>,
     /// The newest quorum epoch in which a vote was lost together with its voter's disk.
     forgotten_vote: Option<LeaderEpoch>,
-    quorum: MetadataQuorum,
+    initial_quorum: MetadataQuorum,
+    /// The hosts that can be KRaft controllers.
+    controllers: Vec<HostId>,
     ensemble: Ensemble,
+    /// In a run that migrates, the partitions that have had a state.
+    stateful: VecSet<LogId>,
 }
 
 impl Cluster {
@@ -107,57 +124,111 @@ impl Cluster {
             hosts: vec![Host::NEW; nodes.len()],
             nodes,
             committed: CommittedMetadata::default(),
-            brokers: VecMap::new(),
+            kraft: ControlPlane::default(),
+            zookeeper: ControlPlane::default(),
             features: VecMap::new(),
-            controller: None,
             forgotten_vote: None,
-            quorum: MetadataQuorum::initial(kinds.clone()),
+            initial_quorum: MetadataQuorum::initial(kinds.clone()),
+            controllers: MetadataQuorum::KRaft.hosts(kinds.clone()).collect(),
             ensemble: Ensemble::new(MetadataQuorum::ZooKeeper.hosts(kinds).collect()),
+            stateful: VecSet::new(),
             last_change: 0,
         }
     }
 
-    /// Applies one event. Returns whether it is the first report of a committed metadata record.
-    pub fn observe(&mut self, host: Option<HostId>, data: &EventData) -> bool {
+    /// Applies one event. Returns what it means, if it reports a committed metadata record.
+    pub fn observe(&mut self, host: Option<HostId>, data: &EventData) -> Commit {
+        let commit = self.committed.observe(host, data);
         match (data, host) {
-            (EventData::World(data), Some(host)) => self.world(host, data),
-            (EventData::Node(Observation::ControllerActive { epoch, active }), Some(host)) => {
-                self.update_controller(host, *epoch, *active);
+            (EventData::World(WorldEvent::MigrationStep { step: MigrationStep::Provision }), _) => {
+                (self.kraft, self.forgotten_vote) = Default::default();
             }
-            (
-                EventData::Node(Observation::QuorumStatePersisted { epoch, voted_for: Some(_), .. }),
-                Some(host),
-            ) => {
+            (EventData::World(data), Some(host)) => self.world(host, data),
+            (EventData::Node(Observation::MetadataCommitted { offset, record }), _)
+                if commit != Commit::None =>
+            {
+                return self.on_commit(host, *offset, record, commit);
+            }
+            (EventData::Node(event), Some(host)) => self.node(host, event),
+            _ => {}
+        }
+        Commit::None
+    }
+
+    fn node(&mut self, host: HostId, event: &Observation) {
+        match event {
+            Observation::ControllerActive { epoch, active } => {
+                self.plane_mut(self.quorum_of(Some(host))).update_controller(host, *epoch, *active);
+            }
+            Observation::QuorumStatePersisted { epoch, voted_for: Some(_), .. } => {
                 self.hosts[host.0 as usize].voted = Some(*epoch);
             }
-            (EventData::Node(Observation::BrokerReplaced | Observation::LogDirFailed { .. }), Some(host)) => {
+            Observation::BrokerReplaced | Observation::LogDirFailed { .. } => {
                 self.hosts[host.0 as usize].needs_restart = true;
             }
-            (EventData::Node(Observation::ZooKeeper(event)), Some(host)) => {
-                self.ensemble.observe(host, event)
+            Observation::ZkMode(ZkModeEvent::Migration(event)) => {
+                self.hosts[host.0 as usize].needs_restart = matches!(event, MigrationEvent::Failed(_));
             }
-            (EventData::Node(event), Some(host)) if let Some(broker) = self.noticed_broker(host, event) => {
+            Observation::ZooKeeper(event) => self.ensemble.observe(host, event),
+            _ if let Some(broker) = self.noticed_broker(host, event) => {
                 let incarnation = Some(self.incarnation(host));
-                self.change(broker, |one| one.incarnation = incarnation);
+                self.zookeeper.change(broker, |one| one.incarnation = incarnation);
             }
             // ZooKeeper does not record a controlled shutdown.
-            (EventData::Node(Observation::BrokerState { state: SHUTTING_DOWN }), Some(host))
-                if self.is_zookeeper_mode() =>
-            {
-                let broker = self.node_of(host).and_then(|node| self.brokers.get_mut(&node));
+            Observation::BrokerState { state: SHUTTING_DOWN } => {
+                let broker = self.node_of(host).and_then(|node| self.zookeeper.brokers.get_mut(&node));
                 broker.into_iter().for_each(|broker| broker.is_shutting_down = true);
-            }
-            (EventData::Node(Observation::MetadataCommitted { offset, record: data }), _) => {
-                let is_first_report = self.committed.is_first_report(*offset);
-                if is_first_report {
-                    self.last_change = self.last_change.max(*offset);
-                    self.metadata(data);
-                }
-                return is_first_report;
             }
             _ => {}
         }
-        false
+    }
+
+    fn on_commit(
+        &mut self,
+        host: Option<HostId>,
+        offset: Offset,
+        record: &MetadataEvent,
+        commit: Commit,
+    ) -> Commit {
+        let quorum = self.quorum_of(host);
+        self.registration(quorum, record);
+        let commit = match record {
+            // The copy gives a partition its first state if the ZooKeeper controller has not.
+            MetadataEvent::PartitionChanged { log, .. }
+                if self.migrates() && self.is_zookeeper_mode() && self.stateful.insert(log.clone()) =>
+            {
+                Commit::Valid
+            }
+            MetadataEvent::FeatureChanged { name, level } if commit == Commit::Valid => {
+                self.features.insert(name.clone(), *level);
+                commit
+            }
+            _ => commit,
+        };
+        if commit == Commit::Valid {
+            self.last_change = offset;
+        }
+        commit
+    }
+
+    /// Returns the side to which a controller, or a host that reports metadata, belongs.
+    fn quorum_of(&self, host: Option<HostId>) -> MetadataQuorum {
+        match host.is_some_and(|host| self.controllers.contains(&host)) {
+            true => MetadataQuorum::KRaft,
+            false => self.initial_quorum,
+        }
+    }
+
+    fn plane_mut(&mut self, quorum: MetadataQuorum) -> &mut ControlPlane {
+        match quorum {
+            MetadataQuorum::KRaft => &mut self.kraft,
+            MetadataQuorum::ZooKeeper => &mut self.zookeeper,
+        }
+    }
+
+    /// Returns the side that is in charge.
+    fn plane(&self) -> &ControlPlane {
+        if self.is_zookeeper_mode() { &self.zookeeper } else { &self.kraft }
     }
 
     fn world(&mut self, host: HostId, data: &WorldEvent) {
@@ -188,53 +259,43 @@ impl Cluster {
         self.hosts[host.0 as usize].state = state;
         if state == HostState::Down {
             self.ensemble.on_host_down(host);
-            self.controller = self.controller.filter(|(_, leader)| *leader != host);
+            self.kraft.depose(host);
+            self.zookeeper.depose(host);
         }
     }
 
-    fn update_controller(&mut self, host: HostId, epoch: LeaderEpoch, is_active: bool) {
-        let newest = self.controller.map_or(LeaderEpoch::MIN, |(epoch, _)| epoch);
-        if is_active && epoch >= newest {
-            self.controller = Some((epoch, host));
-        } else if !is_active {
-            self.controller = self.controller.filter(|(_, leader)| *leader != host);
-        }
-    }
-
-    fn metadata(&mut self, data: &MetadataEvent) {
-        match data {
+    /// Applies a record to the brokers of one side.
+    fn registration(&mut self, quorum: MetadataQuorum, record: &MetadataEvent) {
+        let is_kraft = quorum == MetadataQuorum::KRaft;
+        match record {
             MetadataEvent::BrokerRegistered { broker, .. } => {
                 let incarnation = self.host_of(*broker).map_or(0, |host| self.incarnation(host));
-                let incarnation = (!self.is_zookeeper_mode()).then_some(incarnation);
-                let new = Broker { is_fenced: true, incarnation, ..Broker::default() };
-                self.brokers.insert(*broker, new);
+                let new = Broker {
+                    is_fenced: true,
+                    incarnation: is_kraft.then_some(incarnation),
+                    ..Broker::default()
+                };
+                self.plane_mut(quorum).brokers.insert(*broker, new);
             }
             MetadataEvent::BrokerUnregistered { broker } => {
-                self.change(*broker, |one| (one.is_fenced, one.is_unregistered) = (true, true));
+                self.plane_mut(quorum)
+                    .change(*broker, |one| (one.is_fenced, one.is_unregistered) = (true, true));
             }
             MetadataEvent::BrokerFenced { broker } => {
-                self.change(*broker, |one| one.is_fenced = true);
+                self.plane_mut(quorum).change(*broker, |one| one.is_fenced = true);
                 // `/controller` goes with the session, whether or not its owner learns of that.
-                let expired = self.host_of(*broker).filter(|_| self.is_zookeeper_mode());
-                self.controller = self.controller.filter(|(_, host)| Some(*host) != expired);
+                if let Some(expired) = self.host_of(*broker).filter(|_| !is_kraft) {
+                    self.zookeeper.depose(expired);
+                }
             }
-            MetadataEvent::BrokerUnfenced { broker } => self.change(*broker, |one| one.is_fenced = false),
+            MetadataEvent::BrokerUnfenced { broker } => {
+                self.plane_mut(quorum).change(*broker, |one| one.is_fenced = false)
+            }
             MetadataEvent::BrokerShuttingDown { broker } => {
-                self.change(*broker, |one| one.is_shutting_down = true);
+                self.plane_mut(quorum).change(*broker, |one| one.is_shutting_down = true);
             }
-            MetadataEvent::FeatureChanged { name, level } => _ = self.features.insert(name.clone(), *level),
-            MetadataEvent::TopicCreated { .. }
-            | MetadataEvent::TopicDeleted { .. }
-            | MetadataEvent::PartitionChanged { .. }
-            | MetadataEvent::ConfigChanged { .. }
-            | MetadataEvent::MigrationStateChanged { .. }
-            | MetadataEvent::ProducerIdsAllocated { .. } => {}
+            _ => {}
         }
-    }
-
-    fn change(&mut self, broker: NodeId, change: impl FnOnce(&mut Broker)) {
-        // A broker that was loaded from a snapshot has no registration event.
-        change(self.brokers.entry(broker).or_insert(Broker { incarnation: Some(0), ..Broker::default() }));
     }
 
     /// Returns the node on a host.
@@ -249,12 +310,36 @@ impl Cluster {
 
     /// Returns the kind of hosts that keep the metadata now.
     pub fn quorum(&self) -> MetadataQuorum {
-        self.quorum
+        if self.migration().is_kraft_in_charge() { MetadataQuorum::KRaft } else { self.initial_quorum }
     }
 
     /// Returns whether ZooKeeper keeps the metadata now, and one of the brokers is the controller.
     pub fn is_zookeeper_mode(&self) -> bool {
-        self.quorum == MetadataQuorum::ZooKeeper
+        self.quorum() == MetadataQuorum::ZooKeeper
+    }
+
+    /// Returns whether the run has both ZooKeeper servers and KRaft controllers.
+    pub fn migrates(&self) -> bool {
+        self.initial_quorum == MetadataQuorum::ZooKeeper && !self.controllers.is_empty()
+    }
+
+    /// Returns the state of the migration to KRaft.
+    pub fn migration(&self) -> &Migration {
+        self.committed.migration()
+    }
+
+    /// Returns whether the current or last process of a host is a broker in ZooKeeper mode, migrating or not.
+    pub fn is_zookeeper_broker(&self, host: HostId) -> bool {
+        self.quorum_of(Some(host)) == MetadataQuorum::ZooKeeper
+            && self.node_of(host).is_some()
+            && self.migration().mode(host) != Some(NodeMode::KRaft)
+    }
+
+    /// Returns whether an earlier process of a broker in ZooKeeper mode may still own the broker's znode.
+    pub fn has_stale_znode(&self, host: HostId) -> bool {
+        let broker = self.node_of(host).and_then(|node| self.zookeeper.brokers.get(&node));
+        self.is_zookeeper_broker(host)
+            && broker.is_some_and(|one| !one.is_fenced && one.incarnation != Some(self.incarnation(host)))
     }
 
     /// Returns the state of the ZooKeeper ensemble.
@@ -265,9 +350,12 @@ impl Cluster {
     /// Returns the broker on this host if the event, which has not been applied yet, is its first request from
     /// the ZooKeeper controller since it registered.
     pub fn noticed_broker(&self, host: HostId, event: &Observation) -> Option<NodeId> {
-        let Observation::ZkMode(ZkModeEvent::ControlRequest { error: None, .. }) = event else { return None };
-        self.node_of(host)
-            .filter(|node| self.broker(*node).is_some_and(|one| !one.is_fenced && one.incarnation.is_none()))
+        let Observation::ZkMode(ZkModeEvent::ControlRequest { error: None, is_kraft: false, .. }) = event
+        else {
+            return None;
+        };
+        let is_new = |one: &Broker| !one.is_fenced && one.incarnation.is_none();
+        self.node_of(host).filter(|node| self.zookeeper.brokers.get(node).is_some_and(is_new))
     }
 
     /// Returns the host of a node.
@@ -297,23 +385,23 @@ impl Cluster {
 
     /// Returns a broker's state, if it is registered.
     pub fn broker(&self, node: NodeId) -> Option<&Broker> {
-        self.brokers.get(&node).filter(|broker| !broker.is_unregistered)
+        self.plane().brokers.get(&node).filter(|broker| !broker.is_unregistered)
     }
 
     /// Returns whether the broker is fenced or unregistered; `None` if it never registered.
     pub fn is_fenced(&self, node: NodeId) -> Option<bool> {
-        self.brokers.get(&node).map(|broker| broker.is_fenced)
+        self.plane().brokers.get(&node).map(|broker| broker.is_fenced)
     }
 
     /// Returns whether the broker has rebooted since it registered, so that the metadata describes its
     /// previous incarnation. In ZooKeeper mode a new registration counts once the controller has noticed it.
     pub fn has_stale_registration(&self, node: NodeId) -> bool {
         let boot = self.host_of(node).map(|host| self.incarnation(host));
-        self.brokers.get(&node).is_some_and(|broker| broker.incarnation != boot)
+        self.plane().brokers.get(&node).is_some_and(|broker| broker.incarnation != boot)
     }
 
     /// Returns whether the broker knows that its registration was replaced or removed, or has a failed log
-    /// directory. Only a restart recovers it.
+    /// directory, or whether the controller's migration driver has failed. Only a restart recovers it.
     pub fn needs_restart(&self, host: HostId) -> bool {
         self.hosts[host.0 as usize].needs_restart
     }
@@ -336,7 +424,7 @@ impl Cluster {
 
     /// Returns whether any metadata record has been committed.
     pub fn has_metadata(&self) -> bool {
-        self.committed.last.is_some()
+        self.committed.has_any()
     }
 
     /// Returns whether this quorum epoch can have a second leader, because a voter with a new disk has
@@ -347,6 +435,11 @@ impl Cluster {
 
     /// Returns the active controller, unless it is down.
     pub fn controller(&self) -> Option<HostId> {
-        self.controller.map(|(_, host)| host)
+        self.plane().controller.map(|(_, host)| host)
+    }
+
+    /// Returns the active KRaft controller, also if it is not in charge yet, unless it is down.
+    pub fn kraft_controller(&self) -> Option<HostId> {
+        self.kraft.controller.map(|(_, host)| host)
     }
 }

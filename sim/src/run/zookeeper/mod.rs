@@ -32,8 +32,11 @@ impl Program for ServerProgram {
             for (record, offset) in records.zip(first_offset_of(zxid)..) {
                 out.observe(Observation::MetadataCommitted { offset, record });
             }
-            let writes = changes
-                .iter()
+            // A KRaft controller deletes `/controller` and creates it again in one transaction.
+            let is_last = |(at, change): &(usize, &Change)| {
+                changes.get(at + 1).is_none_or(|next| next.path != change.path)
+            };
+            let writes = (changes.iter().enumerate().filter(is_last).map(|(_, change)| change))
                 .filter_map(|it| ZnodeWrite::of(&it.path, it.before.as_ref(), it.after.as_ref()));
             writes.for_each(|write| out.observe(Observation::ZkMode(ZkModeEvent::Committed { zxid, write })));
         });

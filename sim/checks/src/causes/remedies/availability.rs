@@ -220,6 +220,16 @@ impl Remedies<'_> {
             OutageCause::NoZookeeperQuorum if self.causes.outages.had_slow_majority => {
                 suggest("faster disks for the ZooKeeper servers, which sync every write")
             }
+            OutageCause::ZookeeperWriteBehind => suggest(
+                "keeping ZooKeeper healthy and watching ZkWriteBehindLag until all brokers are in KRaft mode, \
+                 and restarting the active controller if the lag keeps growing",
+            ),
+            OutageCause::HighQuorumEpoch => {
+                suggest("raising /controller_epoch above the quorum's epoch before /controller is deleted")
+            }
+            OutageCause::FencedBeforeCopy => {
+                suggest("restarting the last broker into migration mode only while all others are healthy")
+            }
             OutageCause::ZombieLeader => suggest(
                 "stopping a broker that cannot reach ZooKeeper: it acts as the leader until it reconnects",
             ),

@@ -189,7 +189,7 @@ impl ClusterView {
 
     /// Returns whether committed metadata was lost, which makes the cluster unrecoverable.
     pub fn is_metadata_lost(&self) -> bool {
-        self.is_metadata_lost
+        self.is_metadata_lost || self.cluster.migration().breakdown().is_some()
     }
 
     /// Returns whether any broker is requesting controlled shutdown.

@@ -54,7 +54,7 @@ impl ClusterView {
     /// Returns whether every expected partition has a leader and all its replicas in the committed ISR, as far
     /// as the hosts that stay out of service allow.
     pub fn all_isr_full(&self) -> bool {
-        self.is_metadata_lost
+        self.is_metadata_lost()
             || self.is_quorum_lost()
             || all_ready(&self.last_unsettled.isr, &self.expected, |partition, replicas| {
                 self.partition(partition).is_some_and(|state| self.has_best_isr(partition, state, replicas))
@@ -137,7 +137,8 @@ impl ClusterView {
             &have_groups_read,
         ];
         let last = self.last_unsettled.part.get();
-        let late = (last..parts.len()).chain(0..last).find(|part| !self.is_metadata_lost && !parts[*part]());
+        let late =
+            (last..parts.len()).chain(0..last).find(|part| !self.is_metadata_lost() && !parts[*part]());
         self.last_unsettled.part.set(late.unwrap_or(last));
         late.is_none()
     }
