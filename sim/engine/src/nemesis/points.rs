@@ -124,6 +124,7 @@ points! {
     Observation::ZkMode(ZkModeEvent::RegisteredWithQuorum { .. }) => "migration.broker_registered", "a broker in migration mode has registered with the KRaft quorum";
     driver!(Claimed { .. }) => "migration.takeover", "a KRaft controller has taken over /controller";
     driver!(State(DriverState::ZkMigration)) => "migration.copy", "a KRaft controller begins to copy the metadata from ZooKeeper";
+    committed!(MigrationStateChanged { state: ZkMigrationState::Migration }) => "migration.copied", "the copy of the metadata is committed";
     driver!(State(DriverState::DualWrite)) => "migration.dual_write", "a KRaft controller begins to write its changes to ZooKeeper";
     committed!(MigrationStateChanged { state: ZkMigrationState::PostMigration }) => "migration.finalized", "the end of the migration is committed";
 }

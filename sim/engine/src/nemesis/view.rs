@@ -32,7 +32,7 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 
-use self::migration::MigrationView;
+use self::migration::MigrationLogs;
 use self::settled::LastUnsettled;
 use self::writers::Writer;
 use super::Change;
@@ -99,7 +99,7 @@ pub struct ClusterView {
     /// The host names.
     names: Vec<String>,
     cluster: Cluster,
-    migration: MigrationView,
+    migration_logs: MigrationLogs,
     /// Whether the last event was the first report of a committed metadata record.
     is_new_metadata: bool,
     /// The expected partitions and their replica counts: those of the plan, as changed by the operator since.
@@ -234,7 +234,7 @@ impl ClusterView {
         ClusterView {
             names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
             cluster: Cluster::new(plan.hosts.iter().map(|host| &host.kind)),
-            migration: MigrationView::new(plan),
+            migration_logs: MigrationLogs::new(plan),
             is_new_metadata: false,
             expected,
             topics: topics_of(plan),
@@ -302,7 +302,8 @@ impl ClusterView {
             _ => Change::NONE,
         };
         let work = host.map_or(Change::NONE, |host| self.data_work.observe(host, data));
-        self.change = self.change.union(change).union(work).union(self.migration.observe(host, data));
+        let logs = host.map_or(Change::NONE, |host| self.migration_logs.observe(host, data));
+        self.change = self.change.union(change).union(work).union(logs);
     }
 
     fn replica(&mut self, host: HostId, log: &LogId) -> &mut Replica {
@@ -682,7 +683,7 @@ impl ClusterView {
 
     fn world(&mut self, host: Option<HostId>, data: &WorldEvent) -> Change {
         if let (WorldEvent::Stopped { kind: StopKind::Crash(mode) }, Some(host)) = (data, host)
-            && let Some(node) = self.node_of(host).filter(|_| !self.migration.is_absent(host))
+            && let Some(node) = self.node_of(host).filter(|_| !self.is_absent(host))
         {
             *self.recovering.entry(node).or_default() |= *mode != CrashMode::Process;
         }

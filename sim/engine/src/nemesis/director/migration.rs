@@ -1,7 +1,7 @@
 //! Passes `migrate` actions to the operator of the migration, and records its progress.
 
 use broker::time::Instant;
-use reports::model::{MigrationMilestone, UnfiredReason};
+use reports::model::{MigrationMilestone, StuckOperation, UnfiredReason};
 use scenarios::model::FaultAction;
 
 use super::Director;
@@ -46,6 +46,14 @@ impl Director {
         }
         if let Some(fault) = self.with_operator(view, control, Migration::step) {
             self.complete_migration(fault, control.now());
+        } else if self.migration.has_failed(control.now()) {
+            let wait = self.migration.describe_wait(&self.plan, view).unwrap_or_default();
+            self.operations.stuck.push(StuckOperation {
+                description: format!("the migration cannot complete: {wait}"),
+                suggestion: "repairing the metadata by hand".to_owned(),
+            });
+            let fault = self.with_operator(view, control, Migration::abandon);
+            fault.into_iter().for_each(|fault| self.complete_migration(fault, control.now()));
         }
         self.record_healed(control.now());
     }

@@ -14,15 +14,16 @@ use broker::time::{Duration, Instant};
 use broker::zk::migration::DriverState;
 use scenarios::model::{DeletedZnode, Migrate, MigrationPhase};
 
-use self::roll::Roll;
+use self::roll::{DOWN_TIME, Roll};
 use super::{ActiveFaults, ClusterView};
 use crate::client::ZnodeTask;
 use crate::plan::{HostId, NodeMode, Plan};
 use crate::trace::{CrashMode, MigrationStep, WorldEvent};
 use crate::world::{Control, HostState};
 
-/// How long a rollback waits for a quorum without a leader to bring ZooKeeper up to date. Source: ours.
-const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the operator waits for a quorum without a leader, or for a cluster that has lost its metadata.
+/// Source: ours.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The steps of a migration, each with the phase that it leads to.
 const FORWARD_STEPS: [(MigrationStep, MigrationPhase); 4] = [
@@ -88,6 +89,15 @@ impl Procedure {
         }
         self.steps.pop_front();
     }
+
+    /// Ends the procedure, and returns its fault. A node that it has stopped comes back.
+    fn cancel(mut self, cx: &mut Context<'_>) -> usize {
+        if let Some(host) = self.roll.as_ref().and_then(Roll::current) {
+            cx.active_faults.finish_restart(host, cx.control);
+        }
+        self.end_step(cx);
+        self.fault
+    }
 }
 
 /// The result of [`Migration::request`].
@@ -115,6 +125,8 @@ pub(super) struct Migration {
     last_progress: Instant,
     is_editing_znodes: bool,
     wait: Option<Wait>,
+    /// When the action in progress fails, if the cluster has lost its metadata.
+    deadline: Option<Instant>,
 }
 
 impl Migration {
@@ -129,12 +141,8 @@ impl Migration {
         } else if self.begun == Some(MigrationStep::Finalize) {
             return Request::TooLate;
         } else {
-            while let Some(mut procedure) = self.procedures.pop_back_if(|one| !one.is_rollback()) {
-                if let Some(host) = procedure.roll.as_ref().and_then(Roll::current) {
-                    cx.active_faults.finish_restart(host, cx.control);
-                }
-                procedure.end_step(cx);
-                cancelled.push(procedure.fault);
+            while let Some(procedure) = self.procedures.pop_back_if(|one| !one.is_rollback()) {
+                cancelled.push(procedure.cancel(cx));
             }
             let begun = self.begun.take();
             self.requested = None;
@@ -160,6 +168,7 @@ impl Migration {
     /// Does what is due, and begins at most one step. Returns the fault whose action this has completed.
     pub fn step(&mut self, cx: &mut Context<'_>) -> Option<usize> {
         let mut procedure = self.procedures.pop_front()?;
+        restart_failed_drivers(cx);
         let result = match procedure.steps.front().copied() {
             None => Ok(()),
             Some(step) if procedure.firing.is_none() => self.begin(step, &mut procedure, cx),
@@ -171,6 +180,9 @@ impl Migration {
         if result.is_ok() {
             self.last_progress = now;
         }
+        let timeout = WAIT_TIMEOUT + Duration::from_micros(procedure.action.gap.0);
+        self.deadline =
+            (cx.view.is_metadata_lost() && result.is_err()).then_some(self.last_progress + timeout);
         if procedure.steps.is_empty() {
             return Some(procedure.fault);
         }
@@ -227,8 +239,7 @@ impl Migration {
         cx: &mut Context<'_>,
     ) -> Result<(), Wait> {
         self.advance_roll(step, of, cx)?;
-        let migration = cx.view.migration();
-        let driver = migration.driver().map(|(_, state)| state);
+        let (migration, driver) = (cx.view.migration(), cx.view.driver_state());
         let (is_complete, wait) = match step {
             MigrationStep::Provision => {
                 (driver.is_some_and(|state| state != DriverState::WaitForControllerQuorum), Wait::Driver)
@@ -261,7 +272,7 @@ impl Migration {
         let is_stuck = |host: &HostId| {
             step == MigrationStep::RollZooKeeper
                 && cx.control.state(*host) == HostState::Up
-                && !cx.view.migration().has_started(*host)
+                && !cx.view.has_started(*host)
         };
         let (stuck, next) = (roll.remaining(cx).find(is_stuck), roll.remaining(cx).next());
         let Some(host) = stuck.or(next) else {
@@ -292,9 +303,9 @@ impl Migration {
     fn check_write_behind(&self, cx: &Context<'_>) -> Result<(), Wait> {
         let (migration, now) = (cx.view.migration(), cx.control.now());
         let deadline = match self.wait {
-            _ if migration.driver().is_some() => None,
+            _ if cx.view.driver_state().is_some() => None,
             Some(Wait::WriteBehind(Some(deadline))) => Some(deadline),
-            _ => Some(now + LEADERLESS_TIMEOUT),
+            _ => Some(now + WAIT_TIMEOUT),
         };
         let waits = migration.is_zookeeper_behind() && deadline.is_none_or(|deadline| now < deadline);
         if waits { Err(Wait::WriteBehind(deadline)) } else { Ok(()) }
@@ -320,11 +331,24 @@ impl Migration {
         self.last_progress
     }
 
+    /// Returns whether the cluster has lost its metadata, and the action in progress has stalled since.
+    pub fn has_failed(&self, now: Instant) -> bool {
+        self.deadline.is_some_and(|deadline| now >= deadline)
+    }
+
+    /// Ends the action that is in progress, and returns its fault.
+    pub fn abandon(&mut self, cx: &mut Context<'_>) -> Option<usize> {
+        let procedure = self.procedures.pop_front()?;
+        (self.last_progress, self.deadline) = (cx.control.now(), None);
+        self.wait = Some(Wait::Until(self.last_progress + DOWN_TIME));
+        Some(procedure.cancel(cx))
+    }
+
     /// Returns the next time at which something is due.
     pub fn wake(&self) -> Option<Instant> {
         match self.wait.filter(|_| self.is_busy())? {
             Wait::Until(at) | Wait::WriteBehind(Some(at)) => Some(at),
-            _ => None,
+            _ => self.deadline,
         }
     }
 
@@ -332,7 +356,7 @@ impl Migration {
     pub fn describe_wait(&self, plan: &Plan, view: &ClusterView) -> Option<String> {
         let procedure = self.procedures.front()?;
         let (_, step, _) = describe(*procedure.steps.front()?, &procedure.action, plan);
-        let awaited = match (self.wait?, view.migration().driver()) {
+        let awaited = match (self.wait?, view.driver_state()) {
             (Wait::Until(_), _) => "the next restart".to_owned(),
             (Wait::Node(host), _) => match view.why_not_ready(host).filter(|_| view.is_in_service(host)) {
                 Some(why) => format!("{} ({why})", plan.host_name(host)),
@@ -340,15 +364,26 @@ impl Migration {
             },
             (Wait::Ensemble, _) => "a ZooKeeper quorum".to_owned(),
             (Wait::Controller, _) | (Wait::Driver, None) => "an active controller".to_owned(),
-            (Wait::Driver, Some((_, DriverState::WaitForBrokers))) => {
-                let hosts = view.migration().awaited_brokers().iter().filter_map(|node| plan.node(*node));
+            (Wait::Driver, Some(DriverState::WaitForBrokers)) => {
+                let hosts = view.awaited_brokers().iter().filter_map(|node| plan.node(*node));
                 format!("{} to register with the quorum", names(plan, &Vec::from_iter(hosts)))
             }
-            (Wait::Driver, Some((_, state))) => format!("the migration driver to leave {state}"),
+            (Wait::Driver, Some(state)) => format!("the migration driver to leave {state}"),
             (Wait::WriteBehind(_), _) => "ZooKeeper to have all changes of the quorum".to_owned(),
             (Wait::Finalization, _) => "the quorum to commit POST_MIGRATION".to_owned(),
         };
         Some(format!("the operator waits for {awaited}, at the step: {step}"))
+    }
+}
+
+/// Restarts the controllers whose migration driver has failed, which nothing else recovers.
+fn restart_failed_drivers(cx: &mut Context<'_>) {
+    let now = cx.control.now();
+    for host in cx.view.brokers_to_restart().filter(|host| cx.plan.controllers().contains(host)) {
+        let is_due = !cx.view.is_metadata_lost() && !cx.active_faults.has_restarted_at(now);
+        if is_due && cx.control.crash(host, CrashMode::Process) && cx.control.start_after(host, DOWN_TIME) {
+            cx.active_faults.record_restart(host, now);
+        }
     }
 }
 

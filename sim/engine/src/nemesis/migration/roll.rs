@@ -7,7 +7,7 @@ use crate::plan::{HostId, NodeMode};
 use crate::world::HostState;
 
 /// How long a node is down before the operator starts it. Source: ours, as in a `rolling_restart`.
-const DOWN_TIME: Duration = Duration::from_secs(1);
+pub(super) const DOWN_TIME: Duration = Duration::from_secs(1);
 
 /// A rolling restart of some nodes into one mode.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ impl Context<'_> {
     fn is_serving(&self, host: HostId) -> bool {
         !self.active_faults.is_impaired(host, self.control)
             && !self.active_faults.stopping.contains_key(&host)
-            && self.view.migration().has_started(host)
+            && self.view.has_started(host)
             && self.view.is_in_service(host)
     }
 
@@ -59,7 +59,8 @@ impl Roll {
 
     /// Returns the nodes whose last process is not in the new mode.
     pub fn remaining<'a>(&'a self, cx: &'a Context<'_>) -> impl Iterator<Item = HostId> + 'a {
-        let is_pending = |host: &HostId| cx.view.migration().mode(*host) != self.mode;
+        let is_pending =
+            |host: &HostId| cx.view.migration().mode(*host).unwrap_or(NodeMode::ZooKeeper) != self.mode;
         self.hosts.iter().copied().filter(is_pending).filter(|host| !cx.is_left_out(*host))
     }
 
@@ -80,7 +81,7 @@ impl Roll {
     pub fn finish_restart(&mut self, cx: &mut Context<'_>) -> Result<(), Wait> {
         let Some((host, start_at)) = &mut self.current else { return Ok(()) };
         let (host, now) = (*host, cx.control.now());
-        if cx.is_left_out(host) || cx.view.migration().mode(host) == self.mode && cx.is_serving(host) {
+        if cx.is_left_out(host) || cx.view.migration().mode(host) == Some(self.mode) && cx.is_serving(host) {
             self.current = None;
             return Ok(());
         }

@@ -3,12 +3,11 @@
 use broker::collections::VecMap;
 use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{NodeId, Offset, TopicPartition};
-use broker::metadata::ZkMigrationState;
 use broker::trace::PartitionSnapshot;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::NodeState;
 
-use super::{ClusterView, MigrationView, Replica};
+use super::{ClusterView, Replica};
 use crate::plan::{HostId, MetadataQuorum};
 use crate::trace::{Ensemble, HostState};
 
@@ -74,22 +73,6 @@ impl ClusterView {
         }
     }
 
-    /// Returns the members of each quorum that the cluster depends on now. A migration depends on two.
-    pub fn quorums(&self) -> Vec<Vec<HostId>> {
-        match self.migration.controllers() {
-            None => vec![self.quorum_members()],
-            Some(controllers) if self.migration.state() == ZkMigrationState::PostMigration => {
-                vec![controllers.to_vec()]
-            }
-            Some(controllers) => vec![self.ensemble().servers().to_vec(), controllers.to_vec()],
-        }
-    }
-
-    /// Returns the progress of the migration to KRaft.
-    pub(in crate::nemesis) fn migration(&self) -> &MigrationView {
-        &self.migration
-    }
-
     /// Returns the state of the ZooKeeper ensemble.
     pub fn ensemble(&self) -> &Ensemble {
         self.cluster.ensemble()
@@ -102,7 +85,8 @@ impl ClusterView {
 
     /// Returns the active controller. In a migration that is a KRaft controller from its takeover on.
     pub fn active_controller(&self) -> Option<NodeId> {
-        self.migration.controller().or(self.cluster.controller()).and_then(|host| self.node_of(host))
+        let successor = self.cluster.kraft_controller().filter(|_| self.migration().is_claimed());
+        successor.or(self.cluster.controller()).and_then(|host| self.node_of(host))
     }
 
     /// Returns a group's coordinator: the leader of its `__consumer_offsets` partition.
@@ -199,7 +183,7 @@ impl ClusterView {
 
     /// Returns whether the machine is in standby and has never booted, or is not provisioned.
     pub(super) fn is_standby(&self, host: HostId) -> bool {
-        self.standby.contains(&host) && !self.cluster.has_booted(host) || self.migration.is_absent(host)
+        self.standby.contains(&host) && !self.cluster.has_booted(host) || self.is_absent(host)
     }
 
     /// Returns whether a machine is in service: running, not fenced, and not waiting to register after a
