@@ -81,7 +81,12 @@ pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Opt
         about,
         explanation,
         findings: findings::collect(report),
-        notes: [render::operations::lines(report), render::delays::summary(report)].concat(),
+        notes: [
+            Vec::from_iter(render::operations::migration(report)),
+            render::operations::lines(report),
+            render::delays::summary(report),
+        ]
+        .concat(),
         client_summary: render::client_lines(report),
         cluster_events,
         omitted,

@@ -46,9 +46,20 @@ pub(super) fn stay_unavailable(names: &[&str], count: usize) -> String {
     format!("{} {} unavailable", list(names), if count == 1 { "stays" } else { "stay" })
 }
 
-/// Renders [`lines`] as warnings.
+/// Renders the [`migration`], and [`lines`] as warnings.
 pub(super) fn section(report: &Report, style: &Style) -> String {
-    lines(report).iter().map(|line| style.wrapped("  ! ", Tone::Warning, line)).collect()
+    let migration = migration(report).map(|line| style.wrapped("  ", Tone::Plain, &line));
+    migration
+        .into_iter()
+        .chain(lines(report).iter().map(|line| style.wrapped("  ! ", Tone::Warning, line)))
+        .collect()
+}
+
+/// Lists the stages of the migration to KRaft with their times, if there is one.
+pub(crate) fn migration(report: &Report) -> Option<String> {
+    let stages = report.operations.migration.iter().map(|one| format!("{} {}", one.name, seconds(one.at_us)));
+    let stages = Vec::from_iter(stages);
+    (!stages.is_empty()).then(|| format!("migration: {}", stages.join(", ")))
 }
 
 /// Returns a line for each exit, stuck operation and re-created topic, one for the permanent faults and one

@@ -31,6 +31,8 @@ pub enum PlanKind {
     Deployments,
     /// Safe and other configurations in ZooKeeper mode, with faults of the ensemble and its sessions.
     Zookeeper,
+    /// Like `zookeeper`, with a migration to KRaft that is sometimes rolled back.
+    Migration,
 }
 
 /// Runs random scenarios until the run limit, the time limit or Ctrl-C. Saves a scenario file for each
@@ -81,6 +83,7 @@ fn plan(kind: Option<PlanKind>, first: u64, n: u64) -> (Kind, u64) {
         Some(PlanKind::Any) => (Kind::Any, first + n),
         Some(PlanKind::Deployments) => (Kind::Deployments, first + n),
         Some(PlanKind::Zookeeper) => (Kind::ZooKeeper, first + n),
+        Some(PlanKind::Migration) => (Kind::Migration, first + n),
         None => ([Kind::Safe, Kind::Any][n as usize % 2], first + n / 2),
     }
 }

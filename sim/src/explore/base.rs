@@ -51,6 +51,13 @@ pub enum BaseScenarioError {
     /// The scenario's values are inconsistent for this seed.
     #[error("{0}")]
     Plan(#[from] PlanError),
+    /// The scenario migrates to KRaft, and a search needs a cluster that stays in one mode.
+    #[error(
+        "{0} migrates to KRaft, and this search adds faults only to a cluster that stays in one mode. Remove \
+         `migrate` to search the cluster before its migration, or after it with `coordination = \"kraft\"`. To search \
+         the migration itself, add [chaos] and use `kafkasim run --seeds`, or use `kafkasim explore --kind migration`"
+    )]
+    Migration(String),
 }
 
 /// A base scenario: a cluster and its clients, without faults.
@@ -71,6 +78,9 @@ impl BaseScenario {
     pub fn of(parsed: &Parsed) -> Result<BaseScenario, BaseScenarioError> {
         let is_wanted = |key: &str| key != "variant" && !OMITTED_KEYS.contains(&key);
         let name = parsed.scenario.name.clone();
+        if parsed.scenario.has_migration() {
+            return Err(BaseScenarioError::Migration(name));
+        }
         let text = parsed.to_toml(is_wanted);
         let original = parsed.clone();
         let base = BaseScenario {

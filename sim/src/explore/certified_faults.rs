@@ -81,7 +81,7 @@ impl FaultType {
 
     /// Returns whether the fault needs an admin client.
     pub fn is_request(&self) -> bool {
-        matches!(self.original, Some(FaultAction::Operate { .. }))
+        matches!(self.original, Some(FaultAction::Operate { .. } | FaultAction::Znode(_)))
     }
 
     /// Returns the standard fault types. The rarer ones are included only if the scenario file has a fault of

@@ -44,8 +44,12 @@ pub fn promises(plan: &Plan) -> Vec<Guarantee> {
     let mut all = of_initial_config(plan);
     let mut changed = plan.clone();
     for fault in &plan.faults {
-        let FaultAction::Operate { operation, refused: None } = &fault.action else { continue };
-        if !operator::apply(&mut changed, operation) {
+        let is_changed = match &fault.action {
+            FaultAction::Operate { operation, refused: None } => operator::apply(&mut changed, operation),
+            FaultAction::Migrate(action) => operator::migrate(&mut changed, action.to),
+            _ => false,
+        };
+        if !is_changed {
             continue;
         }
         for later in of_initial_config(&changed).into_iter().filter(|promise| !promise.holds) {

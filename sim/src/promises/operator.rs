@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 
 use broker::collections::sort_by_key;
-use scenarios::model::{AlterTarget, ConfigMap, FaultAction, Operation, PartitionIndex, Replicas, Target};
+use scenarios::model::{
+    AlterTarget, ConfigMap, FaultAction, MigrationPhase, Operation, PartitionIndex, Replicas, Target,
+};
 
 use crate::plan::{HostId, HostKind, Plan, PlannedTopic};
 
@@ -37,6 +39,17 @@ pub(super) fn apply(plan: &mut Plan, operation: &Operation) -> bool {
         _ => return false,
     }
     true
+}
+
+/// Makes the KRaft controllers the quorum of a plan, if they keep the metadata in this phase. Returns whether
+/// they do.
+pub(super) fn migrate(plan: &mut Plan, phase: MigrationPhase) -> bool {
+    let has_moved = phase >= MigrationPhase::Hybrid;
+    for host in plan.zookeepers().into_iter().filter(|_| has_moved) {
+        let server = &mut plan.hosts[host.0 as usize];
+        server.kind = HostKind::Client { name: server.name.clone() };
+    }
+    has_moved
 }
 
 /// Returns the broker ids of each partition of a topic after all reassignments; `None` where the controller chooses.

@@ -30,10 +30,16 @@ impl DataDir {
     ///
     /// # Errors
     ///
-    /// Fails if the directory is not writable, is used by another process, or belongs to another cluster.
+    /// Fails if the directory is not writable, is used by another process, or belongs to another cluster,
+    /// and if the plan migrates to KRaft.
     pub fn open(root: &Path, plan: &Plan) -> Result<DataDir, ServeError> {
         let fail = |why: String| ServeError::DataDir { what: "use", path: root.to_owned(), why };
         let unusable = |error: io::Error| fail(format!("{error}; name another --data-dir"));
+        if plan.migrates() {
+            let why = "the scenario migrates to KRaft, and a second start would not know how far it has come; \
+                       serve it without --data-dir";
+            return Err(fail(why.into()));
+        }
         fs::create_dir_all(root).map_err(unusable)?;
         let lock = OpenOptions::new().create(true).truncate(false).write(true).open(root.join(LOCK));
         let lock = lock.map_err(unusable)?;

@@ -11,6 +11,10 @@ pub(super) struct BaseScenario {
     pub kind: Kind,
     /// Whether the cluster is in ZooKeeper mode, in which `controllers` counts the servers.
     pub is_zookeeper: bool,
+    /// Whether the cluster migrates to KRaft, with as many controllers as it has servers.
+    pub migrates: bool,
+    /// Whether machines boot and shut down at once.
+    pub is_instant: bool,
     /// The number of brokers, excluding standby brokers, which are numbered after them.
     pub brokers: u32,
     pub standby: u32,
@@ -84,7 +88,10 @@ const LATENCIES: [&str; 5] = [
 ];
 
 impl BaseScenario {
-    pub fn generate(kind: Kind, is_zookeeper: bool, rng: &mut SimRng) -> BaseScenario {
+    /// Generates a `Safe` or `Any` base for a plan of this `class`.
+    pub fn generate(kind: Kind, class: Kind, rng: &mut SimRng) -> BaseScenario {
+        let (is_zookeeper, migrates) =
+            (matches!(class, Kind::ZooKeeper | Kind::Migration), class == Kind::Migration);
         let brokers = if kind == Kind::Safe { rng.between(3, 5) } else { rng.between(1, 5) };
         let is_isolated = rng.one_in(2);
         let controllers = rng.pick(if is_isolated || brokers >= 3 { &[1, 3] } else { &[1] });
@@ -93,6 +100,8 @@ impl BaseScenario {
         let mut base = BaseScenario {
             kind,
             is_zookeeper,
+            migrates,
+            is_instant: migrates && !rng.one_in(3),
             brokers,
             standby: u32::from(rng.one_in(5)),
             controllers,
@@ -137,8 +146,9 @@ impl BaseScenario {
         let (brokers, controllers) = (self.brokers, self.controllers);
         let (standby, observers) = (self.standby, self.observers);
         let coordination = if self.is_zookeeper { "coordination = \"zookeeper\"\n" } else { "" };
+        let machine = if self.is_instant { "machine = \"instant\"\n" } else { "" };
         self.text += &format!(
-            "[cluster]\n{coordination}brokers = {brokers}\ncontrollers = {controllers}\nmode = \"{mode}\"\nstandby = {standby}\n\
+            "[cluster]\n{coordination}{machine}brokers = {brokers}\ncontrollers = {controllers}\nmode = \"{mode}\"\nstandby = {standby}\n\
              observers = {observers}\n{racks}features = {{ eligible.leader.replicas.version = {elr} }}\n\n\
              [network]\nlatency = {latency}\n\n"
         );
@@ -174,8 +184,10 @@ impl BaseScenario {
         ];
         both.extend(self.is_zookeeper.then(|| super::zookeeper::session_config(rng)));
         let release = if self.is_zookeeper { Release::ZooKeeper } else { Release::KRaft };
-        let exists =
-            |line: &&String| line.split(' ').next().and_then(|name| release.lacks_config(name)).is_none();
+        let exists = |line: &&String| {
+            let name = line.split(' ').next().unwrap_or_default();
+            release.lacks_config(name).is_none() || self.migrates && !name.starts_with("group.")
+        };
         let lines =
             |own: &[String]| Vec::from_iter(own.iter().chain(&both).filter(exists).cloned()).join("\n");
         self.text += &format!(

@@ -14,6 +14,7 @@
 //! | `data.rs` | declared data, throttles and slow appends |
 //! | `deployments.rs` | the plans of [`Kind::Deployments`] |
 //! | `zookeeper.rs` | the cluster and the faults of [`Kind::ZooKeeper`] |
+//! | `migration.rs` | the operator's actions of [`Kind::Migration`] |
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
@@ -25,6 +26,7 @@ mod base;
 mod data;
 mod deployments;
 mod errors;
+mod migration;
 mod rng;
 mod script;
 mod second_opinion;
@@ -59,6 +61,8 @@ pub enum Kind {
     /// Plans in ZooKeeper mode, with faults of the ensemble and its sessions: like `Safe` for an even seed, and
     /// like `Any` for an odd one.
     ZooKeeper,
+    /// Like `ZooKeeper`, with a migration to KRaft that is sometimes rolled back. Neither quorum loses a disk.
+    Migration,
 }
 
 impl fmt::Display for Kind {
@@ -68,6 +72,7 @@ impl fmt::Display for Kind {
             Kind::Any => "any",
             Kind::Deployments => "deployments",
             Kind::ZooKeeper => "zookeeper",
+            Kind::Migration => "migration",
         })
     }
 }
@@ -90,11 +95,12 @@ struct RandomScenario {
 
 fn generate(kind: Kind, seed: u64) -> RandomScenario {
     let scenario = match kind {
-        Kind::Safe | Kind::Any | Kind::ZooKeeper => with_cluster_faults(kind, seed),
+        Kind::Safe | Kind::Any | Kind::ZooKeeper | Kind::Migration => with_cluster_faults(kind, seed),
         Kind::Deployments => deployments::generate(seed),
     };
+    let minutes = if kind == Kind::Migration { 30 } else { 10 };
     let header = format!(
-        "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"10m\"\n\
+        "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"{minutes}m\"\n\
          allow = {ALLOWED}\n\n{}",
         scenario.header
     );
@@ -104,12 +110,8 @@ fn generate(kind: Kind, seed: u64) -> RandomScenario {
 fn with_cluster_faults(kind: Kind, seed: u64) -> RandomScenario {
     // Renaming a random stream would change the scenario of every seed.
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/ground"));
-    let is_safe = kind == Kind::Safe || kind == Kind::ZooKeeper && seed.is_multiple_of(2);
-    let mut base = BaseScenario::generate(
-        if is_safe { Kind::Safe } else { Kind::Any },
-        kind == Kind::ZooKeeper,
-        &mut rng,
-    );
+    let is_safe = kind == Kind::Safe || kind != Kind::Any && seed.is_multiple_of(2);
+    let mut base = BaseScenario::generate(if is_safe { Kind::Safe } else { Kind::Any }, kind, &mut rng);
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/stream"));
     if rng.one_in(10) {
         base.stream(matches!(seed % 10, 3..=5), &mut rng);

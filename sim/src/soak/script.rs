@@ -18,6 +18,8 @@ pub(super) struct FaultGenerator<'a> {
     pub bound: Vec<String>,
     /// The current time, in milliseconds since the start of the phase.
     clock_ms: u64,
+    /// How long the migration takes without faults, in milliseconds, if there is one.
+    migration_ms: Option<u64>,
 }
 
 type ActionGenerator = fn(&mut FaultGenerator<'_>) -> FaultAction;
@@ -52,9 +54,11 @@ const ZOOKEEPER_ACTIONS: [(ActionGenerator, u32); 3] =
 
 /// Generates the faults of a scenario. Also returns the TOML text of its phases, checks and expectations.
 pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> (Vec<Fault>, String) {
-    let mut script = FaultGenerator { base, rng, faults: Vec::new(), bound: Vec::new(), clock_ms: 0 };
+    let mut script =
+        FaultGenerator { base, rng, faults: Vec::new(), bound: Vec::new(), clock_ms: 0, migration_ms: None };
+    script.migration_ms = base.migrates.then(|| script.add_migration());
     script.add_faults();
-    let chaos_ms = script.clock_ms + 3_000;
+    let chaos_ms = script.clock_ms.max(script.migration_ms.unwrap_or(0)) + 3_000;
     let accepted = accepted(base, &script.faults);
     let footer = format!(
         "[[phase]]\nname = \"chaos\"\nfor = \"{chaos_ms}ms\"\n\n\
@@ -99,12 +103,13 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
         }
         CauseKind::ClientSetting => base.resends,
         CauseKind::Retention => base.retention.is_some(),
+        // A controller that stops between the copy and its record in ZooKeeper ends the migration for good.
+        CauseKind::MetadataLost => base.migrates,
         CauseKind::CommittedSuffixLost
         | CauseKind::WeakAck
         | CauseKind::OffsetsReset
         | CauseKind::StateExpired
         | CauseKind::NoEligibleLeader
-        | CauseKind::MetadataLost
         | CauseKind::DiskDamaged => false,
     };
     CauseKind::ALL.iter().filter(is_accepted).map(|cause| cause.name()).collect()
@@ -137,8 +142,14 @@ impl FaultGenerator<'_> {
         self.clock_ms += scale * self.rng.pick(&[0, 20, 50, 100, 200, 500, 1_000, 2_500]);
         // Kafka guarantees to survive the loss of a replica's data only while the others are in sync.
         let needs_full_isr = self.base.is_safe() && loses_data(&action) && !self.base.is_zookeeper;
-        let trigger = if needs_full_isr { Trigger::when(Condition::AllIsrFull) } else { self.trigger() };
-        let duration = (action.lasts() && !self.rng.one_in(8)).then(|| {
+        let trigger = match self.migration_ms {
+            _ if needs_full_isr => Trigger::when(Condition::AllIsrFull),
+            Some(length_ms) if !self.rng.one_in(3) => self.migration_trigger(length_ms),
+            _ => self.trigger(),
+        };
+        // A fault without a duration holds up a migration until the settle phase.
+        let endless_one_in = if self.base.migrates { 32 } else { 8 };
+        let duration = (action.lasts() && !self.rng.one_in(endless_one_in)).then(|| {
             Micros::from_millis(scale * self.rng.pick(&[100, 300, 700, 1_200, 2_000, 5_000, 10_000]))
         });
         let (id, phase) = (format!("f{}", self.faults.len()), Some("chaos".to_owned()));

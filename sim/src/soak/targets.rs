@@ -1,8 +1,8 @@
 //! Generates random targets and conditions.
 
 use scenarios::model::{
-    Compare, Condition, FaultAction, Measure, Micros, NodeState, Operand, PartitionIndex, PartitionRef,
-    Point, Target,
+    Compare, Condition, FaultAction, MIGRATION_POINT_PREFIX, Measure, Micros, NodeState, Operand,
+    PartitionIndex, PartitionRef, Point, Target,
 };
 
 use super::script::FaultGenerator;
@@ -156,10 +156,10 @@ impl FaultGenerator<'_> {
 
     /// Samples an injection point, to be matched at its `nth` occurrence on `node`.
     pub fn point(&mut self, node: Option<Target>, nth: u32) -> Point {
-        let of_other_mode: &[&str] = if self.base.is_zookeeper {
-            &["quorum.", "snapshot.", "migration."]
-        } else {
-            &["zookeeper.", "session.", "migration."]
+        let of_other_mode: &[&str] = match (self.base.migrates, self.base.is_zookeeper) {
+            (true, _) => &[],
+            (false, true) => &["quorum.", "snapshot.", MIGRATION_POINT_PREFIX],
+            (false, false) => &["zookeeper.", "session.", MIGRATION_POINT_PREFIX],
         };
         let all = POINTS.iter().map(|(name, _)| *name);
         let all =

@@ -9,7 +9,7 @@ use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::seed::Seed;
 
-const KINDS: [Kind; 3] = [Kind::Safe, Kind::Any, Kind::ZooKeeper];
+const KINDS: [Kind; 4] = [Kind::Safe, Kind::Any, Kind::ZooKeeper, Kind::Migration];
 
 #[test]
 fn every_file_reproduces_its_plan_without_a_warning() {
@@ -30,7 +30,7 @@ fn every_file_reproduces_its_plan_without_a_warning() {
 /// generator produces it.
 #[test]
 fn every_fault_type_trigger_and_target_is_generated() {
-    let texts: Vec<String> = (0..1_000).map(|seed| file(KINDS[seed as usize % 3], seed)).collect();
+    let texts: Vec<String> = (0..1_000).map(|seed| file(KINDS[seed as usize % KINDS.len()], seed)).collect();
     let faults: String =
         texts.iter().map(|text| text.split("[[phase]]").next().unwrap_or_default()).collect();
     let words: BTreeSet<&str> = faults.split(|c: char| !c.is_alphanumeric() && c != '_').collect();

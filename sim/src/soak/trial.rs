@@ -82,7 +82,8 @@ impl Problem {
 /// file reproduces the run. An error is a bug in the generator.
 pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, ScenarioError> {
     let RandomScenario { header, faults, footer } = generate(kind, seed);
-    let text = header + &footer;
+    // Only a file with the migration in it may have the configs of both modes.
+    let text = if kind == Kind::Migration { file(kind, seed) } else { header + &footer };
     let mut parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &text).map_err(ScenarioError::File)?;
     parsed.scenario.faults = faults;
     Ok(Plan::build(&parsed, Seed(seed))?)

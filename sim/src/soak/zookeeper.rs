@@ -54,12 +54,13 @@ impl FaultGenerator<'_> {
         }
     }
 
-    /// Generates the loss of servers' disks, or a backup and later a restore. A safe plan has neither.
+    /// Generates the loss of servers' disks, or a backup and later a restore. A safe plan has neither,
+    /// and nor has one that migrates.
     pub fn reset_zookeeper(&mut self) -> FaultAction {
         let has_backup =
             self.faults.iter().any(|one| matches!(one.action, FaultAction::BackupZookeeper { .. }));
         match () {
-            () if self.base.is_safe() => self.disturb_zookeeper(),
+            () if self.base.is_safe() || self.base.migrates => self.disturb_zookeeper(),
             () if self.rng.one_in(3) => faults::disk_loss(self.servers()),
             () if has_backup => FaultAction::RestoreZookeeper { target: self.servers() },
             () => FaultAction::BackupZookeeper { target: Target::Zookeepers },

@@ -42,6 +42,8 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
         (plan.quorum().size_key().to_owned(), plan.quorum_members().len() as u64),
         ("cluster.brokers".to_owned(), plan.initial_broker_count() as u64),
     ];
+    counts
+        .extend(plan.migrates().then(|| ("cluster.controllers".to_owned(), plan.controllers().len() as u64)));
     for (n, topic) in plan.topics.iter().take(scenario.topics.len()).enumerate() {
         counts.push((format!("topic.{n}.partitions"), topic.partitions.into()));
         counts.push((format!("topic.{n}.replication_factor"), topic.replication_factor.into()));
