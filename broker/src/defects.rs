@@ -190,8 +190,8 @@ defects! {
         "a ZooKeeper controller resigns in expectation of a new session, although the old one continues (KAFKA-13461)";
     StaleControllerFencesLeader = "Z07", "stale-controller-fences-leader",
         "a stale ZooKeeper controller responds with FENCED_LEADER_EPOCH to a leader that is ahead of it (KAFKA-14154)";
-    ResentIsrWriteRejected = "Z08", "resent-isr-write-rejected",
-        "the ZooKeeper controller reports an ISR change as failed if its write was applied and then sent again (as in Kafka 3.9)";
+    UnassignedMemberBlocksShrink = "Z08", "unassigned-member-blocks-shrink",
+        "a leader removes no follower from its ISR while the ISR has a member that is no longer a replica (KAFKA-9672)";
     MigrationRepeatsProducerIds = "Z10", "migration-repeats-producer-ids",
         "the migration copies ZooKeeper's current block of producer ids as the next one (KAFKA-15552)";
     StaleMigrationVersion = "Z11", "stale-migration-version",

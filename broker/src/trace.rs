@@ -192,6 +192,11 @@ pub struct PartitionSnapshot {
 }
 
 impl PartitionSnapshot {
+    /// Returns whether every replica that no reassignment removes is in the ISR.
+    pub fn has_targets_in_sync(&self) -> bool {
+        self.replicas.iter().all(|node| self.removing.contains(node) || self.isr.contains(node))
+    }
+
     /// Returns whether no replica can ever be elected without an explicit unclean election (KIP-966). The
     /// last known leader counts only if eligible leader replicas are enabled (`has_elr`).
     pub fn has_no_eligible_leader(&self, has_elr: bool) -> bool {

@@ -13,6 +13,7 @@ use std::sync::atomic::AtomicBool;
 
 use broker::ids::LogId;
 use broker::trace::{MetadataEvent, Observation};
+use broker::zk::ZkModeEvent;
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::{
     FaultScope, HostId, HostKind, Plan, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger,
@@ -49,6 +50,8 @@ enum Needs {
     PartitionedTopic,
     Coordinator,
     ThreeControllers,
+    /// A replicated topic in ZooKeeper mode.
+    ZooKeeper,
 }
 
 const PRELUDES: &[Prelude] = {
@@ -84,6 +87,8 @@ const PRELUDES: &[Prelude] = {
         of("coordinator-load", 19, &[], Needs::Coordinator),
         of("poison-record", 5, &[Blocked], Needs::Coordinator),
         of("offsets-reset", 5, &[OffsetsReset], Needs::Coordinator),
+        of("resent-write", 25, &[ResentWrite], Needs::ZooKeeper),
+        of("partial-metadata", 18, &[PartialMetadata], Needs::ZooKeeper),
     ]
 };
 
@@ -140,6 +145,9 @@ impl Prelude {
             Needs::Topic => topics.collect(),
             Needs::ReplicatedTopic => topics.filter(replicated).collect(),
             Needs::EligibleLeaders => topics.filter(replicated).filter(|_| controllers > 0).collect(),
+            Needs::ZooKeeper => {
+                topics.find(replicated).filter(|_| plan.is_zookeeper_mode()).into_iter().collect()
+            }
             Needs::PartitionedTopic => topics.filter(|topic| topic.partitions >= 2).collect(),
             Needs::Coordinator => {
                 topics.find(replicated).filter(|_| !plan.members.is_empty()).into_iter().collect()
@@ -484,6 +492,27 @@ fn every_prelude_has_its_effect() {
     {
         assert!(has_explained(cause), "{cause} explained nothing");
     }
+}
+
+/// The first ends before the run does, and the second harms only a stream application, so neither explains
+/// anything.
+#[test]
+fn the_preludes_of_zookeeper_mode_have_their_effect() {
+    let cases = cases_of("zookeeper/ensemble-outage.toml", false);
+    let events_in = |prelude: &str| {
+        let case = cases.iter().find(|case| case.title.contains(prelude)).expect("the prelude applies");
+        let mut plan = case.plan(1);
+        plan.phases.retain(|phase| phase.kind == PhaseKind::Start);
+        let options = RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() };
+        let trace = simulate(&plan, &RunSetup::kafka(), options).trace.into_iter().flatten();
+        trace.filter_map(|event| match event.data {
+            EventData::Node(Observation::ZkMode(event)) => Some(event),
+            _ => None,
+        })
+    };
+    assert!(events_in("resent-write").any(|event| matches!(event, ZkModeEvent::WriteAbandoned { .. })));
+    let is_failover = |event| matches!(event, ZkModeEvent::ControlRequest { controller_epoch: 2.., .. });
+    assert!(events_in("partial-metadata").any(is_failover));
 }
 
 /// In a sequence, these effects could come from another prelude with the same cause.

@@ -10,10 +10,12 @@ mod proof;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::report::report;
 use kafkasim::run::suite::{self, SuiteOptions};
-use kafkasim::run::{Outcome, RunOptions, RunSetup};
+use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::seed::Seed;
 use proof::{PlannedRun, planned_runs, run_all, scenario};
 use reports::model::{CheckResult, Outcome as Word, Verdict};
 use scenarios::model::ExpectedVerdict;
@@ -91,6 +93,67 @@ fn every_museum_scenario_fails_its_check() {
 fn every_museum_scenario_fails_on_every_seed_and_its_control_passes() {
     defects_are_caught(CAMPAIGN);
     controls_pass(CAMPAIGN);
+}
+
+/// Why the ZooKeeper twin of a known-bug scenario does not fail its check on seed 1.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Twin {
+    /// The run is the same as without the defect: ZooKeeper mode lacks that code, or the schedule does not
+    /// reach it.
+    NoEffect,
+    /// The defect changes the run, but the schedule does not go on to the harm.
+    Harmless,
+    /// Another check fails before the schedule gets to the harm.
+    CaughtBy(&'static str),
+}
+
+const UNCAUGHT_TWINS: &[(Twin, &[&str])] = &[
+    // The defect is in the KRaft quorum or controller.
+    (Twin::NoEffect, &["K01", "K02", "K03", "K04", "K04b", "K05", "K06", "K07", "K12", "K13", "K15"]),
+    // The ZooKeeper controller does not read `min.insync.replicas`, and has no eligible leader replicas. It
+    // behaves like R08 and R10 by design, and a broker rejects LeaderAndIsr for a log with another topic id
+    // (R22).
+    (Twin::NoEffect, &["C12", "R08", "R10", "R12", "R12b", "R22"]),
+    // The schedule depends on KRaft's fencing, its metadata log or its leader epochs.
+    (Twin::NoEffect, &["H01", "R05", "R06", "R14", "R16", "R18", "R19", "R23"]),
+    // G02: the next LeaderAndIsr request loads the groups again. R15: the schedule needs eligible leader
+    // replicas. S02: the start that fails on the old session closes the logs cleanly. S03: the election comes
+    // too late.
+    (Twin::Harmless, &["G02", "R15", "S02", "S03"]),
+    (Twin::CaughtBy("high-watermark-on-quorum"), &["R11"]),
+];
+
+/// Checks that accept more in ZooKeeper mode must not hide a bug that they find with KRaft.
+#[test]
+#[ignore = "a campaign"]
+fn every_zookeeper_twin_fails_its_check_unless_it_is_listed() {
+    let mut wrong = Vec::new();
+    for file in known_bug_scenarios() {
+        let run = |more: &[(&str, &str)]| {
+            let set = [&[("cluster.coordination", "zookeeper")], more].concat();
+            let set = set.iter().map(|(path, value)| (path.to_string(), value.to_string())).collect();
+            let path = proof::root().join("scenarios").join(&file);
+            let parsed = LANGUAGE.load_with(&path, &Overrides { variant: None, set }).ok()?;
+            Some(simulate(&Plan::build(&parsed, Seed(1)).ok()?, &RunSetup::kafka(), RunOptions::default()))
+        };
+        // A scenario that uses what only KRaft has is refused.
+        let Some(outcome) = run(&[]) else { continue };
+        let is_violated = |check: &str| result_of(&outcome, check) == Some(CheckResult::Violated);
+        let is_own = |id: &&str| file.starts_with(&format!("museum/{id}-"));
+        let listed = UNCAUGHT_TWINS.iter().find(|(_, ids)| ids.iter().any(is_own)).map(|(twin, _)| *twin);
+        let seen = match listed {
+            _ if outcome.plan.expect.check.as_deref().is_some_and(is_violated) => None,
+            Some(Twin::CaughtBy(check)) if is_violated(check) => listed,
+            _ if run(&[("defects", "[]")])
+                .is_some_and(|control| control.fingerprint == outcome.fingerprint) =>
+            {
+                Some(Twin::NoEffect)
+            }
+            _ => Some(Twin::Harmless),
+        };
+        wrong.extend((seen != listed).then(|| format!("{file}: expected {listed:?}, got {seen:?}")));
+    }
+    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
 fn known_bug_scenarios() -> impl Iterator<Item = String> {

@@ -2,7 +2,7 @@
 //! errors.
 
 use crate::coordinator::CoordinatorLog;
-use crate::metadata::{MetadataImage, ResourceType};
+use crate::metadata::{MetadataImage, ResourceType, TopicImage};
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
 use crate::wire::ErrorCode;
@@ -28,6 +28,12 @@ pub fn partition_of(group: &str, partitions: i32) -> i32 {
     let hash =
         group.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
     hash.checked_abs().unwrap_or(0) % partitions.max(1)
+}
+
+/// Returns the partition of a coordinator's topic that stores this group or transactional id.
+pub fn partition_in(topic: &TopicImage, key: &str, image: &MetadataImage) -> i32 {
+    let configured = image.coordinator_partitions.get(&*topic.name).copied().unwrap_or(0);
+    partition_of(key, configured.max(topic.partitions.len() as i32))
 }
 
 /// Returns a dynamic group config: the value set on this group, or else the cluster-wide dynamic broker

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::classic::{ClassicGroup, GroupContext, GroupState, GroupTimer, Persist};
 use super::consumer::{ConsumerGroup, ConsumerRecord, events, membership_snapshot};
-use super::context::{CoordinatorContext, OFFSETS_TOPIC, client_error, partition_of};
+use super::context::{CoordinatorContext, OFFSETS_TOPIC, client_error, partition_in};
 use super::deletions::Deletions;
 use super::record::GroupRecord;
 use super::shard::GroupShard;
@@ -147,7 +147,7 @@ impl Groups {
     /// NOT_COORDINATOR if this broker is not the group's coordinator.
     pub fn coordinator_partition(&self, group: &str, image: &MetadataImage) -> Result<i32, ErrorCode> {
         let topic = image.topic_by_name(OFFSETS_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
-        let partition = partition_of(group, topic.partitions.len() as i32);
+        let partition = partition_in(topic, group, image);
         self.runtime.shard(partition).map(|_| partition)
     }
 

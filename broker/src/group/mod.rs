@@ -58,7 +58,7 @@ mod summary;
 mod tests;
 mod transactional_offsets;
 
-pub use context::{CoordinatorContext, OFFSETS_TOPIC, partition_of};
+pub use context::{CoordinatorContext, OFFSETS_TOPIC, partition_in, partition_of};
 pub use record::{CommittedOffset, GroupRecord, StoredGroup, StoredMember};
 pub use service::GroupCoordinator;
 pub use shard::{GroupOffsets, GroupShard};

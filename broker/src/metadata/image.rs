@@ -55,6 +55,9 @@ pub struct MetadataImage {
     pub migration: ZkMigrationState,
     /// The broker that a broker in ZooKeeper mode names as the controller, if it knows one.
     pub zookeeper_controller: Option<NodeId>,
+    /// In ZooKeeper mode, the configured number of partitions of each coordinator's topic. UpdateMetadata may
+    /// have named only some of them so far.
+    pub coordinator_partitions: VecMap<&'static str, i32>,
     /// Offset of the last applied record, -1 at first. In ZooKeeper mode it counts the changes.
     pub applied_offset: Offset,
     /// Epoch of the last applied batch, -1 at first.
@@ -73,6 +76,7 @@ impl Default for MetadataImage {
             next_producer_id: 0,
             migration: ZkMigrationState::None,
             zookeeper_controller: None,
+            coordinator_partitions: VecMap::new(),
             applied_offset: -1,
             applied_epoch: -1,
         }

@@ -59,6 +59,7 @@ impl MetadataImage {
             applied_offset: _,
             applied_epoch: _,
             zookeeper_controller: _,
+            coordinator_partitions: _,
         } = self;
         let mut records: Vec<MetadataRecord> = Vec::new();
         let feature =

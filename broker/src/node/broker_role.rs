@@ -13,17 +13,18 @@ use super::metadata_cache::MetadataResponseCache;
 use super::producer_ids::ProducerIdManager;
 use super::verification::Verifications;
 use crate::config::NodeConfig;
-use crate::group::GroupCoordinator;
+use crate::group::{GroupCoordinator, OFFSETS_TOPIC};
 use crate::ids::{BrokerEpoch, NodeId, Uuid};
 use crate::io::{ConnectionId, Disk};
 use crate::log::LogError;
 use crate::metadata::{MetadataImage, QuotaKey};
 use crate::quota::ClientQuotaManager;
+use crate::release::Release;
 use crate::replica::{ReplicaManager, Scope};
 use crate::rpc::{Caller, Outbox};
 use crate::time::{Duration, Instant, earliest};
 use crate::trace::{Load, Observation};
-use crate::transaction::TransactionCoordinator;
+use crate::transaction::{TRANSACTION_STATE_TOPIC, TransactionCoordinator};
 
 /// The broker role of a node.
 pub(super) struct BrokerRole {
@@ -49,6 +50,21 @@ pub(super) struct BrokerRole {
     pub shutdown_time: Duration,
 }
 
+/// Returns the metadata with which a broker starts.
+///
+/// Differs from Kafka: in ZooKeeper mode, Kafka reads the partition counts of the coordinators' topics from
+/// ZooKeeper, and uses the configured ones only if a topic does not exist yet.
+fn empty_image(config: &NodeConfig) -> MetadataImage {
+    let mut image = MetadataImage::default();
+    if config.release() == Release::ZooKeeper {
+        image.coordinator_partitions.extend([
+            (OFFSETS_TOPIC, config.broker.offsets_topic_partitions),
+            (TRANSACTION_STATE_TOPIC, config.broker.transaction_topic_partitions),
+        ]);
+    }
+    image
+}
+
 impl BrokerRole {
     /// Opens the broker's logs. Also returns its random number generator, for use by the control plane.
     pub fn boot(
@@ -63,7 +79,7 @@ impl BrokerRole {
         let mut id = [0; 16];
         rng.fill_bytes(&mut id);
         let broker = BrokerRole {
-            image: MetadataImage::default(),
+            image: empty_image(config),
             incarnation_id: Uuid::from_bytes(id),
             broker_epoch: -1,
             recovery: LogRecovery::needed(config, &replica),

@@ -1,6 +1,6 @@
 //! FindCoordinator: looks up the coordinator of a group or a transactional id.
 
-use crate::group::{OFFSETS_TOPIC, partition_of};
+use crate::group::{OFFSETS_TOPIC, partition_in};
 use crate::ids::NodeId;
 use crate::io::Listener;
 use crate::metadata::MetadataImage;
@@ -77,7 +77,7 @@ pub(super) fn coordinator_of(
     image: &MetadataImage,
 ) -> Option<(NodeId, String, i32)> {
     let topic = image.topic_by_name(topic)?;
-    let partition = topic.partitions.get(&partition_of(name, topic.partitions.len() as i32))?;
+    let partition = topic.partitions.get(&partition_in(topic, name, image))?;
     let broker = image.broker(partition.leader?).filter(|broker| !broker.fenced)?;
     let address = broker.address(Listener::Client)?;
     Some((broker.id, address.host.to_string(), i32::from(address.port)))

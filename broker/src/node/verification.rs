@@ -7,7 +7,7 @@
 use super::broker_role::BrokerRole;
 use super::find_coordinator::coordinator_of;
 use crate::collections::VecMap;
-use crate::group::{OFFSETS_TOPIC, partition_of};
+use crate::group::{OFFSETS_TOPIC, partition_in};
 use crate::io::{ConnectionId, Disk, Listener};
 use crate::metadata::MetadataImage;
 use crate::replica::{Verification, VerificationResults};
@@ -201,7 +201,7 @@ impl BrokerRole {
         });
         let topic = self.image.topic_by_name(OFFSETS_TOPIC).filter(|_| has_any);
         let verification = topic.and_then(|topic| {
-            let offsets_partition = partition_of(&request.group_id, topic.partitions.len() as i32);
+            let offsets_partition = partition_in(topic, &request.group_id, &self.image);
             self.replica.verification_of(
                 (topic.id, offsets_partition),
                 (request.producer_id.0, request.producer_epoch),

@@ -377,6 +377,9 @@ impl Partition {
         // In ZooKeeper mode a reassignment can leave a member behind that is not a replica (KAFKA-9672).
         let unassigned =
             leadership.isr.committed().iter().filter(|id| **id != rules.me && !self.replicas.contains(id));
+        if rules.defects.has(Defect::UnassignedMemberBlocksShrink) && unassigned.clone().next().is_some() {
+            return None;
+        }
         let out_of_sync: Vec<NodeId> = leadership
             .remotes
             .iter()

@@ -6,7 +6,7 @@ use super::metadata::{ProducerIdAndEpoch, TransactionMetadata};
 use super::service::{CoordinatorContext, PendingResponse, TransactionCoordinator};
 use super::state::TransactionState;
 use crate::collections::VecSet;
-use crate::group::{OFFSETS_TOPIC, partition_of};
+use crate::group::{OFFSETS_TOPIC, partition_in, partition_of};
 use crate::ids::TopicPartition;
 use crate::rpc::ReplyTo;
 use crate::wire::messages::add_partitions_to_txn_response::{
@@ -188,9 +188,10 @@ impl TransactionCoordinator {
             on_error: add_offsets_failed,
         };
         // The producer's next request, FindCoordinator for the group, creates a missing offsets topic.
-        let topic = context.image.topic_by_name(OFFSETS_TOPIC);
-        let count = topic.map_or(self.config.offsets_topic_partitions, |topic| topic.partitions.len() as i32);
-        let coordinator_partition = partition_of(&request.group_id, count);
+        let coordinator_partition = match context.image.topic_by_name(OFFSETS_TOPIC) {
+            Some(topic) => partition_in(topic, &request.group_id, context.image),
+            None => partition_of(&request.group_id, self.config.offsets_topic_partitions),
+        };
         let partitions = VecSet::from_iter([TopicPartition::new(OFFSETS_TOPIC, coordinator_partition)]);
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
         self.change(&request.transactional_id, client, context, |value, now_ms| {

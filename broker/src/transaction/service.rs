@@ -8,7 +8,7 @@ use super::record::{TransactionRecord, TransactionShard};
 use super::state::TransactionState;
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::coordinator::{CoordinatorLog, CoordinatorRuntime};
-use crate::group::partition_of;
+use crate::group::partition_in;
 use crate::ids::{LeaderEpoch, NodeId, Offset, ProducerId};
 use crate::metadata::MetadataImage;
 use crate::rpc::{CallResult, Outbox, ReplyTo};
@@ -150,7 +150,7 @@ impl TransactionCoordinator {
             return Err(ErrorCode::InvalidRequest);
         }
         let topic = image.topic_by_name(TRANSACTION_STATE_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
-        let coordinator_partition = partition_of(id, topic.partitions.len() as i32);
+        let coordinator_partition = partition_in(topic, id, image);
         self.runtime.shard(coordinator_partition).map(|_| coordinator_partition)
     }
 

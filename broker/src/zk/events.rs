@@ -30,6 +30,11 @@ pub enum ZkModeEvent {
     MetadataCached { partitions: Vec<(LogId, PartitionEpoch)> },
     /// The broker confirms to the controller that it has deleted its replicas of these partitions.
     ReplicasDeleted { partitions: Vec<TopicPartition> },
+    /// The controller has noticed that the registration with this broker epoch is gone.
+    BrokerLost { broker: NodeId, broker_epoch: BrokerEpoch },
+    /// The controller's write of a first state or of a leader's ISR has failed on the znode's version, and is
+    /// not repeated. The state would have had this partition epoch.
+    WriteAbandoned { partition: TopicPartition, partition_epoch: PartitionEpoch },
     /// A ZooKeeper server reports a committed write. Each such write of a transaction has its own event.
     Committed { zxid: Zxid, write: ZnodeWrite },
     /// An event of the migration driver on a KRaft controller.
@@ -121,6 +126,12 @@ impl fmt::Display for ZkModeEvent {
             Self::Migration(event) => event.fmt(f),
             Self::MetadataCached { partitions } => write!(f, "caches {} partition states", partitions.len()),
             Self::ReplicasDeleted { partitions } => write!(f, "confirms the deletion of {partitions:?}"),
+            Self::BrokerLost { broker, .. } => {
+                write!(f, "notices that the session of broker {broker} has ended")
+            }
+            Self::WriteAbandoned { partition, partition_epoch } => {
+                write!(f, "treats its write of version {partition_epoch} of {partition} as failed")
+            }
             Self::Committed { zxid, write } => write!(f, "commits {write} at zxid {zxid:#x}"),
             Self::ControlRequest { api, controller, controller_epoch, error, .. } => {
                 let verb = if error.is_some() { "rejects" } else { "applies" };

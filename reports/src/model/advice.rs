@@ -13,6 +13,9 @@ pub enum OutageCause {
     NoZookeeperQuorum,
     /// The producer writes to a former leader whose ZooKeeper session has expired, and which does not know it.
     ZombieLeader,
+    /// The ZooKeeper controller treated a write of the partition's state as failed, although it had been
+    /// applied.
+    ResentWrite,
     /// No replica that may become the leader is available.
     NoEligibleReplica,
     /// The ISR is smaller than `min.insync.replicas`, so the leader responds with `NOT_ENOUGH_REPLICAS`.
@@ -69,6 +72,7 @@ impl OutageCause {
             OutageCause::ZombieLeader => {
                 "the former leader kept its role after its ZooKeeper session had expired"
             }
+            OutageCause::ResentWrite => "the controller did not recognise its own write to ZooKeeper",
             OutageCause::NoEligibleReplica => "no replica eligible to lead",
             OutageCause::BelowMinIsr => "ISR below min.insync.replicas",
             OutageCause::ZookeeperWriteBehind => {

@@ -43,6 +43,8 @@ causes! {
     DiskDamaged = "disk-damaged", "A batch was damaged in a segment that recovery does not check.";
     QuerySemantics = "query-semantics", "By design, Kafka Streams results differ from a batch query's.";
     OffsetsReset = "offsets-reset", "An operator reset a group's offsets or deleted the group.";
+    ResentWrite = "resent-write", "The ZooKeeper controller treated a write as failed that it had sent twice, a defect of Kafka 3.9.";
+    PartialMetadata = "partial-metadata", "A broker in ZooKeeper mode listed only some partitions of a topic, a defect of Kafka 3.9.";
 }
 
 impl fmt::Display for CauseKind {

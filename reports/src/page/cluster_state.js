@@ -68,7 +68,7 @@ function partitionsTable(run) {
     };
   };
   const shown = own.slice(first, first + PARTITIONS);
-  const title = shown.length < own.length ? `Partitions, ${shown.length} of ${own.length}` : 'Partitions, as in the metadata log';
+  const title = shown.length < own.length ? `Partitions, ${shown.length} of ${own.length}` : 'Partitions, as committed';
   return table(title, ['partition', 'leader', 'epoch', 'ISR', 'ELR', 'replicas'], shown.map(row));
 }
 

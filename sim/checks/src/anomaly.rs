@@ -154,6 +154,9 @@ pub enum Subject {
     /// A consumer group.
     /// It is affected as a whole, so [`Scope::range`] does not apply.
     Group(Arc<str>),
+    /// Changes of the ISR and of the assignment of a log.
+    /// It is affected as a whole, so [`Scope::range`] does not apply.
+    Isr(usize),
     /// The metadata quorum.
     /// It is affected as a whole, so [`Scope::range`] does not apply.
     Quorum,

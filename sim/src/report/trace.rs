@@ -7,6 +7,7 @@ use broker::trace::{
     BatchSummary, Election, MemberSnapshot, MetadataEvent, Observation, PartitionSnapshot, QuorumRole,
 };
 use broker::zk::ZkModeEvent;
+use broker::zookeeper::ZooKeeperEvent;
 use reports::model::Step;
 
 use crate::checks::record_name;
@@ -302,6 +303,11 @@ fn node(data: &Observation) -> (TraceLevel, String) {
                 ),
             )
         }
+        Observation::ZooKeeper(
+            event @ (ZooKeeperEvent::LogSynced { .. }
+            | ZooKeeperEvent::Applied { .. }
+            | ZooKeeperEvent::SessionRenewed { .. }),
+        ) => (Debug, event.to_string()),
         Observation::ZooKeeper(event) => (Info, event.to_string()),
         Observation::ZkMode(event @ (ZkModeEvent::Committed { .. } | ZkModeEvent::MetadataCached { .. })) => {
             (Debug, event.to_string())

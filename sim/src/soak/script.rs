@@ -87,6 +87,8 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
     let adds_partitions = has(|operation| matches!(operation, Operation::AddPartitions { .. }));
     let sets_quota = has(|operation| matches!(operation, Operation::Quota { .. }));
     let is_accepted = |cause: &&CauseKind| match cause {
+        // No configuration avoids these defects of Kafka 3.9.
+        CauseKind::ResentWrite | CauseKind::PartialMetadata => base.is_zookeeper,
         _ if base.kind == Kind::Any => true,
         // Every producer has a delivery timeout (KIP-91), and a node that has been replaced learns of it
         // late.

@@ -43,11 +43,12 @@ impl Term {
                 errors.insert(id, error.unwrap_or_else(Some));
             }
         }
-        let Written { mut done, conflicts } = self.write_states(changes).await?;
-        if !self.host.defects.has(Defect::ResentIsrWriteRejected) {
-            done.extend(self.adopt_own_writes(&conflicts).await?);
+        let Written { done, conflicts } = self.write_states(changes).await?;
+        for id in conflicts {
+            let cached = self.context.leadership(&id).map_or(0, |it| it.partition_epoch);
+            self.abandon_write(id.clone(), cached.wrapping_add(1));
+            errors.insert(id, Some(ErrorCode::InvalidUpdateVersion));
         }
-        errors.extend(conflicts.into_iter().map(|id| (id, Some(ErrorCode::InvalidUpdateVersion))));
         errors.extend(done.into_iter().map(|id| (id, None)));
         let ids: Vec<TopicPartition> = errors.keys().cloned().collect();
         self.send_metadata(&self.context.broker_ids(), &ids);
@@ -86,13 +87,17 @@ impl Term {
         {
             return Ok(None);
         }
+        if self.host.defects.has(Defect::AlterPartitionSkipsPartitionEpoch) {
+            proposed.partition_epoch = current.partition_epoch;
+        }
         if proposed.partition_epoch != current.partition_epoch {
             return Err(ErrorCode::InvalidUpdateVersion);
         }
         if new.leader_recovery_state != 0 && (new.isr.len() > 1 || old.leader_recovery_state == 0) {
             return Err(ErrorCode::InvalidRequest);
         }
-        if !new.isr.iter().all(|member| self.context.is_live(*member)) {
+        let is_eligible = new.isr.iter().all(|member| self.context.is_live(*member));
+        if !is_eligible && !self.host.defects.has(Defect::FencedReplicaMayJoin) {
             return Err(ErrorCode::IneligibleReplica);
         }
         Ok(Some(proposed))

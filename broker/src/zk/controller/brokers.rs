@@ -17,6 +17,7 @@ use crate::wire::control::{
 };
 use crate::wire::messages::{AllocateProducerIdsRequest, AllocateProducerIdsResponse, ProducerId};
 use crate::wire::{ErrorCode, NO_ERROR};
+use crate::zk::ZkModeEvent;
 use crate::zk::znodes::{self, LogDirEvent, ProducerIdBlock};
 use crate::zookeeper::{KeeperError, Op, Request};
 
@@ -72,9 +73,15 @@ impl Term {
         if dead.is_empty() {
             return Ok(());
         }
-        self.context.brokers.retain(|id, _| !dead.contains(id));
+        for broker in dead.iter().copied() {
+            let Some(Broker { epoch, .. }) = self.context.brokers.remove(&broker) else { continue };
+            self.host.output(Output::Emit(ZkModeEvent::BrokerLost { broker, broker_epoch: epoch }));
+        }
         self.context.shutting_down.retain(|id| !dead.contains(id));
         self.context.in_offline_dirs.retain(|(_, broker)| !dead.contains(broker));
+        if self.host.defects.has(Defect::NoElectionOnFencing) {
+            return Ok(());
+        }
         let replicas = self.context.replicas(|_, broker| dead.contains(&broker));
         self.on_replicas_offline(replicas).await
     }

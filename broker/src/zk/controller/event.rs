@@ -9,7 +9,7 @@ use crate::io::Address;
 use crate::time::Duration;
 use crate::wire::control::{LeaderAndIsrResponse, StopReplicaRequest, StopReplicaResponse};
 use crate::wire::{Request, Response};
-use crate::zk::{Shared, Zk, znodes};
+use crate::zk::{Shared, Zk, ZkModeEvent, znodes};
 use crate::zookeeper::{KeeperError, WatchKind, WatchedEvent};
 
 /// An entry of the controller's queue.
@@ -76,6 +76,8 @@ pub(super) enum Output {
     Reply(Response),
     /// Check for leader imbalance after this time.
     ScheduleRebalance(Duration),
+    /// Add an event to the trace.
+    Emit(ZkModeEvent),
 }
 
 /// The reason why an event was not handled to its end.

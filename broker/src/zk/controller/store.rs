@@ -11,13 +11,13 @@ use serde::de::DeserializeOwned;
 
 use super::batch::Broker;
 use super::context::Leadership;
-use super::event::{Abort, Handled};
+use super::event::{Abort, Handled, Output};
 use super::term::Term;
 use crate::collections::VecMap;
 use crate::defects::Defect;
-use crate::ids::{NodeId, TopicPartition};
-use crate::zk::ZkResult;
+use crate::ids::{NodeId, PartitionEpoch, TopicPartition};
 use crate::zk::znodes::{self, BrokerInfo};
+use crate::zk::{ZkModeEvent, ZkResult};
 use crate::zookeeper::{
     ANY_VERSION, CreateMode, KeeperError, Op, OpResult, Request, Response, Stat, Version,
 };
@@ -136,22 +136,11 @@ impl Term {
         Ok(written)
     }
 
-    /// Caches the states of partitions whose write has failed, if this controller has written them last. That
-    /// write had been applied, and was sent again because its response was lost. Returns those partitions.
-    ///
-    /// Differs from Kafka: Kafka treats such a write as failed. A new partition then has no leader until the
-    /// next controller is elected, and an ISR change stays pending until the next leader epoch.
-    pub(super) async fn adopt_own_writes(&mut self, ids: &[TopicPartition]) -> Handled<Vec<TopicPartition>> {
-        let mut adopted = Vec::new();
-        for (id, leadership) in self.read_states(ids).await? {
-            let expected = self.context.leadership(&id).map_or(0, |it| it.partition_epoch.wrapping_add(1));
-            if (leadership.state.controller_epoch, leadership.partition_epoch) == (self.fence.epoch, expected)
-            {
-                self.context.update(&id, |it| it.leadership = Some(leadership));
-                adopted.push(id);
-            }
-        }
-        Ok(adopted)
+    /// Reports that a state was not written on this partition epoch, and is not written again. As in Kafka,
+    /// that includes a write that had been applied, and was sent again because its response was lost
+    /// (`findings/zookeeper-write-retry-is-not-recognised.sh`).
+    pub(super) fn abandon_write(&self, partition: TopicPartition, partition_epoch: PartitionEpoch) {
+        self.host.output(Output::Emit(ZkModeEvent::WriteAbandoned { partition, partition_epoch }));
     }
 
     /// Creates state znodes and their ancestors, and returns the partitions for which that has succeeded.
@@ -167,16 +156,15 @@ impl Term {
             states.iter().map(|(id, it)| create(znodes::partition_state(id), znodes::encode(&it.state)));
         let ops = ops.collect();
         let results = self.write_all(ops).await?;
-        let (mut created, mut failed) = (Vec::new(), Vec::new());
+        let mut created = Vec::new();
         for ((id, leadership), result) in states.into_iter().zip(results) {
             if result.is_ok() {
                 self.context.update(&id, |it| it.leadership = Some(leadership));
                 created.push(id);
             } else {
-                failed.push(id);
+                self.abandon_write(id, 0);
             }
         }
-        created.extend(self.adopt_own_writes(&failed).await?);
         Ok(created)
     }
 

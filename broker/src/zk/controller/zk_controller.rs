@@ -245,6 +245,7 @@ impl ZkController {
                 }
             }
             Output::ScheduleRebalance(delay) => self.rebalance_at = Some(now + delay),
+            Output::Emit(event) => out.emit(Observation::ZkMode(event)),
         }
     }
 

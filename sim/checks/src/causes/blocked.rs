@@ -13,7 +13,7 @@ use engine::trace::Blocked;
 use super::cause::{BlockReason, Carryover, Cause};
 use super::quotas::{CONSUMER_RATE, PRODUCER_RATE};
 use super::taint::Consequence;
-use super::{Causes, Taint, bootstrap, permanent};
+use super::{Causes, Taint, bootstrap, permanent, zk_defects};
 use crate::anomaly::{Reader, Scope, Subject};
 use crate::model::{LogModel, Model};
 use crate::{GroupSpec, ProducerSpec};
@@ -82,6 +82,7 @@ impl Causes {
     pub(super) fn blocks(&self, model: &Model) -> Vec<Blocking> {
         let config = model.config();
         let mut all = permanent::partition_blocks(model);
+        all.extend(zk_defects::blocks(model));
         if !model.has_had_controller() {
             all.extend(blocked_by_setting(&config.quorum_blocking_setting, Subject::Quorum));
         }
@@ -295,13 +296,17 @@ pub(super) fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Mo
     let mut blocked = Blocked::default();
     let partition = |log: &usize| model.log(*log).id.partition.clone();
     for block in blocks {
-        let is_host_loss = matches!(block.taint.cause, Cause::Blocked(BlockReason::OutOfService(_)));
+        let is_outage = matches!(
+            block.taint.cause,
+            Cause::Blocked(BlockReason::OutOfService(_)) | Cause::ResentWrite { .. }
+        );
         match &block.taint.scope.subject {
-            Subject::Quorum => blocked.is_quorum_lost |= is_host_loss,
-            Subject::Log(log) if is_host_loss => {
+            Subject::Quorum => blocked.is_quorum_lost |= is_outage,
+            Subject::Log(log) if is_outage => {
                 blocked.unwritable.insert(partition(log));
                 blocked.unreadable.extend((block.taint.scope.range.start < 0).then(|| partition(log)));
             }
+            Subject::Isr(log) => _ = blocked.stuck.insert(partition(log)),
             Subject::Client(host) => _ = blocked.clients.insert(*host),
             Subject::Group(group) => {
                 blocked.groups.insert(group.to_string());

@@ -7,6 +7,7 @@
 //! | as many overlapping lossy crashes as `min.insync.replicas`, or as there are replicas | loss of what they had not synced |
 //! | as many overlapping crashes, some of them harmless, with eligible leader replicas | loss of what the last known leader had not synced |
 //! | in ZooKeeper mode, a lossy crash that the controller does not notice, or that an ISR expansion overtakes | loss of what the replica had not synced |
+//! | in ZooKeeper mode, the last steps of a reassignment | loss of what a removed replica lacks |
 //! | a replaced disk | as a power loss with nothing synced; for a voter, loss of committed metadata (P18) |
 //! | a damaged batch, or a power loss while syncs did nothing | as a replaced disk, from the damage on |
 //! | a larger `min.insync.replicas` that had not reached the leader | loss of what it committed under the old value |
@@ -81,7 +82,11 @@ pub(super) fn replica_allowance(
             responsible: vec![log.committed_under_old_min_isr.clone()?],
         })
     };
-    crash_allowance(log, host, from, model).or_else(raised)
+    let released = || {
+        let since = log.committed_without.get(&host)?.clone();
+        Some(LossAllowance { reason: LossReason::Released, responsible: vec![since] })
+    };
+    crash_allowance(log, host, from, model).or_else(raised).or_else(released)
 }
 
 /// The replicas that do not count as copies of one record.

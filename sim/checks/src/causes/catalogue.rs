@@ -29,7 +29,8 @@ pub const CAUSES: &[CauseRow] = &[
             election was enabled or requested, too many replicas lost data, or `min.insync.replicas` was \
             raised and the leader had not yet applied the change. In ZooKeeper mode also: a replica that \
             lost data is in the ISR after its restart, because the controller changed meanwhile or the \
-            leader had proposed it before.",
+            leader had proposed it before; or the leader has committed records without an ISR member that \
+            a reassignment is about to remove.",
         scope: "The lost offsets of the partition, up to the leader epoch of the lost records. Also the \
             state stored at those offsets: offset commits, group membership, transaction markers and \
             transaction state.",
@@ -344,6 +345,30 @@ pub const CAUSES: &[CauseRow] = &[
             another reset.",
         explains: "Unread records, duplicated output; after a deletion, missing commits",
         source: "KIP-122, KIP-229",
+    },
+    CauseRow {
+        kind: ResentWrite,
+        recorded_when: "The ZooKeeper controller loses its connection, and then treats its write of a \
+            partition's first state or of a leader's ISR as failed, although ZooKeeper has that version.",
+        scope: "The ISR and the reassignment of that partition. If no broker leads it, or the ISR that its \
+            leader keeps cannot commit, also its uncommitted offsets, and the groups and transactions that \
+            depend on it.",
+        closes: "With the next write of that state, or when the leader gets it. For a first state also \
+            when a new controller takes over.",
+        explains: "An ISR that cannot change, permanent unavailability, unresolved sends, unread records",
+        source: "`findings/zookeeper-write-retry-is-not-recognised.sh`",
+    },
+    CauseRow {
+        kind: PartialMetadata,
+        recorded_when: "A broker in ZooKeeper mode lacks partitions of a topic after one of the first \
+            requests of a new controller, or because of a `resent-write`.",
+        scope: "The keys of records that are sent to that topic once the broker lists some of its \
+            partitions; the groups and stream applications that use the topic.",
+        closes: "For groups, one `metadata.max.age.ms` after every broker has all partitions. Otherwise \
+            never.",
+        explains: "Records of one key in several partitions, unassigned partitions, the exit of a stream \
+            application for missing topics or wrong partition counts",
+        source: "`KafkaController.onControllerFailover`, `ZkMetadataCache`",
     },
 ];
 

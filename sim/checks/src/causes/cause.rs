@@ -55,6 +55,11 @@ pub enum Cause {
     QuerySemantics(QueryRule),
     /// An operator changed the committed offsets of this group.
     OffsetsReset(Arc<str>, OffsetChange),
+    /// The ZooKeeper controller treats its applied write of a partition's first state, or of an ISR, as
+    /// failed.
+    ResentWrite { is_first_state: bool },
+    /// A broker in ZooKeeper mode has listed too few partitions of this topic.
+    PartialMetadata(Arc<str>),
 }
 
 /// How an operator changed a group's committed offsets.
@@ -77,6 +82,8 @@ pub enum LossReason {
     RequestedElection { log: usize, copies: usize },
     /// The leader committed records under an old `min.insync.replicas` that had since been raised.
     MinIsrRaised,
+    /// In ZooKeeper mode, the leader no longer waited for an ISR member that a reassignment was removing.
+    Released,
     /// The last member of the ISR lost records, without eligible leader replicas.
     LastInSync { has_lost_disk: bool, remedy: LossRemedy },
     /// In ZooKeeper mode, a replica that had lost records was in the ISR after its restart.
@@ -416,7 +423,7 @@ impl Cause {
 
     /// Returns the root cause, if this is a permanent outage or a send that failed in an outage.
     pub fn outage(&self) -> Option<OutageCause> {
-        use crate::model::PermanentOutage::{BelowMinIsr, NoQuorum, Offline};
+        use crate::model::PermanentOutage::{BelowMinIsr, NoQuorum, Offline, ResentWrite};
         match self {
             Cause::SendFailed(failure) => match failure.limit.delay()? {
                 Delay::Outage(root) => Some(root.kind()),
@@ -426,6 +433,7 @@ impl Cause {
                 NoQuorum(quorum) => super::outages::no_quorum(*quorum),
                 Offline => OutageCause::NoEligibleReplica,
                 BelowMinIsr(_) => OutageCause::BelowMinIsr,
+                ResentWrite => OutageCause::ResentWrite,
             }),
             _ => None,
         }
@@ -449,6 +457,8 @@ impl Cause {
             Cause::Blocked(_) => CauseKind::Blocked,
             Cause::MetadataLost { .. } | Cause::MigrationBrokeDown(_) => CauseKind::MetadataLost,
             Cause::OffsetsReset(..) => CauseKind::OffsetsReset,
+            Cause::ResentWrite { .. } => CauseKind::ResentWrite,
+            Cause::PartialMetadata(_) => CauseKind::PartialMetadata,
             Cause::DiskDamaged => CauseKind::DiskDamaged,
             Cause::QuerySemantics(_) => CauseKind::QuerySemantics,
         }

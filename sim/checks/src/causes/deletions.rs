@@ -250,7 +250,13 @@ pub(super) fn has_deleted_sequence(partition: &TopicPartition, producer: Produce
 }
 
 /// Records that the keys of records which are sent from now on may move to other partitions.
-fn repartition(topic: &str, cause: &Cause, request: &ContributingEvent, model: &Model, taints: &mut Taints) {
+pub(super) fn repartition(
+    topic: &str,
+    cause: &Cause,
+    request: &ContributingEvent,
+    model: &Model,
+    taints: &mut Taints,
+) {
     for producer in model.config().producers.iter().filter(|producer| producer.topic == topic) {
         let all = records_of(producer);
         let next = model.client(producer.host).newest.map_or(all.start, |newest| newest.0 as i64 + 1);

@@ -394,8 +394,12 @@ impl Incarnation {
                 limit: exceeded_size_limit(&producer.limits, producer.limits.max_record_bytes)?,
             })
         } else if let Some(name) = name.filter(|name| config.streams.contains_key(*name)) {
-            follows_topic_change(error, name, model, taints).then_some(())?;
-            Cause::Blocked(BlockReason::Exited(reason.to_string()))
+            match follows_topic_change(error, name, model, taints) {
+                true => Cause::Blocked(BlockReason::Exited(reason.to_string())),
+                false => {
+                    super::zk_defects::partial_topology(name, model).filter(|_| !is_error_code(error))?
+                }
+            }
         } else if is_fenced
             && self.has_timed_out
             && name.is_none_or(|name| config.groups[name].exits_when_fenced)
@@ -459,10 +463,14 @@ fn follows_topic_change(error: &str, application: &str, model: &Model, taints: &
             config.groups[application].feature == Some(STREAMS_VERSION)
                 && (is_deleted || grown.next().is_some())
         }
-        _ if error_codes().any(|code| error_name(code) == error) => false,
+        _ if is_error_code(error) => false,
         // The assignor has no error code for topics that are missing or have the wrong partition counts.
         _ => is_deleted || grown.any(|topic| !tolerates_growth(topology, topic, model)),
     }
+}
+
+fn is_error_code(error: &str) -> bool {
+    error_codes().any(|code| error_name(code) == error)
 }
 
 /// Returns whether a topology can run if only this topic has grown. An assignor can see that state even if the

@@ -151,6 +151,7 @@ impl Forks {
             self.leader_changes.get(&index).is_some_and(|all| all.iter().any(|one| one.is_pending));
         if !is_pending
             && log.committed_under_old_min_isr.is_none()
+            && log.committed_without.is_empty()
             && log.replicas.values().all(|one| one.lost.is_none())
         {
             return;

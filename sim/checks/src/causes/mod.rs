@@ -38,6 +38,7 @@
 //! | `permanent.rs` | what cannot recover because hosts stay out of service |
 //! | `migration.rs` | the breakdowns of a migration to KRaft |
 //! | `bootstrap.rs` | clients that reach no broker of their `bootstrap.servers` |
+//! | `zk_defects.rs` | resent writes of the ZooKeeper controller, and metadata that lacks partitions |
 //! | `blocked.rs` | clients that cannot make progress |
 
 mod aborts;
@@ -81,6 +82,7 @@ mod text;
 mod throttles;
 mod weak_acks;
 mod workers;
+mod zk_defects;
 
 use broker::trace::{AppendRole, Observation};
 use engine::history::HistoryEvent;
@@ -131,6 +133,7 @@ pub struct Causes {
     offset_resets: offset_resets::OffsetResets,
     streams: streams::Streams,
     stream_timeouts: stream_timeouts::StreamTimeouts,
+    partial_topics: zk_defects::PartialTopics,
     /// Whether the quorum has lost committed metadata, because the disks of voters were replaced, or a
     /// migration has broken down.
     is_metadata_lost: bool,
@@ -207,6 +210,7 @@ impl Causes {
         self.aborts.observe(observed, failure.as_ref(), &self.shared_ids, taints);
         if matches!(event.data, EventData::Node(_)) {
             self.exits.observe_node(observed);
+            self.partial_topics.observe(observed, taints);
         } else {
             self.poison.observe(observed, taints);
             self.workers.observe(observed, taints);

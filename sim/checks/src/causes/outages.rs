@@ -7,6 +7,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::NodeId;
 use broker::time::{Duration, Instant};
 use broker::trace::{Observation, PartitionSnapshot};
+use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 use engine::history::HistoryEvent;
 use engine::plan::{HostId, MetadataQuorum};
@@ -53,6 +54,8 @@ pub enum RootCause {
     FormerLeader(Duration),
     /// The producer writes to a former leader that has lost its ZooKeeper session and does not know it.
     ZombieLeader,
+    /// The ZooKeeper controller has not recognised its own write of the partition's state.
+    ResentWrite,
     /// The producer uses a connection that the network has dropped after this idle time.
     IdleConnection(Duration),
     /// The partition has changed in the KRaft quorum, and the brokers in ZooKeeper mode have not been told.
@@ -89,6 +92,7 @@ impl RootCause {
             RootCause::WriteBehind(_) => OutageCause::ZookeeperWriteBehind,
             RootCause::ElectionBlocked(ElectionBlock::HighQuorumEpoch) => OutageCause::HighQuorumEpoch,
             RootCause::ElectionBlocked(ElectionBlock::FencedBeforeCopy) => OutageCause::FencedBeforeCopy,
+            RootCause::ResentWrite => OutageCause::ResentWrite,
             RootCause::NoEligibleReplica => OutageCause::NoEligibleReplica,
             RootCause::BelowMinIsr { .. } => OutageCause::BelowMinIsr,
             RootCause::DiskFull => OutageCause::DiskFull,
@@ -217,10 +221,14 @@ impl Outages {
                 self.throttles.insert((index, *follower), *rate);
                 self.update(index, model);
             }
+            (EventData::Node(Observation::IsrCommitted { .. }), _) if model.cluster().is_zookeeper_mode() => {
+                return step.log.into_iter().for_each(|log| self.update(log, model));
+            }
             _ if step.started_serving.is_some() => self.update_all(model),
             (
                 EventData::Node(
                     Observation::ControllerActive { .. }
+                    | Observation::ZkMode(ZkModeEvent::WriteAbandoned { .. })
                     | Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { .. }),
                 ),
                 _,
@@ -274,6 +282,12 @@ impl Outages {
             }
         }
         times
+    }
+
+    /// Returns the longest time for which this cause has kept a log from accepting writes without a break.
+    pub fn longest_period(&self, log: usize, root: RootCause) -> Option<Duration> {
+        let periods = self.history.get(&log)?.windows(2).filter(|pair| pair[0].1 == Some(root));
+        periods.map(|pair| pair[1].0 - pair[0].0).max()
     }
 
     /// Returns the times at which the leader of a log changed.
@@ -516,8 +530,11 @@ impl Outages {
         {
             return Some(RootCause::WriteBehind(reason));
         }
-        let state = log.partition.as_ref().filter(|state| !self.is_known_writable(state))?;
         let works = |node: &NodeId| is_working(log, *node, model);
+        if log.is_stopped_by_resent_write(|node| !works(node)) {
+            return Some(RootCause::ResentWrite);
+        }
+        let state = log.partition.as_ref().filter(|state| !self.is_known_writable(state))?;
         // A restarted broker cannot register until its previous session has expired.
         let serves = |node: &NodeId| works(node) && !model.cluster().has_stale_registration(*node);
         let is_full = |node: &NodeId| {

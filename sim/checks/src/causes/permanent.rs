@@ -5,9 +5,9 @@ use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::plan::HostId;
 
-use super::Taint;
 use super::blocked::Blocking;
 use super::cause::{BlockReason, Cause, HostLoss};
+use super::{Taint, zk_defects};
 use crate::anomaly::{Reader, Scope, Subject};
 use crate::model::{LogModel, Model, PermanentOutage};
 
@@ -38,8 +38,12 @@ fn partition(index: usize, log: &LogModel, model: &Model) -> Option<Taint> {
     let (committed, leader) = (log.committed.end(), model.leader_of(log).and_then(|host| log.replica(host)));
     let is_readable = leader
         .is_some_and(|one| one.high_watermark >= committed.max(log.epoch_start.unwrap_or(0)))
-        && !model.has_no_broker_left();
+        && !model.has_no_broker_left()
+        && !log.is_unannounced();
     let scope = Subject::Log(index).over(if is_readable { committed } else { Offset::MIN }..Offset::MAX);
+    if outage == PermanentOutage::ResentWrite {
+        return zk_defects::resent_write(log, scope);
+    }
     let is_replica = |host| model.node_of(host).is_some_and(|node| state.replicas.contains(&node));
     taint(HostLoss::Outage(outage), scope, is_replica, model)
 }
@@ -47,10 +51,8 @@ fn partition(index: usize, log: &LogModel, model: &Model) -> Option<Taint> {
 /// Returns the partitions that cannot recover, and the producers and stream applications that need them.
 pub(super) fn partition_blocks(model: &Model) -> Vec<Blocking> {
     let (config, mut all) = (model.config(), Vec::new());
-    if model.out_of_service().next().is_none() {
-        return all;
-    }
-    for (index, log) in model.logs() {
+    let has_lost_hosts = model.out_of_service().next().is_some();
+    for (index, log) in model.logs().filter(|(_, log)| has_lost_hosts || log.resent_write.is_some()) {
         let Some(block) = partition(index, log, model).map(Blocking::permanent) else { continue };
         let topic = &*log.id.partition.topic;
         for producer in &config.producers {

@@ -26,7 +26,9 @@ impl Cause {
             (Cause::SendFailed(a), Cause::SendFailed(b)) => similar_failures(a, b),
             (Cause::StateExpired(a), Cause::StateExpired(b)) => same_variant(a, b),
             (Cause::Blocked(a), Cause::Blocked(b)) => similar_blocks(a, b),
-            (Cause::Repartitioned(_) | Cause::MetadataLost { .. }, _) => same_variant(self, other),
+            (Cause::Repartitioned(_) | Cause::PartialMetadata(_) | Cause::MetadataLost { .. }, _) => {
+                same_variant(self, other)
+            }
             _ => self == other,
         }
     }

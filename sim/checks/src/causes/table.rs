@@ -106,11 +106,11 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
         Cause::ClientSetting(setting) => of_setting(setting),
         Cause::SendFailed(_) => &[&[(Failed, FAILED), (Rejected, None), (Exited, None)], NO_PROGRESS],
         Cause::StateExpired(expiry) => of_expiry(*expiry),
-        Cause::Repartitioned(_) => {
+        Cause::Repartitioned(_) | Cause::PartialMetadata(_) => {
             &[&[(Reordered, REORDERED), (Conflict, None), (Exited, None)], NO_PROGRESS]
         }
         Cause::NoEligibleLeader { .. } => &[&[(Lost, LOST), (OutputNotDelivered, None)], NO_PROGRESS],
-        Cause::Blocked(BlockReason::OutOfService(_)) => &[
+        Cause::Blocked(BlockReason::OutOfService(_)) | Cause::ResentWrite { .. } => &[
             &[(Unavailable, Some(Harm::Unavailable)), (Unresolved, FAILED), (OutputNotDelivered, None)],
             NO_PROGRESS,
         ],

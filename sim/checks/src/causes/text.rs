@@ -102,6 +102,11 @@ impl Cause {
             Cause::DiskDamaged => plain(
                 "Kafka would serve this corrupt batch, because it does not validate closed segments; the simulator truncates it",
             ),
+            Cause::ResentWrite { is_first_state } => resent_write(*is_first_state),
+            Cause::PartialMetadata(topic) => plain(format!(
+                "a broker listed too few partitions of {topic}, which the controller had not sent it yet \
+                 (a defect of Kafka 3.9)"
+            )),
             Cause::QuerySemantics(rule) => query(rule),
             Cause::OffsetsReset(group, change) => plain(match change {
                 OffsetChange::Reset(to) => format!("an operator reset the offsets of group {group} {to}"),
@@ -116,6 +121,18 @@ impl Cause {
     }
 }
 
+fn resent_write(is_first_state: bool) -> CauseDescription {
+    let (effect, remedy) = match is_first_state {
+        true => ("no broker leads the new partition", "electing a new controller, by deleting /controller"),
+        false => {
+            ("the leader cannot change the ISR", "moving the leadership, which starts a new leader epoch")
+        }
+    };
+    let reason = "the controller did not recognise a write that it had sent to ZooKeeper twice (a defect \
+        of Kafka 3.9)";
+    text(format!("{effect}, because {reason}"), remedy)
+}
+
 fn number(acks: Acks) -> &'static str {
     match acks {
         Acks::None => "0",
@@ -128,6 +145,10 @@ fn loss(reason: LossReason) -> CauseDescription {
     match reason {
         LossReason::RequestedElection { .. } => plain("an unclean leader election requested by an operator"),
         LossReason::UncleanElection => plain("unclean.leader.election.enable=true"),
+        LossReason::Released => plain(
+            "a replica that a reassignment was removing was still in the ISR, although the leader no \
+             longer waited for it (a defect of Kafka 3.9)",
+        ),
         LossReason::MinIsrRaised => text(
             "min.insync.replicas was raised, but the leader had not yet applied the change",
             "raising min.insync.replicas while all replicas are in sync",
@@ -459,7 +480,7 @@ fn blocked(block: &BlockReason) -> CauseDescription {
 }
 
 fn host_loss(loss: &HostLoss) -> CauseDescription {
-    use crate::model::PermanentOutage::{BelowMinIsr, NoQuorum, Offline};
+    use crate::model::PermanentOutage::{BelowMinIsr, NoQuorum, Offline, ResentWrite};
     const REASSIGN: &str = "reassigning the replicas before the brokers stop";
     match loss {
         HostLoss::Failed(failure) if failure.is_probe_kill() => {
@@ -467,6 +488,7 @@ fn host_loss(loss: &HostLoss) -> CauseDescription {
         }
         HostLoss::Failed(failure) => plain(failure.to_string()),
         HostLoss::Removed(name) => plain(format!("{name} never returns")),
+        HostLoss::Outage(ResentWrite) => resent_write(false),
         HostLoss::Outage(Offline) => {
             text("offline, because every replica that may become leader stays down", REASSIGN)
         }

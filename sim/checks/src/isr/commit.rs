@@ -9,7 +9,6 @@ use broker::trace::{LeaderView, Observation, PartitionSnapshot};
 use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent};
 
-use crate::model::LogModel;
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 /// What the leader of a partition has reported about its ISR.
@@ -190,12 +189,13 @@ pub struct HighWatermarkOnQuorum {
 
 /// Returns the lowest effective `min.insync.replicas` that the plan and the operator's changes allow a leader
 /// to use.
-fn planned_min_isr(log: &LogModel, model: &Model) -> i32 {
+fn planned_min_isr(index: usize, model: &Model) -> i32 {
+    let log = model.log(index);
     let configs =
         model.topic_configs(&log.id.partition.topic).iter().filter(|_| !model.config().has_external_clients);
     let lowest = configs.map(|config| config.min_insync_replicas).min().unwrap_or(0);
     let staying =
-        log.partition.as_ref().map(|state| state.replicas.len() - model.released_replicas(log).len());
+        log.partition.as_ref().map(|state| state.replicas.len() - model.released_replicas(index).len());
     lowest.min(i32::try_from(log.fewest_replicas.min(staying.unwrap_or(usize::MAX))).unwrap_or(0))
 }
 
@@ -220,7 +220,7 @@ impl Check for HighWatermarkOnQuorum {
         let hash = leader.chain.hash_at(boundary);
         let committed = log.partition.iter().flat_map(|partition| partition.isr.iter().copied());
         let others = committed.filter(|member| !view.maximal_isr.contains(member));
-        let released = model.released_replicas(log);
+        let released = model.released_replicas(index);
         let members =
             view.maximal_isr.iter().copied().chain(others).filter(|member| !released.contains(member));
         let lacks = |member: &NodeId| {
@@ -234,7 +234,7 @@ impl Check for HighWatermarkOnQuorum {
         findings.examined += members.clone().count() as u64;
         let mut missing: Vec<i32> = members.filter(lacks).map(|member| member.0).collect();
         missing.sort_unstable();
-        let min_isr = view.min_isr.max(planned_min_isr(log, model));
+        let min_isr = view.min_isr.max(planned_min_isr(index, model));
         let summary = if !missing.is_empty() {
             format!(
                 "the high watermark of {} advanced to {to}, but ISR members {missing:?} have not reached that offset",

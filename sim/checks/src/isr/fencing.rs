@@ -4,7 +4,7 @@ use broker::collections::VecSet;
 use broker::ids::NodeId;
 use broker::time::Duration;
 use broker::trace::{MetadataEvent, Observation};
-use engine::plan::MetadataQuorum;
+use engine::plan::{HostId, MetadataQuorum};
 use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
@@ -20,6 +20,9 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 pub struct FencingLegal {
     /// The brokers that are unfenced and have not begun to shut down.
     active: VecSet<NodeId>,
+    /// In ZooKeeper mode, the processes that are shutting down. One whose session expires meanwhile registers
+    /// again.
+    stopping: VecSet<HostId>,
 }
 
 /// After a disturbance, the time for a broker to find the controller again.
@@ -55,20 +58,28 @@ fn check_session_expired(model: &Model) -> Option<String> {
 
 impl Check for FencingLegal {
     fn interest(&self) -> Interest {
-        Interest::METADATA.and(Interest::OTHER_NODE).and(Interest::FAULT)
+        Interest::METADATA.and(Interest::OTHER_NODE).and(Interest::FAULT).and(Interest::STARTED)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         match &event.data {
             EventData::Node(Observation::BrokerState { state: broker::node::SHUTTING_DOWN }) => {
                 self.active.retain(|node| model.host_of(*node) != event.host);
+                self.stopping.extend(event.host.filter(|_| model.cluster().is_zookeeper_mode()));
+            }
+            EventData::World(WorldEvent::Started { .. }) => {
+                self.stopping.retain(|host| Some(*host) != event.host)
             }
             EventData::World(WorldEvent::FaultFired { kind, targets, .. }) if kind == "expire_session" => {
                 self.active.retain(|node| model.host_of(*node).is_none_or(|host| !targets.contains(&host)));
             }
             EventData::Node(Observation::MetadataCommitted { record, .. }) if step.is_new_metadata => {
                 match record {
-                    MetadataEvent::BrokerUnfenced { broker } => _ = self.active.insert(*broker),
+                    MetadataEvent::BrokerUnfenced { broker }
+                        if model.host_of(*broker).is_none_or(|host| !self.stopping.contains(&host)) =>
+                    {
+                        self.active.insert(*broker);
+                    }
                     MetadataEvent::BrokerRegistered { broker, .. }
                     | MetadataEvent::BrokerShuttingDown { broker } => _ = self.active.remove(broker),
                     MetadataEvent::BrokerFenced { broker }

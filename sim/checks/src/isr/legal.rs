@@ -15,7 +15,8 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 /// - The ISR is a subset of the replicas and contains the leader. It has no fenced member, except that
 ///   without eligible leader replicas the last member stays.
 /// - In ZooKeeper mode a member may stay after it has left the replicas, and a broker counts as fenced once the
-///   controller [must know](Model::may_seem_live) that its session has ended.
+///   controller [must know](Model::may_seem_live) that its session has ended. It may not join or be elected
+///   once the controller [does know](Model::is_known_dead).
 /// - The ISR is empty only if the metadata records a replica that may lead (KIP-966), or that was cleared
 ///   when `min.insync.replicas` changed (ELR-5) or the feature was disabled.
 /// - Eligible leader replicas are replicas outside the ISR, and there are none while the ISR is large enough.
@@ -71,14 +72,18 @@ fn check_isr(
     let is_lagging = model.cluster().is_zookeeper_mode();
     let stays = |member: &NodeId| is_lagging && before.is_some_and(|before| before.isr.contains(member));
     let non_replica = current.isr.iter().find(|member| !current.replicas.contains(member) && !stays(member));
-    let is_fenced = |member: &&NodeId| {
+    let is_fenced = |member: NodeId, is_unchanged: bool| {
         let was_copied =
-            model.is_fenced_before_copy(**member) && before.is_some_and(|it| it.isr.contains(member));
-        model.cluster().is_fenced(**member) != Some(false)
-            && !was_copied
-            && !(is_lagging && model.may_seem_live(**member))
+            model.is_fenced_before_copy(member) && before.is_some_and(|it| it.isr.contains(&member));
+        let may_seem_live =
+            is_lagging && model.may_seem_live(member) && (is_unchanged || !model.is_known_dead(member));
+        model.cluster().is_fenced(member) != Some(false) && !was_copied && !may_seem_live
     };
-    let fenced = current.isr.iter().find(is_fenced).filter(|_| current.isr.len() > 1);
+    let fenced = current
+        .isr
+        .iter()
+        .find(|member| is_fenced(**member, stays(member)))
+        .filter(|_| current.isr.len() > 1);
 
     if let Some(non_replica) = non_replica {
         return Some(format!("broker {non_replica} is in the ISR but is not a replica"));
@@ -90,7 +95,7 @@ fn check_isr(
         return Some("a broker is in the ISR twice".to_owned());
     }
     let leader = current.leader?;
-    if is_fenced(&&leader) {
+    if is_fenced(leader, before.is_some_and(|before| before.leader == Some(leader))) {
         return Some(format!("leader {leader} is fenced"));
     }
     (!current.isr.contains(&leader)).then(|| format!("leader {leader} is not in the ISR"))

@@ -60,7 +60,9 @@ fn targets_only_clients(targets: &[HostId], model: &Model) -> bool {
 }
 
 fn needs_leader(log: &LogModel, model: &Model) -> bool {
+    // The controller elects no leader for a partition whose state it believes not to exist.
     model.leader_of(log).is_none_or(|leader| model.cluster().state(leader) == HostState::Down)
+        && !log.is_unannounced()
 }
 
 /// Returns a replica that the controller must elect if the partition needs a leader.

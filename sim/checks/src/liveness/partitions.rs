@@ -11,7 +11,7 @@ use broker::ids::{LeaderEpoch, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::plan::{HostId, HostKind};
-use engine::trace::{EventData, TraceEvent};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::{
     Condition, GRACE_PERIOD, partitions, report_if_unmet, report_unmet, running_host, running_nodes,
@@ -27,6 +27,19 @@ struct PendingProposal {
     epoch: LeaderEpoch,
     to: Vec<NodeId>,
     at: Instant,
+}
+
+impl PendingProposal {
+    /// Returns whether the leader must have had a response that the trace shows. A refusal of an ineligible
+    /// member is not traced, and the leader proposes that member again only when it has caught up.
+    fn must_resolve(&self, log: &LogModel, model: &Model) -> bool {
+        let is_eligible = |node: &NodeId| {
+            let replica = running_host(model, *node).and_then(|host| log.replica(host));
+            model.is_serving(*node)
+                && replica.is_some_and(|it| !it.is_offline && it.chain.contains(&log.committed))
+        };
+        !log.is_deleted && model.leader_of(log) == Some(self.host) && self.to.iter().all(is_eligible)
+    }
 }
 
 /// Checks that at the end no leader still waits for the response to an old ISR proposal: the proposal was
@@ -62,7 +75,9 @@ impl Check for IsrProposalsResolve {
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let EventData::Node(observation) = &event.data else {
-            (0..self.pending.len()).for_each(|log| self.close(log, |pending| pending.host == host));
+            if !matches!(event.data, EventData::World(WorldEvent::Stopped { kind: StopKind::End })) {
+                (0..self.pending.len()).for_each(|log| self.close(log, |pending| pending.host == host));
+            }
             return;
         };
         let Some(index) = step.log else { return };
@@ -86,28 +101,27 @@ impl Check for IsrProposalsResolve {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        let pending =
-            self.pending.iter().enumerate().filter_map(|(log, pending)| Some((log, pending.as_ref()?)));
-        let is_committed = |log: usize, pending: &PendingProposal| {
-            let state = model.log(log).partition.as_ref();
-            model.log(log).is_deleted
-                || state.is_some_and(|state| {
-                    state.isr.len() == pending.to.len()
-                        && pending.to.iter().all(|node| state.isr.contains(node))
-                })
-        };
-        let mut conditions: Vec<Condition> = pending
-            .map(|(log, pending)| {
-                let ids: Vec<i32> = pending.to.iter().map(|node| node.0).collect();
-                let (name, id) = (model.name(pending.host), &model.log(log).id);
-                let description =
-                    format!("{name}, leader of {id} in epoch {}, still waits for the response to its proposed ISR {ids:?}", pending.epoch);
-                let problem = (!is_committed(log, pending)).then_some((pending.at, description));
-                Condition { log: Some(log), problem }
-            })
-            .collect();
-        conditions.extend((0..self.resolved).map(|_| Condition::met(None)));
-        report_unmet(conditions, end, model, findings);
+        for (log, pending) in self.pending.iter().enumerate() {
+            let Some(pending) = pending else { continue };
+            let ids: Vec<i32> = pending.to.iter().map(|node| node.0).collect();
+            let (name, id) = (model.name(pending.host), &model.log(log).id);
+            let description = format!(
+                "{name}, leader of {id} in epoch {}, still waits for the response to its proposed ISR \
+                 {ids:?}",
+                pending.epoch
+            );
+            let problem = pending.must_resolve(model.log(log), model).then_some((pending.at, description));
+            let scopes = vec![Subject::Isr(log).whole()];
+            report_if_unmet(
+                Condition { log: Some(log), problem },
+                GRACE_PERIOD,
+                scopes,
+                end,
+                model,
+                findings,
+            );
+        }
+        report_unmet((0..self.resolved).map(|_| Condition::met(None)), end, model, findings);
     }
 }
 
@@ -229,6 +243,7 @@ impl Check for IsrFull {
                         .with_record_count(records),
                 );
             } else {
+                let scopes = [scopes, vec![Subject::Isr(index).whole()]].concat();
                 let conditions = Condition {
                     log: Some(index),
                     problem: check_isr_full(log, model).map(|description| (Instant::ZERO, description)),
@@ -281,7 +296,7 @@ impl Check for ReassignmentCompletes {
                 .iter()
                 .flat_map(|state| state.replicas.iter().filter(|node| !state.removing.contains(node)));
             let hosts = replicas.filter_map(|node| model.host_of(*node)).map(Subject::Client);
-            let scopes = hosts.chain([Subject::Log(log)]).map(Subject::whole).collect();
+            let scopes = hosts.chain([Subject::Log(log), Subject::Isr(log)]).map(Subject::whole).collect();
             report_if_unmet(
                 Condition { log: Some(log), problem },
                 GRACE_PERIOD,
@@ -363,8 +378,17 @@ mod tests {
         }
 
         #[test]
-        fn l_p2_a_proposal_that_stays_open_is_rejected() {
-            assert_eq!(proposed().verdict_after(60_000, NAME).result, CheckResult::Violated);
+        fn l_p2_a_proposal_that_stays_open_until_the_run_stops_its_leader_is_rejected() {
+            let mut trace = proposed();
+            trace.world(0, WorldEvent::Stopped { kind: StopKind::End });
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Violated);
+        }
+
+        #[test]
+        fn a_proposal_with_an_ineligible_member_may_have_been_refused() {
+            let mut trace = proposed();
+            trace.commit_metadata(broker::trace::MetadataEvent::BrokerFenced { broker: NodeId(1) });
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
         }
     }
 

@@ -8,7 +8,7 @@ use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Findings, Model, WHOLE_TOPIC};
 
 /// Reports a lost quorum, each process that failed and stays down, and each partition in use that stays
-/// unwritable.
+/// unwritable or keeps an ISR that its leader cannot change.
 pub(super) fn report_unavailable(model: &Model, findings: &mut Findings) {
     let clients = model.out_of_service().filter(|(host, _)| !model.is_server(*host));
     let killed = clients
@@ -29,9 +29,14 @@ pub(super) fn report_unavailable(model: &Model, findings: &mut Findings) {
     for (host, _) in model.out_of_service().filter(|(_, state)| state.failure.is_some()) {
         report(Subject::Client(host), TopicPartition::new(&*model.name(host), WHOLE_TOPIC));
     }
-    for (index, log) in partitions(model).filter(|(_, log)| model.permanent_outage(log).is_some()) {
-        if !log.id.partition.topic.starts_with("__") || has_coordinator_in_use(index, model) {
+    for (index, log) in partitions(model) {
+        let is_used = || !log.id.partition.topic.starts_with("__") || has_coordinator_in_use(index, model);
+        if model.permanent_outage(log).is_some() && is_used() {
             report(Subject::Log(index), log.id.partition.clone());
+        } else if log.resent_write.is_some() && is_used() {
+            let TopicPartition { topic, partition } = &log.id.partition;
+            let name = format!("AlterPartition for partition {partition} of {topic}");
+            report(Subject::Isr(index), TopicPartition::new(name, WHOLE_TOPIC));
         }
     }
 }

@@ -11,9 +11,9 @@ use broker::ids::{NodeId, Offset};
 use broker::time::{Duration, Instant};
 use broker::trace::{BatchSummary, MetadataEvent, Observation};
 use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
-use crate::model::is_throttle_config;
+use crate::model::{LogModel, is_throttle_config};
 use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 
 /// The resolution of the times from which a broker computes a rate.
@@ -39,7 +39,12 @@ pub struct ReplicationThrottled {
 struct MetadataProgress {
     /// The offset of the last change of a throttle config.
     config_offset: Offset,
-    /// By log, the offset of the partition's last change, and its replicas before that change.
+    /// The time of that change.
+    config_changed_at: Instant,
+    /// When the operator last began a throttled reassignment.
+    reassigned_at: Option<Instant>,
+    /// By log, the offset of the partition's last change, and its replicas before that change. In ZooKeeper
+    /// mode, the new leader epoch that follows a new assignment belongs to that change.
     partitions: VecMap<usize, (Offset, Vec<NodeId>)>,
     /// A recent high watermark of each broker's metadata log, with its time.
     loading: VecMap<HostId, (Offset, Instant)>,
@@ -56,13 +61,34 @@ impl MetadataProgress {
         }
     }
 
+    /// Returns whether brokers in ZooKeeper mode learn of changes of configs and of this log without delay:
+    /// nothing but the reassignment has disturbed the cluster for one session.
+    fn is_notified_at_once(&self, log: &LogModel, model: &Model) -> bool {
+        let oldest = model.disturbed_for(model.config().broker_session_timeout, &[]);
+        let is_only_reassignment = self
+            .reassigned_at
+            .is_some_and(|at| oldest == Some(model.now() - at) && model.fault_free_since(&[]) == Some(at));
+        model.config().has_steady_network
+            && model.has_zookeeper_quorum()
+            && log.resent_write.is_none()
+            && (oldest.is_none() || is_only_reassignment)
+    }
+
     /// Returns whether a follower that has just appended fetches from the current leader, both have the current
     /// throttles, and the leader has the current ISR.
     fn is_applied(&self, log: usize, leader: HostId, follower: HostId, model: &Model) -> bool {
         let Some((changed, old_replicas)) = self.partitions.get(&log) else { return false };
         let Some(state) = &model.log(log).partition else { return false };
-        let has_applied =
-            |host: HostId, offset: Offset| self.applied.get(&host).is_some_and(|end| *end > offset);
+        // Brokers in ZooKeeper mode do not report what they have applied, so only time without faults shows
+        // it.
+        let is_zookeeper_mode = model.cluster().is_zookeeper_mode();
+        if is_zookeeper_mode && !self.is_notified_at_once(model.log(log), model) {
+            return false;
+        }
+        let has_applied = |host: HostId, offset: Offset| match is_zookeeper_mode {
+            true => model.now() - self.config_changed_at.max(model.log(log).changed_at) >= LOAD_TIME,
+            false => self.applied.get(&host).is_some_and(|end| *end > offset),
+        };
         // A new replica gets records only once both brokers have applied the change that added it.
         let is_new = *changed > self.config_offset
             && model
@@ -234,11 +260,19 @@ impl Check for ReplicationThrottled {
     }
 
     fn interest(&self) -> Interest {
-        let all = Interest::FOLLOWER_APPENDED.and(Interest::METADATA).and(Interest::LOG_OPENED);
+        let all = Interest::FOLLOWER_APPENDED
+            .and(Interest::METADATA)
+            .and(Interest::LOG_OPENED)
+            .and(Interest::FAULT);
         if self.is_enabled { all.and(Interest::QUORUM_HIGH_WATERMARK) } else { Interest::NOTHING }
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        if let EventData::World(WorldEvent::FaultFired { id, .. }) = &event.data
+            && model.config().settings.throttled_reassignments.contains_key(id)
+        {
+            self.metadata.reassigned_at = Some(event.at);
+        }
         let EventData::Node(observation) = &event.data else { return };
         match observation {
             Observation::Appended { batch, .. } => {
@@ -256,7 +290,7 @@ impl Check for ReplicationThrottled {
                 offset,
                 record: MetadataEvent::ConfigChanged { resource, name, value },
             } if step.is_new_metadata && is_throttle_config(name) => {
-                self.metadata.config_offset = *offset;
+                (self.metadata.config_offset, self.metadata.config_changed_at) = (*offset, event.at);
                 self.restart_measurements();
                 let value = value.as_deref().unwrap_or_default();
                 if !model.is_throttle_requested(resource, name, value) {
@@ -277,7 +311,15 @@ impl Check for ReplicationThrottled {
                 let Some(change) = &step.partition else { return };
                 let replicas =
                     change.before.as_ref().map(|before| before.replicas.clone()).unwrap_or_default();
-                self.metadata.partitions.insert(change.log, (*offset, replicas));
+                let is_announcement = model.cluster().is_zookeeper_mode()
+                    && change.before.as_ref().zip(model.log(change.log).partition.as_ref()).is_some_and(
+                        |(old, new)| {
+                            (old.leader, &old.isr, &old.replicas) == (new.leader, &new.isr, &new.replicas)
+                        },
+                    );
+                if !is_announcement {
+                    self.metadata.partitions.insert(change.log, (*offset, replicas));
+                }
                 self.followers.retain(|(log, _), _| *log != change.log);
             }
             _ => {}

@@ -587,7 +587,13 @@ fn isr_reason(
     let is_leaving =
         |node: &NodeId| model.cluster().broker(*node).is_some_and(|broker| broker.is_shutting_down);
     // The last member leaves without a proposal, because no leader is left to make one.
-    let is_proposed = !proposed.is_empty() && has_same_members(proposed, &state.isr);
+    let is_zookeeper_mode = model.cluster().is_zookeeper_mode();
+    let is_proposed = match is_zookeeper_mode {
+        true => before.leader_epoch == state.leader_epoch && !has_same_members(&before.isr, &state.isr),
+        false => !proposed.is_empty() && has_same_members(proposed, &state.isr),
+    };
+    let is_released =
+        |node: &NodeId| state.removing.contains(node) && model.cluster().is_fenced(*node) == Some(false);
     let joins = |node: &NodeId| !before.isr.contains(node);
     match (is_proposed, change.election) {
         (_, Election::Unclean) if state.isr == before.last_known_elr => "last known leader",
@@ -606,7 +612,10 @@ fn isr_reason(
         {
             "log directory failed"
         }
-        (false, _) if model.cluster().is_zookeeper_mode() => "session expired",
+        (false, _) if is_zookeeper_mode && before.isr.iter().filter(leaves).any(is_released) => {
+            "reassignment"
+        }
+        (false, _) if is_zookeeper_mode => "session expired",
         (false, _) => "fenced",
     }
 }

@@ -126,6 +126,7 @@ impl Model {
                     at: event.at,
                     batches: Vec::new(),
                     rewritten_from: None,
+                    resumes_at: None,
                 });
                 if appends.leader != host {
                     step.other_leader = Some(appends.leader);
@@ -134,7 +135,8 @@ impl Model {
                 let (base, producer_id) = (batch.base_offset, batch.producer_id);
                 let above = appends.batches.partition_point(|appended| appended.end() <= base);
                 if let Some(known) = appends.batches.get(above) {
-                    step.matches_leader = Some(known.base == base && known.hash == hash);
+                    let is_resumed = appends.resumes_at.take() == Some(base);
+                    step.matches_leader = (!is_resumed).then_some(known.base == base && known.hash == hash);
                     appends.batches.truncate(above);
                 }
                 let records = u32::try_from(batch.last_offset + 1 - base).unwrap_or(0);

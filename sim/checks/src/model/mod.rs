@@ -38,9 +38,11 @@ mod logs;
 mod migration;
 mod offset_expiry;
 mod offset_resets;
+mod partial_metadata;
 mod permanent;
 mod rejection;
 mod replica;
+mod resent_writes;
 mod reset_policy;
 mod settings;
 mod step;
@@ -76,6 +78,7 @@ pub use replica::{
     AppendedBatch, CommittedLoss, EpochAppends, Fork, LogModel, LostTail, Replica, UncleanElection,
     UncleanShutdown,
 };
+pub use resent_writes::ResentWrite;
 pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, Step};
 pub use summary::{SUMMARISED, Summary};
 pub use throttles::is_throttle_config;
@@ -124,6 +127,8 @@ pub struct Model {
     transactional_ids: transaction_owners::TransactionalIds,
     zookeeper_mode: zookeeper::ZooKeeperMode,
     migration: migration::MigrationModel,
+    resent_writes: resent_writes::ResentWrites,
+    partial_metadata: partial_metadata::PartialMetadata,
     /// The time of the last event.
     now: Instant,
     recent_events: VecDeque<(Option<usize>, EvidenceStep)>,
@@ -169,6 +174,8 @@ impl Model {
             transactional_ids: VecMap::new(),
             zookeeper_mode: Default::default(),
             migration: Default::default(),
+            resent_writes: Default::default(),
+            partial_metadata: Default::default(),
             now: Instant::ZERO,
             recent_events: VecDeque::new(),
         }
@@ -438,6 +445,7 @@ impl Model {
             state.leader.is_some()
                 && state.isr.len() as i32 >= state.min_isr.min(state.replicas.len() as i32)
                 && state.isr.iter().all(is_working)
+                && !log.is_stopped_by_resent_write(|node| !is_working(node))
         })
     }
 

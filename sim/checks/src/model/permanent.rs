@@ -30,6 +30,8 @@ pub enum PermanentOutage {
     BelowMinIsr(i32),
     /// The partition needs a new leader or ISR, and the metadata quorum is lost.
     NoQuorum(MetadataQuorum),
+    /// A [`super::ResentWrite`] has left the partition without a leader, or with an ISR that cannot commit.
+    ResentWrite,
 }
 
 impl Model {
@@ -163,6 +165,9 @@ impl Model {
     pub fn permanent_outage(&self, log: &LogModel) -> Option<PermanentOutage> {
         let state = log.partition.as_ref().filter(|_| !log.is_deleted && !log.id.is_metadata())?;
         let is_lost = |node: &NodeId| self.is_node_out_of_service(*node);
+        if log.is_stopped_by_resent_write(is_lost) {
+            return Some(PermanentOutage::ResentWrite);
+        }
         if let Some(quorum) = self.lost_quorum() {
             let works = |node: &NodeId| {
                 self.is_serving(*node) && !is_lost(node) && self.knows_leader_epoch(log, *node)

@@ -178,6 +178,8 @@ pub struct EpochAppends {
     /// The lowest offset from which the leader has continued the epoch after losing its later batches. The
     /// ZooKeeper controller starts no new epoch for a restart that it has not noticed.
     pub rewritten_from: Option<Offset>,
+    /// The offset at which the leader continues, until it appends. The lost batches are kept until then.
+    pub(super) resumes_at: Option<Offset>,
 }
 
 impl EpochAppends {
@@ -288,6 +290,11 @@ pub struct LogModel {
     /// Set while only an unclean election can give the partition a leader. Kafka 4.4.0 reaches this state
     /// too.
     pub leaderless: Option<Leaderless>,
+    /// Set while ZooKeeper has a state that the controller believes not to have written.
+    pub resent_write: Option<super::ResentWrite>,
+    /// The ISR members that the leader has committed records without, as
+    /// [released](super::Model::released_replicas) replicas, each with the first such event.
+    pub committed_without: VecMap<HostId, ContributingEvent>,
     /// The unclean election whose leader has not yet advanced the high watermark.
     pub unclean_election: Option<UncleanElection>,
     /// The points at which the log's history has diverged, oldest first.
@@ -343,6 +350,8 @@ impl LogModel {
             aborted: Vec::new(),
             lacks_last_leader: false,
             leaderless: None,
+            resent_write: None,
+            committed_without: VecMap::new(),
             unclean_election: None,
             forks: Vec::new(),
             fewest_replicas: usize::MAX,

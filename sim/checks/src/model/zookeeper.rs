@@ -2,14 +2,14 @@
 //! committed it, and brokers later still.
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{LeaderEpoch, NodeId};
+use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::{Election, MetadataEvent, Observation};
 use broker::zk::ZkModeEvent;
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
-use super::{LogModel, Model, Step};
+use super::{ContributingEvent, LogModel, Model, PartitionStep, Step};
 
 /// The time for the controller to handle a change once it is connected to ZooKeeper. Source: ours.
 const CONTROLLER_DELAY: Duration = Duration::from_secs(10);
@@ -37,8 +37,19 @@ struct Expansion {
 pub(super) struct ZooKeeperMode {
     /// The event at which a controller last became active.
     controller_event: u64,
+    /// The highest controller epoch in a request that a broker has applied, and the event of the first such
+    /// request.
+    first_request: (i32, u64),
+    /// The events at which each broker has registered.
+    registrations: VecMap<NodeId, Vec<u64>>,
     /// When the znode of each broker was last deleted.
     expired_at: VecMap<NodeId, Instant>,
+    /// The broker epoch of each broker's last registration.
+    broker_epochs: VecMap<NodeId, BrokerEpoch>,
+    /// The brokers of whose expiry the controller has learned, by a watch or at its election.
+    known_dead: VecSet<NodeId>,
+    /// The logs whose leader epoch began with all target replicas of a reassignment in sync.
+    completing: VecSet<usize>,
     /// The event at which each broker last got its first request from the controller.
     noticed: VecMap<NodeId, u64>,
     /// The brokers that have applied UpdateMetadata since a broker, topic or partition last changed.
@@ -51,13 +62,29 @@ impl Model {
     /// Processes an event of a node or server, after the rest of the model.
     pub(super) fn track_zookeeper_mode(&mut self, event: &TraceEvent, data: &Observation, step: &mut Step) {
         let is_zookeeper_broker = event.host.is_some_and(|host| self.cluster.is_zookeeper_broker(host));
+        self.track_resent_writes(event, data, step);
+        self.track_partial_metadata(event, data);
         let state = &mut self.zookeeper_mode;
         state.noticed.extend(step.started_serving.map(|broker| (broker, event.event)));
         match data {
             Observation::ControllerActive { active: true, .. } if is_zookeeper_broker => {
-                state.controller_event = event.event
+                state.controller_event = event.event;
+                let expired =
+                    state.expired_at.keys().filter(|node| self.cluster.is_fenced(**node) == Some(true));
+                state.known_dead = expired.copied().collect();
             }
-            Observation::ZkMode(ZkModeEvent::ControlRequest { api, error: None, .. }) => {
+            Observation::ZkMode(ZkModeEvent::BrokerLost { broker, broker_epoch })
+                if state.broker_epochs.get(broker) == Some(broker_epoch)
+                    && self.cluster.controller() == event.host =>
+            {
+                state.known_dead.insert(*broker);
+            }
+            Observation::ZkMode(ZkModeEvent::ControlRequest {
+                api, controller_epoch, error: None, ..
+            }) => {
+                if *controller_epoch > state.first_request.0 {
+                    state.first_request = (*controller_epoch, event.event);
+                }
                 state.informed.extend(event.host.filter(|_| *api == "UpdateMetadata"));
                 if let Some(broker) = step.started_serving {
                     self.on_broker_registered(broker);
@@ -72,12 +99,51 @@ impl Model {
                 }
             }
             Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
-                state.on_metadata_record(event, record, step)
+                state.on_metadata_record(event, record, step);
+                step.partition.iter().for_each(|change| self.on_state_written(change));
+            }
+            Observation::HighWatermark { leader: Some(_), .. } => {
+                step.log.into_iter().for_each(|index| self.on_leader_commit(event, index));
+            }
+            // A restarted leader continues its epoch, so no change of the partition marks the end of its
+            // outage.
+            Observation::BecameLeader { leader_epoch, .. } => {
+                let resumed = step.log.map(|index| &mut self.logs[index]);
+                let resumed = resumed.filter(|log| log.resumed_epoch == *leader_epoch);
+                resumed.into_iter().for_each(|log| log.resumed_at = event.at);
             }
             Observation::ZooKeeper(_) => {
                 step.is_quorum_incomplete = self.cluster.ensemble().has_lost_commits()
             }
             _ => {}
+        }
+    }
+
+    fn on_state_written(&mut self, change: &PartitionStep) {
+        let (log, mode) = (&mut self.logs[change.log], &mut self.zookeeper_mode);
+        let Some((before, state)) = change.before.as_ref().zip(log.partition.as_ref()) else { return };
+        let is_new_epoch = state.leader_epoch > before.leader_epoch;
+        if is_new_epoch && state.has_targets_in_sync() {
+            mode.completing.insert(change.log);
+        } else if is_new_epoch || state.removing != before.removing {
+            mode.completing.remove(&change.log);
+        }
+        let (cluster, replicas, committed) = (&self.cluster, &log.replicas, &log.committed);
+        log.committed_without.retain(|host, _| {
+            cluster.node_of(*host).is_some_and(|node| state.isr.contains(&node))
+                && !replicas.get(host).is_some_and(|replica| replica.chain.contains(committed))
+        });
+    }
+
+    fn on_leader_commit(&mut self, event: &TraceEvent, index: usize) {
+        for node in self.released_replicas(index).to_vec() {
+            let (Some(host), log) = (self.host_of(node), &self.logs[index]) else { continue };
+            if !log.replica(host).is_some_and(|replica| replica.chain.contains(&log.committed)) {
+                let description =
+                    format!("a reassignment releases broker {node}, and records are committed without it");
+                let since = ContributingEvent::event(event, description);
+                self.logs[index].committed_without.entry(host).or_insert(since);
+            }
         }
     }
 
@@ -102,15 +168,18 @@ impl Model {
         expired_at.is_some_and(|at| self.now - *at <= bound || !self.is_fault_free_for(bound, &[]))
     }
 
+    /// Returns whether the controller has learned that a broker's session has ended. It then removes the
+    /// broker from the ISRs in several writes, but neither adds nor elects it.
+    pub fn is_known_dead(&self, broker: NodeId) -> bool {
+        self.zookeeper_mode.known_dead.contains(&broker)
+    }
+
     /// Returns the replicas that a leader may no longer know, although ZooKeeper still lists them. Once all
-    /// target replicas of a reassignment are in sync, the controller first sends those alone to the leader.
-    /// Source: `KafkaController.onPartitionReassignment`, steps B3 to B7.
-    pub fn released_replicas<'a>(&self, log: &'a LogModel) -> &'a [NodeId] {
-        let state = log.partition.as_ref().filter(|state| {
-            self.cluster.is_zookeeper_mode()
-                && state.replicas.iter().all(|node| state.removing.contains(node) || state.isr.contains(node))
-        });
-        state.map_or(&[], |state| &state.removing)
+    /// target replicas of a reassignment are in sync, the controller first sends those alone to the leader,
+    /// with a new leader epoch. Source: `KafkaController.onPartitionReassignment`, steps B3 to B7.
+    pub fn released_replicas(&self, log: usize) -> &[NodeId] {
+        let is_completing = self.cluster.is_zookeeper_mode() && self.zookeeper_mode.completing.contains(&log);
+        self.logs[log].partition.as_ref().filter(|_| is_completing).map_or(&[], |state| &state.removing)
     }
 
     /// Returns why a replica that has lost records is in the ISR without having fetched them again, if ZooKeeper
@@ -124,25 +193,29 @@ impl Model {
         if !log.partition.as_ref()?.isr.contains(&node) || restart.is_some_and(|at| expansion.proposed > at) {
             return None;
         }
+        // A controller reads the registrations before it sends its first request.
+        let read_until = Some(state.first_request.1).filter(|first| *first > state.controller_event);
+        let registered = state.registrations.get(&node).into_iter().flatten().find(|at| **at > crash);
+        let was_found = !self.cluster.is_zookeeper_mode()
+            || registered.is_some_and(|at| read_until.is_none_or(|until| *at < until));
         match () {
             () if expansion.committed > crash => {
                 (!expansion.has_broker_epochs).then_some(UnnoticedRestart::StaleProposal)
             }
-            () => (state.controller_event > crash).then_some(UnnoticedRestart::NewController),
+            () => (state.controller_event > crash && was_found).then_some(UnnoticedRestart::NewController),
         }
     }
 }
 
 impl LogModel {
-    /// Forgets the batches that the leader of an epoch no longer has when it begins to lead in it again.
+    /// Notes which batches the leader of an epoch no longer has when it begins to lead in it again.
     pub(super) fn resume_epoch(&mut self, host: HostId, epoch: LeaderEpoch) {
         let end = self.replica(host).map_or(0, |replica| replica.chain.end());
         let Some(appends) = self.appends_by_epoch.get_mut(&epoch).filter(|one| one.leader == host) else {
             return;
         };
-        let kept = appends.batches.partition_point(|batch| batch.end() <= end);
-        if kept < appends.batches.len() {
-            appends.batches.truncate(kept);
+        if appends.batches.last().is_some_and(|batch| batch.end() > end) {
+            appends.resumes_at = Some(end);
             appends.rewritten_from = Some(appends.rewritten_from.map_or(end, |from| from.min(end)));
         }
     }
@@ -154,6 +227,11 @@ impl ZooKeeperMode {
             MetadataEvent::ConfigChanged { .. } | MetadataEvent::ProducerIdsAllocated { .. } => return,
             // The KRaft controller has taken over.
             MetadataEvent::MigrationStateChanged { .. } => self.controller_event = event.event,
+            MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
+                self.registrations.entry(*broker).or_default().push(event.event);
+                self.broker_epochs.insert(*broker, *broker_epoch);
+                self.known_dead.remove(broker);
+            }
             MetadataEvent::BrokerFenced { broker } => _ = self.expired_at.insert(*broker, event.at),
             MetadataEvent::PartitionChanged { election: Election::None, state, .. } => {
                 let before = step.partition.as_ref().and_then(|change| change.before.as_ref());

@@ -170,7 +170,10 @@ impl NoDuplicates {
         });
         let log = model.log_of(partition);
         let summarised = log.map_or(0, |log| model.log(log).summary.end);
-        for (offset, value) in records {
+        // The values of external clients are not ids, and may be equal.
+        let config = model.config();
+        let is_id = |value: &Value| !config.has_external_clients || config.producer_of(*value).is_some();
+        for (offset, value) in records.filter(|(_, value)| is_id(value)) {
             if offset < summarised {
                 findings.skip(1, SUMMARISED);
                 continue;
@@ -357,6 +360,16 @@ mod tests {
         let wrapped = [produced(0, 0, i32::MAX - 1), produced(2, 0, 0)];
         assert_eq!(outcome(&wrapped), CheckResult::Held);
         assert_eq!(outcome(&[produced(0, 0, 0), produced(2, 0, 2), produced(4, 1, 0)]), CheckResult::Held);
+    }
+
+    #[test]
+    fn equal_values_of_external_clients_are_not_duplicates() {
+        let external = Value(u64::from_be_bytes(*b"abcdefgh"));
+        for (value, is_violated) in [(external, false), (values(0..1)[0], true)] {
+            let mut trace = TraceBuilder::started(CheckerConfig { has_external_clients: true, ..config() });
+            trace.poll(0, vec![value, value]);
+            assert_eq!(trace.outcome(NAME) == CheckResult::Violated, is_violated, "{value:?}");
+        }
     }
 
     #[test]

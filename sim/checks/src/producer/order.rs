@@ -153,8 +153,10 @@ fn follows_hash((key, value, partition): KeyedRecord, topic: &str, model: &Model
     let planned =
         config.topics.get(topic).filter(|_| !config.topic_deletions.values().any(|one| one == topic));
     let fewest = planned.map_or(1, |spec| spec.partitions.max(1) as usize);
+    let partial =
+        model.partial_topics().get(topic).into_iter().flat_map(|partial| partial.counts.iter().copied());
     let hashed = hash.of(format!("k{key}").as_bytes()) as usize;
-    (fewest..=model.logs_of(topic).count()).any(|count| hashed % count == partition as usize)
+    (fewest..=model.logs_of(topic).count()).chain(partial).any(|count| hashed % count == partition as usize)
 }
 
 /// Reports records whose key another producer sent only to other partitions. Each producer is compared with the

@@ -120,9 +120,15 @@ impl BrokerViews {
         let view = self.0.get(&host);
         let (cached, role) =
             (view.and_then(|it| it.cached.get(&log.id)), view.and_then(|it| it.roles.get(&index)));
-        let has_role =
-            state.leader.is_some() && state.replicas.contains(&node) && !model.is_offline(log, node);
-        let (subject, seen, expected) = if cached != Some(&state.partition_epoch) {
+        let has_role = state.leader.is_some()
+            && state.replicas.contains(&node)
+            && !model.is_offline(log, node)
+            && !log.is_unannounced();
+        // `liveness` reports a write that the controller has not recognised.
+        let is_unknown = log.resent_write.as_ref().is_some_and(|write| write.is_cache_stale);
+        let is_current = cached == Some(&state.partition_epoch)
+            || is_unknown && cached.copied().unwrap_or(-1) == state.partition_epoch - 1;
+        let (subject, seen, expected) = if !is_current {
             ("the partition epoch in the metadata cache", cached, state.partition_epoch)
         } else if has_role && role != Some(&state.leader_epoch) {
             ("the leader epoch of the replica", role, state.leader_epoch)

@@ -12,7 +12,9 @@ mod deletion;
 mod fences;
 mod partitions;
 #[cfg(test)]
-mod tests;
+mod shared_checks;
+#[cfg(test)]
+pub(crate) mod tests;
 
 pub use convergence::{BrokerViews, Converges, OneController};
 pub use deletion::{DeletionConfirmed, DeletionsComplete};

@@ -16,7 +16,7 @@ use crate::fixture::*;
 /// The host of the only ZooKeeper server.
 const SERVER: u32 = CONTROLLER;
 
-fn started_with(mut config: CheckerConfig) -> TraceBuilder {
+pub(crate) fn started_with(mut config: CheckerConfig) -> TraceBuilder {
     config.hosts[SERVER as usize] = HostKind::ZooKeeper { id: 0 };
     let mut trace = TraceBuilder::with(config);
     for host in 0..=CONSUMER {
@@ -38,12 +38,12 @@ fn started_with(mut config: CheckerConfig) -> TraceBuilder {
     trace
 }
 
-fn started() -> TraceBuilder {
+pub(crate) fn started() -> TraceBuilder {
     started_with(config())
 }
 
 impl TraceBuilder {
-    fn zk_mode(&mut self, host: u32, event: ZkModeEvent) -> &mut TraceBuilder {
+    pub(crate) fn zk_mode(&mut self, host: u32, event: ZkModeEvent) -> &mut TraceBuilder {
         self.node(host, Observation::ZkMode(event))
     }
 
@@ -67,11 +67,16 @@ impl TraceBuilder {
         self.written(ZnodeWrite::State { partition: partition(), version, state })
     }
 
-    fn active(&mut self, host: u32, epoch: i32, active: bool) -> &mut TraceBuilder {
+    pub(crate) fn active(&mut self, host: u32, epoch: i32, active: bool) -> &mut TraceBuilder {
         self.node(host, Observation::ControllerActive { epoch, active })
     }
 
-    fn control_request(&mut self, host: u32, controller_epoch: i32, broker_epoch: i64) -> &mut TraceBuilder {
+    pub(crate) fn control_request(
+        &mut self,
+        host: u32,
+        controller_epoch: i32,
+        broker_epoch: i64,
+    ) -> &mut TraceBuilder {
         let (api, controller) = ("UpdateMetadata", NodeId(0));
         self.zk_mode(
             host,
@@ -86,11 +91,33 @@ impl TraceBuilder {
         )
     }
 
-    fn propose_isr(&mut self, isr: &[i32]) -> &mut TraceBuilder {
+    pub(crate) fn propose_isr(&mut self, isr: &[i32]) -> &mut TraceBuilder {
         self.node(
             0,
             Observation::IsrProposed { log: log(), leader_epoch: 0, from: nodes(&[0, 1, 2]), to: nodes(isr) },
         )
+    }
+
+    /// Delivers an UpdateMetadata request with the current state of `orders/0`, or without partitions.
+    pub(crate) fn update_metadata(
+        &mut self,
+        host: u32,
+        controller_epoch: i32,
+        has_partition: bool,
+    ) -> &mut TraceBuilder {
+        let partitions = Vec::from_iter(has_partition.then(|| (log(), self.registration().partition_epoch)));
+        self.control_request(host, controller_epoch, 0)
+            .zk_mode(host, ZkModeEvent::MetadataCached { partitions })
+    }
+
+    /// Makes the controller, broker 0, give up the last write of `orders/0`, with or without a lost
+    /// connection.
+    pub(crate) fn abandon_write(&mut self, has_disconnected: bool) -> &mut TraceBuilder {
+        if has_disconnected {
+            self.node(0, Observation::ZooKeeper(ZooKeeperEvent::Disconnected { session: 1 }));
+        }
+        let partition_epoch = self.registration().partition_epoch;
+        self.zk_mode(0, ZkModeEvent::WriteAbandoned { partition: partition(), partition_epoch })
     }
 
     fn deletion_marker(&mut self, exists: bool) -> &mut TraceBuilder {
@@ -98,7 +125,7 @@ impl TraceBuilder {
     }
 
     /// Returns a check's result after this many seconds in which nothing changes.
-    fn outcome_after_idling(mut self, seconds: u64, check: &str) -> CheckResult {
+    pub(crate) fn outcome_after_idling(mut self, seconds: u64, check: &str) -> CheckResult {
         for _ in 0..seconds {
             self.wait(1_000).zk_mode(0, ZkModeEvent::MetadataCached { partitions: Vec::new() });
         }

@@ -406,6 +406,7 @@ impl Director {
     fn is_healthy_except_blocked(&self, view: &ClusterView) -> bool {
         let is_busy = self.is_operator_busy()
             && !view.has_partition_without_eligible_leader()
+            && !view.has_stuck_partition()
             && !view.has_node_out_of_service();
         view.drained_except_blocked() && view.all_isr_full() && !is_busy
     }

@@ -20,10 +20,12 @@ pub struct Blocked {
     pub open_transactions: VecMap<TopicPartition, Vec<HostId>>,
     /// The `transactional.id`s whose coordinator has lost their state, so that a transaction may never complete.
     pub lost_transactions: VecSet<String>,
-    /// Partitions whose high watermark cannot advance, because hosts stay out of service.
+    /// Partitions whose high watermark cannot advance, because hosts stay out of service or they are stuck.
     pub unwritable: VecSet<TopicPartition>,
     /// Those of the unwritable partitions that cannot be read to their end either.
     pub unreadable: VecSet<TopicPartition>,
+    /// Partitions whose ISR cannot change, because the ZooKeeper controller has not recognised its own write.
+    pub stuck: VecSet<TopicPartition>,
     /// Whether too many voters stay out of service for the metadata quorum to have a leader.
     pub is_quorum_lost: bool,
 }

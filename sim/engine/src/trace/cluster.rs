@@ -379,7 +379,7 @@ impl Cluster {
     }
 
     /// Returns the current or last incarnation of a machine, counting from 0.
-    fn incarnation(&self, host: HostId) -> u32 {
+    pub fn incarnation(&self, host: HostId) -> u32 {
         self.hosts[host.0 as usize].incarnation.unwrap_or(0)
     }
 

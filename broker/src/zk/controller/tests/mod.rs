@@ -305,13 +305,14 @@ fn an_election_that_is_sent_twice_is_recognized_or_repeated() {
 }
 
 #[test]
-fn a_first_state_or_an_isr_that_is_sent_twice_counts_as_written() {
+fn a_first_state_or_an_isr_that_is_sent_twice_counts_as_failed() {
     let mut cluster = three_replicas();
     cluster.resend = Some(znodes::partition_state(&partition()));
-    assert_eq!((alter_isr(&mut cluster, &[1, 2]), alter_isr(&mut cluster, &[1])), (None, None));
+    assert_eq!(alter_isr(&mut cluster, &[1, 2]), Some(ErrorCode::InvalidUpdateVersion));
+    assert_eq!(cluster.states(), "1/0/12");
     cluster.received.clear();
     cluster.resend = Some("/brokers/topics/orders/partitions/1/state".to_owned());
-    assert_eq!(received(cluster.assign(&[&[1, 2, 3], &[3]]), 3), ["LeaderAndIsr", "UpdateMetadata"]);
+    assert_eq!(received(cluster.assign(&[&[1, 2, 3], &[3]]), 3), [""; 0]);
 }
 
 #[test]

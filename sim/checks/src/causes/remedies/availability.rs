@@ -230,6 +230,10 @@ impl Remedies<'_> {
             OutageCause::FencedBeforeCopy => {
                 suggest("restarting the last broker into migration mode only while all others are healthy")
             }
+            OutageCause::ResentWrite => suggest(
+                "moving the leadership, or a new controller if no broker leads: Kafka 3.9 does not recover \
+                 by itself",
+            ),
             OutageCause::ZombieLeader => suggest(
                 "stopping a broker that cannot reach ZooKeeper: it acts as the leader until it reconnects",
             ),

@@ -108,7 +108,7 @@ impl Remedies<'_> {
                 changes: self.more_copies(log, copies, false)?,
                 trade_off: Some("writes stop while fewer replicas are in sync".to_owned()),
             }),
-            LossReason::RequestedElection { .. } | LossReason::MinIsrRaised => None,
+            LossReason::RequestedElection { .. } | LossReason::MinIsrRaised | LossReason::Released => None,
             LossReason::LastInSync { remedy, .. }
             | LossReason::Unnoticed { remedy, .. }
             | LossReason::AllCopies { remedy, .. }

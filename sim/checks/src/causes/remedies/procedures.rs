@@ -1,5 +1,7 @@
 //! Suggestions that shorten an outage for which no setting is known to be sufficient.
 
+use broker::time::Duration;
+
 use super::Remedies;
 use crate::causes::outages::{self, RootCause};
 use crate::suggestion::Timer;
@@ -38,7 +40,13 @@ impl Remedies<'_> {
             // The leader removes such a follower from the ISR before its session expires.
             FollowerUnreachable if is_lag_time_shorter => return None,
             LeaderUnreachable | FollowerUnreachable if outages.has_unannounced_stop && replicas > 1 => {
-                self.shorter_broker_session()?
+                match model.cluster().is_zookeeper_mode() {
+                    true => {
+                        let waits = logs().filter_map(|log| outages.longest_period(log, root));
+                        self.shorter_zookeeper_session(waits.max()?)?
+                    }
+                    false => self.shorter_broker_session()?,
+                }
             }
             BelowMinIsr { .. } if replicas > 2 && logs().any(|log| outages.had_offline_replica(log)) => {
                 "restarting the broker with the offline log directory before any other stops: its replicas are out of sync \
@@ -70,13 +78,19 @@ impl Remedies<'_> {
     fn shorter_broker_session(&self) -> Option<Suggestion> {
         let config = self.model.config();
         let heartbeat = config.settings.nodes.iter().map(|node| node.heartbeat_interval).max()?;
-        let timer = match self.model.cluster().is_zookeeper_mode() {
-            // A session does not expire while ZooKeeper has no quorum, and no broker is replaced then.
-            true if self.causes.outages.has_lost_majority => return None,
-            true => Timer::ZOOKEEPER_SESSION,
-            false => Timer::BROKER_SESSION.at_least(heartbeat * 3),
-        };
-        timer.lower(config.broker_session_timeout, self.longest_outage?)
+        Timer::BROKER_SESSION
+            .at_least(heartbeat * 3)
+            .lower(config.broker_session_timeout, self.longest_outage?)
+    }
+
+    /// Returns a shorter session if one broker's expiry alone has ended this wait. It does not help while
+    /// ZooKeeper has no quorum or other brokers are missing, and turns a short network fault into a failover.
+    fn shorter_zookeeper_session(&self, wait: Duration) -> Option<Suggestion> {
+        let (config, outages) = (self.model.config(), &self.causes.outages);
+        let is_alone =
+            !outages.has_lost_majority && outages.most_brokers_out() <= 1 && !config.outline.has_other_faults;
+        let wait = wait.min(self.longest_outage?);
+        Timer::ZOOKEEPER_SESSION.lower(config.broker_session_timeout, wait).filter(|_| is_alone)
     }
 
     /// Returns a shorter `request.timeout.ms` for producers that have waited for a former leader.

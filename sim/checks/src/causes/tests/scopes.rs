@@ -17,6 +17,7 @@ use self::Case::{After, Inside, Outside};
 use super::{assert_explained, assert_violated, under_replicated};
 use crate::fixture::*;
 use crate::group::fixture::{GROUP, group_config};
+use crate::zk_mode::tests as zk_mode;
 use crate::{CheckerConfig, EndOfRun, Finding, ProducerSpec, StreamContents, StreamSpec};
 
 /// Where the anomaly of a trace is, relative to the taint.
@@ -79,6 +80,8 @@ cases! {
     DiskDamaged => disk_damaged,
     QuerySemantics => query_semantics,
     OffsetsReset => offsets_reset,
+    ResentWrite => resent_write,
+    PartialMetadata => partial_metadata,
 }
 
 /// Returns a trace in which `batches` batches of two records are committed and acknowledged.
@@ -381,4 +384,29 @@ fn offsets_reset(case: Case) -> Finding {
     let next = if case == Outside { 5 } else { 4 };
     trace.poll(next, values(next as u64..6));
     trace.verdict("group-reads-all")
+}
+
+/// ZooKeeper applies a shrink, the controller gives up its write, and the follower never returns to the ISR.
+/// `Outside`: the controller has not lost its connection. `After`: a new leader epoch has begun.
+fn resent_write(case: Case) -> Finding {
+    let mut trace = zk_mode::started();
+    trace.propose_isr(&[0, 1]).elect(Some(0), 0, &[0, 1]).abandon_write(case != Outside);
+    if case == After {
+        trace.elect(Some(0), 1, &[0, 1]).lead(0, 1, 0);
+    }
+    trace.verdict("isr-full")
+}
+
+/// A broker gets only one of two partitions from a new controller, and a key moves. `Outside`: it gets them
+/// after its registration, when it must get all. `After`: records of one partition are reordered.
+fn partial_metadata(case: Case) -> Finding {
+    let mut trace = zk_mode::started_with(config().with_producer(|one| one.partitions_by_key = true));
+    trace.add_partition().send(values(0..3)).active(0, 1, false).active(1, 2, true);
+    trace.update_metadata(2, 2, case == Outside).update_metadata(2, 2, true).send(values(3..5));
+    if case == After {
+        trace.poll(0, values(4..5)).poll(1, values(3..4));
+        return trace.verdict("producer-order");
+    }
+    trace.add_final_records(0, Some(7), values(0..3)).add_final_records(1, Some(7), values(3..5));
+    trace.verdict("key-order")
 }

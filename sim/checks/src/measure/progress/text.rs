@@ -37,6 +37,7 @@ impl Subject<'_> {
     /// Returns the text of a reason for the wait.
     pub fn text(&self, reason: &Reason) -> Text {
         let (model, name) = (self.model, |host: &HostId| self.model.name(*host));
+        let fenced = if model.cluster().is_zookeeper_mode() { "had lost its session" } else { "was fenced" };
         match reason {
             Reason::FailingRecord => {
                 advised("processing of a record always fails", "an error handler that skips the record")
@@ -75,7 +76,7 @@ impl Subject<'_> {
             ),
             Reason::StaleCoordinator(broker) => advised(
                 format!(
-                    "its commits went to {}, which was fenced and still acted as the coordinator",
+                    "its commits went to {}, which {fenced} and still acted as the coordinator",
                     name(broker)
                 ),
                 "stopping that broker",
@@ -134,7 +135,7 @@ impl Subject<'_> {
             ),
             Reason::StaleLeader(broker) => advised(
                 format!(
-                    "it kept fetching from {}, which was fenced and still acted as the leader",
+                    "it kept fetching from {}, which {fenced} and still acted as the leader",
                     name(broker)
                 ),
                 self.fresher_metadata()

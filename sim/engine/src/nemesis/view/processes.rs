@@ -8,6 +8,10 @@ use crate::history::{HistoryEvent, PositionReason};
 use crate::plan::HostId;
 use crate::trace::HostState;
 
+fn is_completing_reassignment(state: &PartitionSnapshot) -> bool {
+    !(state.adding.is_empty() && state.removing.is_empty()) && state.has_targets_in_sync()
+}
+
 impl ClusterView {
     /// Returns whether a broker has begun a controlled shutdown and not exited yet.
     pub fn is_shutting_down(&self, host: HostId) -> bool {
@@ -69,6 +73,15 @@ impl ClusterView {
         self.is_out_of_service(host) && self.cluster.state(host) != HostState::Up
     }
 
+    fn has_no_broker(&self) -> bool {
+        self.cluster.nodes().all(|(_, host)| self.is_gone(host))
+    }
+
+    /// Returns whether the ISR of a partition cannot change, so that an operator may wait for it in vain.
+    pub fn has_stuck_partition(&self) -> bool {
+        !self.blocked[0].stuck.is_empty()
+    }
+
     /// Returns whether there is an active controller, and neither it nor its majority is gone.
     pub fn has_lasting_controller(&self) -> bool {
         let members = self.quorum_members();
@@ -84,9 +97,15 @@ impl ClusterView {
         state: &PartitionSnapshot,
         replicas: usize,
     ) -> bool {
+        if self.blocked[0].stuck.contains(partition) {
+            return true;
+        }
+        // The ZooKeeper controller completes a reassignment in several writes after the last ISR change.
+        if self.cluster.is_zookeeper_mode() && is_completing_reassignment(state) && !self.has_no_broker() {
+            return false;
+        }
         // Without any broker there is no ZooKeeper controller, which would remove the leader.
-        let has_no_broker = || self.cluster.nodes().all(|(_, host)| self.is_gone(host));
-        if state.leader.is_none() || self.cluster.is_zookeeper_mode() && has_no_broker() {
+        if state.leader.is_none() || self.cluster.is_zookeeper_mode() && self.has_no_broker() {
             return self.blocked[0].unreadable.contains(partition);
         }
         let lost = || self.out_of_service.iter().filter_map(|host| self.node_of(*host));

@@ -108,7 +108,9 @@ impl ClusterView {
         };
         let is_committed = |partition: &TopicPartition, _| {
             if blocked.unwritable.contains(partition) {
-                return self.is_quorum_lost() || self.is_replicated(partition);
+                let has_no_leader =
+                    blocked.stuck.contains(partition) && self.leader_replica(partition).is_none();
+                return self.is_quorum_lost() || has_no_leader || self.is_replicated(partition);
             }
             let led =
                 self.leader_replica(partition).filter(|replica| replica.log_end == replica.high_watermark);
