@@ -200,6 +200,12 @@ impl ReplicaManager {
         response
     }
 
+    /// Stops fetching in later leader epochs, as a broker in ZooKeeper mode does from the start of its controlled
+    /// shutdown. A new leader therefore does not wait for it. Source: `ReplicaManager.makeFollowers`.
+    pub fn start_no_more_fetchers(&mut self) {
+        self.fetchers.is_draining = true;
+    }
+
     /// Handles a StopReplica request from the current controller (ZooKeeper mode).
     pub fn stop_replicas(
         &mut self,

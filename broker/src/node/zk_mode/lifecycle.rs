@@ -111,6 +111,7 @@ impl Lifecycle {
         self.state = match self.state {
             State::Running => {
                 cx.out.emit(Observation::BrokerState { state: SHUTTING_DOWN });
+                cx.broker.iter_mut().for_each(|broker| broker.replica.start_no_more_fetchers());
                 State::ShuttingDown(match is_kraft {
                     true => ControlledShutdown::awaiting_approval(),
                     false => ControlledShutdown::new(&cx.config.broker, cx.now),

@@ -46,7 +46,7 @@ pub(super) struct ZooKeeperPlane {
     requests: ControlRequests,
     controller: ZkController,
     admin: AdminManager,
-    /// Exists on a broker with the migration flag.
+    /// Exists on a broker with the migration flag, until it has closed its logs.
     quorum: Option<QuorumLink>,
     /// The notifications of failed log directories that are being written.
     notifications: Vec<Task<()>>,
@@ -146,11 +146,11 @@ impl ZooKeeperPlane {
             self.controller.on_registered();
             self.quorum.iter_mut().for_each(|quorum| quorum.start(broker, cx));
         }
-        if !self.lifecycle.is_serving() {
-            self.quorum.iter_mut().for_each(QuorumLink::stop);
-        }
         self.follow_controller(broker, cx);
-        if self.lifecycle.must_close_session() && !self.session.is_closing() {
+        if self.lifecycle.is_closing_logs() || self.lifecycle.must_close_session() {
+            self.quorum.take_if(|quorum| quorum.close(cx));
+        }
+        if self.lifecycle.must_close_session() && self.quorum.is_none() && !self.session.is_closing() {
             self.controller.shut_down(cx.out);
             self.session.close(cx.now);
             self.has_work = true;

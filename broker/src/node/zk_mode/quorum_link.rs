@@ -72,9 +72,11 @@ impl QuorumLink {
         self.may_stop
     }
 
-    /// Ends the heartbeats.
-    pub fn stop(&mut self) {
+    /// Ends the heartbeats and flushes the metadata log. Returns whether that is complete.
+    pub fn close(&mut self, cx: &mut Context<'_>) -> bool {
         self.lifecycle = None;
+        self.raft.shut_down(cx.now, cx.disk, cx.out);
+        self.raft.is_shut_down(cx.now)
     }
 
     /// Handles the result of a call to the quorum.

@@ -23,6 +23,8 @@ use crate::wire::{ErrorCode, Response};
 pub(in crate::replica) struct ReplicaFetcherManager {
     by_leader: VecMap<NodeId, Fetcher>,
     calls: u64,
+    /// Whether partitions are only removed from fetchers, and no longer added.
+    pub is_draining: bool,
 }
 
 impl ReplicaFetcherManager {
@@ -44,6 +46,7 @@ impl ReplicaFetcherManager {
         source: Option<NodeId>,
         out: &mut Outbox,
     ) {
+        let source = source.filter(|_| !self.is_draining);
         let mut was_fetched = false;
         for fetcher in self.by_leader.values_mut() {
             was_fetched |= fetcher.remove(&key);

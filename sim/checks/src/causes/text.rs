@@ -167,6 +167,10 @@ fn loss(reason: LossReason) -> CauseDescription {
             "a replica lost records while it was being added to the ISR, which ZooKeeper mode does not detect (KIP-903)",
             remedy,
         ),
+        LossReason::Unnoticed { restart: UnnoticedRestart::StaleRequest, remedy } => crash_loss(
+            "a migrating broker that had lost records took its old role before it had registered with the KRaft quorum again",
+            remedy,
+        ),
         LossReason::AllCopies { copies, replicas, failure: medium, remedy } => {
             crash_loss(all_copies(copies, replicas, medium), remedy)
         }

@@ -134,7 +134,8 @@ impl Check for TrueHighWatermarkMonotone {
         let committed = log.committed.end();
         let is_applied = log.epoch_start.is_some_and(|start| *to >= start);
         // In ZooKeeper mode a restarted leader can continue its epoch, from its checkpointed high watermark.
-        let has_resumed = model.cluster().is_zookeeper_mode() && log.last_takeover_event > before.event;
+        let has_resumed = event.host.is_some_and(|host| model.cluster().is_zookeeper_broker(host))
+            && log.last_takeover_event > before.event;
         let is_same_term = before.by == now.by && before.epoch == now.epoch && !has_resumed;
         let description = if is_same_term && *to < before.high_watermark {
             format!("decreased from {} to {to} within epoch {}", before.high_watermark, now.epoch)

@@ -37,8 +37,8 @@ pub(super) struct BrokerNotices {
     found: Vec<Notice>,
     /// Since when no majority of the voters has been running.
     without_quorum: Option<Instant>,
-    /// The length of the longest such period that has ended.
-    longest_without_quorum: Duration,
+    /// The length of the longest such period that has ended, and the kind of quorum that was in charge then.
+    longest_without_quorum: Option<(Duration, MetadataQuorum)>,
     /// Since when all brokers have been fenced while they run.
     all_fenced: Option<Instant>,
     /// When each broker that has not registered yet was started.
@@ -106,7 +106,15 @@ impl BrokerNotices {
 
     fn track_quorum(&mut self, event: &TraceEvent, model: &Model) {
         match &event.data {
-            EventData::World(WorldEvent::Stopped { kind: StopKind::End }) => self.end_quorum_loss(event.at),
+            EventData::World(WorldEvent::Stopped { kind: StopKind::End }) => {
+                self.end_quorum_loss(event.at, model)
+            }
+            // A rollback stops the controllers on purpose.
+            _ if model.cluster().migration().is_kraft_in_charge()
+                && !model.cluster().migration().has_quorum() =>
+            {
+                self.end_quorum_loss(event.at, model)
+            }
             EventData::World(WorldEvent::Stopped { .. } | WorldEvent::Paused) => {
                 let (running, voters) = running_voters(model);
                 self.without_quorum = self.without_quorum.or((running * 2 <= voters).then_some(event.at));
@@ -114,24 +122,24 @@ impl BrokerNotices {
             EventData::World(WorldEvent::Started { .. } | WorldEvent::Resumed) => {
                 let (running, voters) = running_voters(model);
                 if running * 2 > voters {
-                    self.end_quorum_loss(event.at);
+                    self.end_quorum_loss(event.at, model);
                 }
             }
             _ => {}
         }
     }
 
-    fn end_quorum_loss(&mut self, now: Instant) {
-        let ended = self.without_quorum.take().map(|since| now - since);
-        self.longest_without_quorum = self.longest_without_quorum.max(ended.unwrap_or_default());
+    fn end_quorum_loss(&mut self, now: Instant, model: &Model) {
+        let ended = self.without_quorum.take().map(|since| (now - since, model.cluster().quorum()));
+        self.longest_without_quorum = self.longest_without_quorum.max(ended);
     }
 
     /// Returns the notice for a long loss of the quorum.
     fn lost_quorum(&self, model: &Model) -> Option<Notice> {
-        let (hosts, time) =
-            (model.cluster().quorum().host_name(), seconds(micros(self.longest_without_quorum)));
-        let (description, advice) = match model.cluster().is_zookeeper_mode()
-            && model.quorum_hosts().count() == 1
+        let (length, quorum) = self.longest_without_quorum?;
+        let (hosts, time) = (quorum.host_name(), seconds(micros(length)));
+        let (description, advice) = match quorum == MetadataQuorum::ZooKeeper
+            && model.config().zookeepers().count() == 1
         {
             true => {
                 (format!("the only ZooKeeper server was down for {time}"), "try zookeepers = 3".to_owned())
@@ -141,7 +149,7 @@ impl BrokerNotices {
                 format!("keep a majority of the {hosts}s running"),
             ),
         };
-        (self.longest_without_quorum >= LONG_WITHOUT_QUORUM).then(|| Notice {
+        (length >= LONG_WITHOUT_QUORUM).then(|| Notice {
             kind: NoticeKind::QuorumLost,
             description,
             detail: format!("no election, ISR change or admin operation was possible; {advice}"),
@@ -227,7 +235,7 @@ impl BrokerNotices {
 
     /// Ends the run and returns the notices, sorted by kind.
     pub fn finish(mut self, now: Instant, model: &Model) -> Vec<Notice> {
-        self.end_quorum_loss(now);
+        self.end_quorum_loss(now, model);
         self.found.extend(self.lost_quorum(model));
         self.end_fencing(now, model);
         self.found.extend(

@@ -274,7 +274,7 @@ impl Model {
     ) {
         let node = self.node_of(host);
         let log = &mut self.logs[index];
-        if self.cluster.is_zookeeper_mode() {
+        if self.cluster.is_zookeeper_broker(host) {
             log.resume_epoch(host, epoch);
         }
         let is_newest = epoch == log.newest_epoch && log.leaders.get(&epoch).copied() == node;

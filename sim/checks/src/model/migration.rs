@@ -41,6 +41,8 @@ pub(super) struct MigrationModel {
     fenced_before_copy: VecSet<NodeId>,
     /// The offset of the last change that the driver has not sent to the brokers, and since when there is one.
     undelivered: Option<(Offset, Instant)>,
+    /// The event at which each broker last applied a request that the quorum had sent to its previous process.
+    stale_requests: VecMap<NodeId, u64>,
     /// The last fault that changed a znode by hand.
     znode_fault: Option<ContributingEvent>,
 }
@@ -54,6 +56,15 @@ impl Model {
             }
             EventData::World(WorldEvent::FaultFired { id, n, kind, what, .. }) if kind == "znode" => {
                 self.migration.znode_fault = Some(ContributingEvent::fault(event, id, *n, what));
+            }
+            EventData::Node(Observation::ZkMode(ZkModeEvent::ControlRequest {
+                is_kraft: true,
+                error: None,
+                ..
+            })) => {
+                let node = event.host.and_then(|host| self.node_of(host));
+                let stale = node.filter(|node| self.cluster.has_stale_registration(*node));
+                self.migration.stale_requests.extend(stale.map(|node| (node, event.event)));
             }
             EventData::Node(Observation::ZkMode(data)) => self.on_migration_event(data),
             EventData::Node(Observation::LogDeleted { log }) if log.is_metadata() => {
@@ -163,6 +174,11 @@ impl Model {
     /// Returns whether a broker has been fenced since before the copy, so that it may still be in ISRs.
     pub fn is_fenced_before_copy(&self, broker: NodeId) -> bool {
         self.migration.fenced_before_copy.contains(&broker)
+    }
+
+    /// Returns whether a broker has, after this event, applied a request that was meant for its previous process.
+    pub(super) fn has_applied_stale_request(&self, broker: NodeId, after: u64) -> bool {
+        self.migration.stale_requests.get(&broker).is_some_and(|event| *event > after)
     }
 
     /// Returns why the controller does not react to the failure of a partition's replica, if the migration is

@@ -22,6 +22,9 @@ pub enum UnnoticedRestart {
     /// The leader's proposal to add the replica concerned its previous process. Only KRaft compares the
     /// broker epochs in AlterPartition (KIP-903).
     StaleProposal,
+    /// A migrating broker has no epoch in the quorum until it has registered there, so it accepted a request for
+    /// its previous process. Source: `ZkBrokerEpochManager.isBrokerEpochStale`.
+    StaleRequest,
 }
 
 /// The events at which a replica was last proposed for the ISR, and last joined it.
@@ -199,6 +202,7 @@ impl Model {
         let was_found = !self.cluster.is_zookeeper_mode()
             || registered.is_some_and(|at| read_until.is_none_or(|until| *at < until));
         match () {
+            () if self.has_applied_stale_request(node, crash) => Some(UnnoticedRestart::StaleRequest),
             () if expansion.committed > crash => {
                 (!expansion.has_broker_epochs).then_some(UnnoticedRestart::StaleProposal)
             }

@@ -37,6 +37,8 @@ impl Remedies<'_> {
             {
                 three_replicas().and(": the partition has only one replica")
             }
+            // Which session timeout applied depends on the phase of the migration.
+            LeaderUnreachable | FollowerUnreachable if model.cluster().migrates() => return None,
             // The leader removes such a follower from the ISR before its session expires.
             FollowerUnreachable if is_lag_time_shorter => return None,
             LeaderUnreachable | FollowerUnreachable if outages.has_unannounced_stop && replicas > 1 => {
