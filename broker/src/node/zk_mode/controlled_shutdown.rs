@@ -51,7 +51,8 @@ impl ControlledShutdown {
                 continue;
             }
             self.attempts_left -= 1;
-            let Some(to) = broker.controller else {
+            // A KRaft controller that has taken over meanwhile does not serve ControlledShutdown.
+            let Some(to) = broker.controller.filter(|node| !cx.config.voters.contains_key(node)) else {
                 self.retry(cx.now);
                 continue;
             };
