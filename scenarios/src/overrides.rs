@@ -66,7 +66,7 @@ fn descend(
             put(table, rest, value, at);
             Ok(())
         }
-        Some(Kind::Table(spec) | Kind::TargetOr(spec)) => {
+        Some(Kind::Table(spec) | Kind::TargetOr(spec) | Kind::WordOr(_, spec)) => {
             descend(child(table, key, at)?, Some(spec), rest, value, at)
         }
         _ => descend(child(table, key, at)?, None, rest, value, at),

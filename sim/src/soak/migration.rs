@@ -11,7 +11,7 @@ use crate::nemesis::POINTS;
 /// When the migration begins, in milliseconds since the start of the phase.
 const START_MS: u64 = 3_000;
 
-/// The usual time for one node's restart without the gap, in milliseconds: on instant machines, and on others.
+/// The usual time for one restart without the gap, in milliseconds: on instant machines, and on others.
 const RESTART_MS: (u64, u64) = (3_000, 8_000);
 
 /// The points at which a rollback may interrupt the migration.

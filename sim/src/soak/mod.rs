@@ -61,7 +61,7 @@ pub enum Kind {
     /// Plans in ZooKeeper mode, with faults of the ensemble and its sessions: like `Safe` for an even seed, and
     /// like `Any` for an odd one.
     ZooKeeper,
-    /// Like `ZooKeeper`, with a migration to KRaft that is sometimes rolled back. Neither quorum loses a disk.
+    /// Like `ZooKeeper`, with a migration to KRaft and sometimes a rollback. Neither quorum loses a disk.
     Migration,
 }
 

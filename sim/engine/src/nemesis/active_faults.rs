@@ -72,7 +72,7 @@ impl ActiveFaults {
         ActiveFaults { standby: plan.standby.clone(), absent, ..ActiveFaults::default() }
     }
 
-    /// Returns whether the machine is still in standby, or not provisioned. Healing does not start such a machine.
+    /// Returns whether the machine is still in standby, or not provisioned. Healing does not start it.
     pub(super) fn is_standby(&self, host: HostId) -> bool {
         self.standby.contains(&host) || self.is_absent(host)
     }

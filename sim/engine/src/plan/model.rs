@@ -29,8 +29,8 @@ pub struct Plan {
     pub source_digest: String,
     /// Names of the injected defects, sorted.
     pub defects: Vec<String>,
-    /// All machines, indexed by [`HostId`]: brokers first, then ZooKeeper servers, then dedicated controllers,
-    /// then clients.
+    /// All machines, indexed by [`HostId`]: brokers first, then ZooKeeper servers, then dedicated
+    /// controllers, then clients.
     pub hosts: Vec<PlannedHost>,
     /// Rack name to the hosts in it.
     pub racks: BTreeMap<String, Vec<HostId>>,

@@ -14,8 +14,8 @@ use crate::seed::Seed;
 /// ZooKeeper's `tickTime`. A session lasts 2 to 20 ticks, and expires at the end of a tick.
 pub const ZOOKEEPER_TICK: Duration = Duration::from_secs(2);
 
-/// Returns the brokers, `servers` ZooKeeper servers, and the controllers of a migration. Any broker can be the
-/// controller, and the KRaft controllers must keep its defaults, so all have the configs of both roles.
+/// Returns the brokers, `servers` ZooKeeper servers, and the controllers of a migration. Any broker can be
+/// the controller, and the KRaft controllers must keep its defaults, so all have the configs of both roles.
 pub(super) fn nodes(scenario: &Scenario, brokers: u32, servers: u32, seed: Seed) -> Result<Nodes, PlanError> {
     let standby = sample_value(&scenario.cluster.standby, &mut seed.stream("plan/cluster/standby"));
     let defaults = Release::ZooKeeper.broker_defaults().iter();
@@ -81,13 +81,13 @@ impl Plan {
         if self.is_zookeeper_mode() { self.controllers() } else { Vec::new() }
     }
 
-    /// Returns the hosts of the target `controllers`: the KRaft controllers or, if there are none, the ZooKeeper
-    /// servers.
+    /// Returns the hosts of the target `controllers`: the KRaft controllers or, if there are none, the
+    /// ZooKeeper servers.
     pub fn controller_targets(&self) -> Vec<HostId> {
         if self.migrates() { self.controllers() } else { self.quorum_hosts() }
     }
 
-    /// Returns the hosts of the quorum that the run starts with: the KRaft controllers, or the ZooKeeper servers.
+    /// Returns the hosts of the quorum that the run starts with: KRaft controllers or ZooKeeper servers.
     pub fn quorum_hosts(&self) -> Vec<HostId> {
         self.quorum().hosts(self.kinds()).collect()
     }

@@ -67,7 +67,7 @@ impl Director {
     pub(super) fn note_milestone(&mut self, data: &EventData, now: Instant) {
         let Some(name) = milestone(data) else { return };
         let milestones = &mut self.operations.migration;
-        // Every new leader of the quorum repeats the driver's stages, and every controller reports each record.
+        // Every new leader repeats the driver's stages, and every controller reports each record.
         let mut attempt = milestones.iter().rev().take_while(|one| one.name != "provision");
         if matches!(data, EventData::World(_)) || attempt.all(|one| one.name != name) {
             milestones.push(MigrationMilestone { name: name.to_owned(), at_us: now.0 });

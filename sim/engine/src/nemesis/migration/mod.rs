@@ -2,7 +2,7 @@
 //! "ZooKeeper to KRaft Migration" of Kafka 3.9's documentation.
 //!
 //! A `migrate` action becomes a list of [`MigrationStep`]s. Each step waits for its precondition, begins, and
-//! waits until it is complete. It is recorded as one firing of the fault, with the type of fault that it resembles.
+//! waits until it is complete. It is recorded as one firing of the fault, of the type that it resembles.
 
 mod roll;
 
@@ -116,7 +116,7 @@ pub(super) enum Request {
 pub(super) struct Migration {
     /// The actions that are not complete. The first is in progress.
     procedures: VecDeque<Procedure>,
-    /// The last step of the migration that has been requested since the last rollback, and the last one begun.
+    /// The last step of the migration requested since the last rollback, and the last one begun.
     requested: Option<MigrationStep>,
     begun: Option<MigrationStep>,
     /// The number of steps that each fault has begun.
@@ -130,7 +130,7 @@ pub(super) struct Migration {
 }
 
 impl Migration {
-    /// Takes a `migrate` action. A migration waits for earlier actions; a rollback cancels those that migrate.
+    /// Takes a `migrate` action. A migration waits for earlier actions; a rollback cancels migrations.
     pub fn request(&mut self, fault: usize, action: &Migrate, cx: &mut Context<'_>) -> Request {
         let mut cancelled = Vec::new();
         let steps: VecDeque<MigrationStep> = if action.to != MigrationPhase::Zookeeper {
@@ -256,7 +256,7 @@ impl Migration {
         if is_complete { Ok(()) } else { Err(wait) }
     }
 
-    /// Continues the step's rolling restart, if it has one. Succeeds once every node is in the new mode.
+    /// Continues the step's rolling restart, if any. Succeeds once every node is in the new mode and in sync.
     fn advance_roll(
         &mut self,
         step: MigrationStep,
@@ -277,7 +277,7 @@ impl Migration {
         let (stuck, next) = (roll.remaining(cx).find(is_stuck), roll.remaining(cx).next());
         let Some(host) = stuck.or(next) else {
             roll.configure_all(cx);
-            return Ok(());
+            return cx.check_isrs();
         };
         if stuck.is_none() {
             self.check_next_restart(step, &of.action, cx)?;

@@ -31,19 +31,28 @@ impl Context<'_> {
             && self.view.is_in_service(host)
     }
 
-    /// Checks that one more node can be stopped: every node serves, every ISR is full, and there is a controller.
+    /// Checks that a condition holds for every node that is not left out.
+    fn check_nodes(&self, holds: impl Fn(HostId) -> bool) -> Result<(), Wait> {
+        let mut nodes = self.plan.brokers().into_iter().chain(self.plan.controllers());
+        nodes
+            .find(|host| !self.is_left_out(*host) && !holds(*host))
+            .map_or(Ok(()), |host| Err(Wait::Node(host)))
+    }
+
+    /// Checks that every broker is in the ISR of all its partitions.
+    pub(super) fn check_isrs(&self) -> Result<(), Wait> {
+        self.check_nodes(|host| self.view.is_ready(host))
+    }
+
+    /// Checks that one more node can be stopped: all nodes serve, all ISRs are full, and there is a controller.
     pub(super) fn check_health(&self, needs_zookeeper: bool) -> Result<(), Wait> {
-        let nodes = [self.plan.brokers(), self.plan.controllers()].concat();
-        let mut nodes = nodes.into_iter().filter(|host| !self.is_left_out(*host));
-        if let Some(host) = nodes.clone().find(|host| !self.is_serving(*host)) {
-            return Err(Wait::Node(host));
-        }
+        self.check_nodes(|host| self.is_serving(host))?;
         let works = |host| !self.active_faults.is_impaired(host, self.control);
         if needs_zookeeper && !self.view.ensemble().has_quorum(works) {
             return Err(Wait::Ensemble);
         }
         self.view.active_controller().ok_or(Wait::Controller)?;
-        nodes.find(|host| !self.view.is_ready(*host)).map_or(Ok(()), |host| Err(Wait::Node(host)))
+        self.check_isrs()
     }
 }
 
@@ -76,8 +85,8 @@ impl Roll {
         self.current = Some((host, None));
     }
 
-    /// Starts the current node whenever it is down, until it serves in the new mode. A node that another fault
-    /// has stopped is left to that fault.
+    /// Starts the current node whenever it is down, until it serves in the new mode. A node that another
+    /// fault has stopped is left to that fault.
     pub fn finish_restart(&mut self, cx: &mut Context<'_>) -> Result<(), Wait> {
         let Some((host, start_at)) = &mut self.current else { return Ok(()) };
         let (host, now) = (*host, cx.control.now());
