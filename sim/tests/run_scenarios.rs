@@ -128,6 +128,8 @@ const FAULTS: &[&str] = &[
     r#"expire_session = "leader(orders/0)""#,
     r#"backup_zookeeper = "zookeepers""#,
     r#"restore_zookeeper = "random(zookeepers - zookeeper_leader)""#,
+    r#"migrate = "hybrid""#,
+    r#"znode = { delete = "/controller" }"#,
 ];
 
 fn with_one_fault(fault: &str) -> Plan {
@@ -139,7 +141,8 @@ fn with_one_fault(fault: &str) -> Plan {
         "restore_zookeeper" => "[[fault]]\nat = \"8s\"\nbackup_zookeeper = \"zookeepers\"",
         _ => "",
     };
-    let needs_zookeeper = action == "expire_session" || action.ends_with("_zookeeper");
+    let needs_zookeeper =
+        ["expire_session", "migrate", "znode"].contains(&action) || action.ends_with("_zookeeper");
     let quorum = if needs_zookeeper { "coordination = \"zookeeper\"" } else { "observers = 1" };
     let text = format!(
         r#"

@@ -22,6 +22,11 @@ fn random_plans_in_zookeeper_mode_show_only_permitted_anomalies() {
 }
 
 #[test]
+fn random_migrations_show_only_permitted_anomalies() {
+    soak(&[Kind::Migration], 4);
+}
+
+#[test]
 #[ignore = "a campaign"]
 fn many_random_plans_show_only_permitted_anomalies() {
     soak(&[Kind::Safe, Kind::Any], 250);

@@ -18,6 +18,7 @@ mod installed;
 mod jobs;
 mod librdkafka;
 mod long_waits;
+mod migration;
 mod museum;
 mod notices;
 mod offset_resets;

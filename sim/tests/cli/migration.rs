@@ -1,0 +1,95 @@
+//! Tests the migration from ZooKeeper to KRaft: the operator's steps, their summary, and what is refused.
+
+use crate::summary::{assert_has, run};
+use crate::support::{directory, kafkasim};
+
+/// Returns a small scenario in ZooKeeper mode. The first fault is at 8 s.
+fn scenario(faults: &str) -> String {
+    format!(
+        "format = 1
+         name = 'a'
+         cluster = {{ brokers = 2, controllers = 1, coordination = 'zookeeper', machine = 'instant' }}
+         topic = [{{ name = 't', replication_factor = 2, config.min.insync.replicas = 1 }}]
+         producer = [{{ topic = 't', rate = '2/s' }}]
+         [[fault]]
+         id = 'first'
+         at = '8s'
+         {faults}"
+    )
+}
+
+/// Returns the names of the stages that a summary lists.
+fn stages(out: &str) -> String {
+    let words = out.split_once("migration: ").map_or("", |(_, rest)| rest).split_whitespace();
+    let words = Vec::from_iter(words);
+    let stages = words.chunks_exact(2).take_while(|pair| pair[1].starts_with(|c: char| c.is_ascii_digit()));
+    Vec::from_iter(stages.map(|pair| pair[0])).join(" ")
+}
+
+#[test]
+fn a_rollback_interrupts_the_migration_and_a_second_attempt_completes() {
+    let faults = "migrate = 'finalized'
+        [[fault]]\nid = 'back'\non.point = 'migration.roll_kraft'\nmigrate = 'zookeeper'
+        [[fault]]\nafter = 'back'\nmigrate = { gap = '1s' }";
+    let out = run(&scenario(faults), 0);
+    let attempt = "provision roll_migrating copy dual_write roll_kraft";
+    let rollback = "roll_migrating remove_quorum delete_znodes roll_zookeeper";
+    assert!(stages(&out).starts_with(&format!("{attempt} {rollback} {attempt} finalize finalized")), "{out}");
+}
+
+#[test]
+fn a_migration_that_cannot_finish_says_what_it_waits_for() {
+    let faults = "crash = 'broker(1)'\nfor = 'forever'
+        [[fault]]\nat = '30s'\nmigrate = 'hybrid'
+        [[phase]]\nname = 'run'\nfor = '60s'";
+    assert_has(&run(&scenario(faults), 2), &["did not complete", "broker-1 to register"]);
+}
+
+#[test]
+fn a_finalized_migration_is_not_rolled_back() {
+    let faults = "migrate = { gap = '0s' }\n[[fault]]\nafter = 'first'\nmigrate = 'zookeeper'";
+    assert_has(&run(&scenario(faults), 2), &["cannot be rolled back"]);
+}
+
+#[test]
+fn what_does_not_fit_a_migration_is_refused_with_a_remedy() {
+    let cases = [
+        ("run", scenario("migrate = 'zookeeper'"), "there is no migration to roll back"),
+        ("run", scenario("migrate = { keep_migration_znode = true }"), "applies to a rollback"),
+        (
+            "run",
+            scenario("migrate = 'hybrid'").replace("'zookeeper'", "'kraft'"),
+            "`migrate` needs ZooKeeper",
+        ),
+        ("certify", scenario("migrate = 'hybrid'"), "explore --kind migration"),
+    ];
+    for (command, text, message) in cases {
+        let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &[command, "a.toml"]);
+        assert_eq!(ended.code, Some(65), "{ended:?}");
+        assert_has(&ended.err, &[message]);
+    }
+}
+
+#[test]
+fn random_faults_keep_the_new_quorum_before_it_is_in_charge() {
+    let text = scenario(
+        "migrate = 'provisioned'
+         [chaos.crash]\nmean_every = '3s'\ntargets.controllers = 1
+         [[phase]]\nname = 'run'\nfor = '25s'",
+    );
+    let crashes = |text: &str| run(text, 0).contains("of controller-0");
+    assert!(!crashes(&text) && crashes(&format!("{text}\n[swarm]\nkeep_quorum = false")));
+}
+
+#[test]
+fn the_shipped_hazards_name_their_outages() {
+    let cases = [
+        ("migration/zookeeper-outage", "did not get the KRaft controller's changes"),
+        ("migration/high-quorum-epoch", "the rollback left partition states"),
+    ];
+    for (name, outage) in cases {
+        let ended = kafkasim(directory(&[]).path(), &["run", name]);
+        assert_eq!(ended.code, Some(0), "{ended:?}");
+        assert_has(&ended.out, &[outage]);
+    }
+}
