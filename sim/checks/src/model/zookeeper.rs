@@ -2,7 +2,7 @@
 //! committed it, and brokers later still.
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId};
+use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, Offset};
 use broker::time::{Duration, Instant};
 use broker::trace::{Election, MetadataEvent, Observation};
 use broker::zk::ZkModeEvent;
@@ -51,8 +51,9 @@ pub(super) struct ZooKeeperMode {
     broker_epochs: VecMap<NodeId, BrokerEpoch>,
     /// The brokers of whose expiry the controller has learned, by a watch or at its election.
     known_dead: VecSet<NodeId>,
-    /// The logs whose leader epoch began with all target replicas of a reassignment in sync.
-    completing: VecSet<usize>,
+    /// By log and leader epoch, the replicas that a reassignment was removing, if that epoch began with all
+    /// target replicas in sync.
+    released: VecMap<(usize, LeaderEpoch), Vec<NodeId>>,
     /// The event at which each broker last got its first request from the controller.
     noticed: VecMap<NodeId, u64>,
     /// The brokers that have applied UpdateMetadata since a broker, topic or partition last changed.
@@ -105,8 +106,10 @@ impl Model {
                 state.on_metadata_record(event, record, step);
                 step.partition.iter().for_each(|change| self.on_state_written(change));
             }
-            Observation::HighWatermark { leader: Some(_), .. } => {
-                step.log.into_iter().for_each(|index| self.on_leader_commit(event, index));
+            Observation::HighWatermark { leader: Some(view), to, .. } => {
+                step.log
+                    .into_iter()
+                    .for_each(|index| self.on_leader_commit(event, index, view.leader_epoch, *to));
             }
             // A restarted leader continues its epoch, so no change of the partition marks the end of its
             // outage.
@@ -125,11 +128,11 @@ impl Model {
     fn on_state_written(&mut self, change: &PartitionStep) {
         let (log, mode) = (&mut self.logs[change.log], &mut self.zookeeper_mode);
         let Some((before, state)) = change.before.as_ref().zip(log.partition.as_ref()) else { return };
-        let is_new_epoch = state.leader_epoch > before.leader_epoch;
-        if is_new_epoch && state.has_targets_in_sync() {
-            mode.completing.insert(change.log);
-        } else if is_new_epoch || state.removing != before.removing {
-            mode.completing.remove(&change.log);
+        if state.leader_epoch > before.leader_epoch
+            && !state.removing.is_empty()
+            && state.has_targets_in_sync()
+        {
+            mode.released.insert((change.log, state.leader_epoch), state.removing.clone());
         }
         let (cluster, replicas, committed) = (&self.cluster, &log.replicas, &log.committed);
         log.committed_without.retain(|host, _| {
@@ -138,10 +141,15 @@ impl Model {
         });
     }
 
-    fn on_leader_commit(&mut self, event: &TraceEvent, index: usize) {
-        for node in self.released_replicas(index).to_vec() {
+    /// Records the released ISR members that lack what the leader of `epoch`, which may be stale, has committed.
+    fn on_leader_commit(&mut self, event: &TraceEvent, index: usize, epoch: LeaderEpoch, to: Offset) {
+        let released =
+            self.zookeeper_mode.released.get(&(index, epoch)).filter(|_| self.cluster.is_zookeeper_mode());
+        for node in released.cloned().unwrap_or_default() {
             let (Some(host), log) = (self.host_of(node), &self.logs[index]) else { continue };
-            if !log.replica(host).is_some_and(|replica| replica.chain.contains(&log.committed)) {
+            let both = log.replica(host).zip(event.host.and_then(|leader| log.replica(leader)));
+            let has_all = both.is_some_and(|(own, leader)| own.chain.divergence_offset(&leader.chain) >= to);
+            if !has_all && log.partition.as_ref().is_some_and(|state| state.isr.contains(&node)) {
                 let description =
                     format!("a reassignment releases broker {node}, and records are committed without it");
                 let since = ContributingEvent::event(event, description);
@@ -181,8 +189,11 @@ impl Model {
     /// target replicas of a reassignment are in sync, the controller first sends those alone to the leader,
     /// with a new leader epoch. Source: `KafkaController.onPartitionReassignment`, steps B3 to B7.
     pub fn released_replicas(&self, log: usize) -> &[NodeId] {
-        let is_completing = self.cluster.is_zookeeper_mode() && self.zookeeper_mode.completing.contains(&log);
-        self.logs[log].partition.as_ref().filter(|_| is_completing).map_or(&[], |state| &state.removing)
+        let Some(state) = &self.logs[log].partition else { return &[] };
+        let released = self.zookeeper_mode.released.get(&(log, state.leader_epoch));
+        released
+            .filter(|nodes| self.cluster.is_zookeeper_mode() && **nodes == state.removing)
+            .map_or(&[], Vec::as_slice)
     }
 
     /// Returns why a replica that has lost records is in the ISR without having fetched them again, if ZooKeeper

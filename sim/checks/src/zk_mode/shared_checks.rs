@@ -98,7 +98,7 @@ fn a_lossy_replica_may_join_the_isr_only_by_a_proposal_from_before_its_restart()
             if !is_stale {
                 trace.node(0, proposal);
             }
-            trace.elect(Some(0), 0, &[0, 1, 2]);
+            trace.register_partition(|state| state.isr = nodes(&[0, 1, 2]));
             trace
         };
         for check in ["unclean-exclusion", "candidates-complete"] {
@@ -129,6 +129,20 @@ fn only_a_released_replica_may_lack_committed_records_and_only_from_the_next_lea
     let mut trace = committed_during_reassignment(1, 1);
     trace.register_partition(|state| (state.leader, state.leader_epoch) = (Some(NodeId(2)), 2)).lead(2, 2, 2);
     assert_eq!(trace.outcome("leader-complete"), PermittedLoss);
+}
+
+/// Found by the random plan zookeeper-2026123002195.
+#[test]
+fn a_stale_leader_also_commits_without_a_released_replica() {
+    for (epoch, expected) in [(1, PermittedLoss), (0, Violated)] {
+        let mut trace = committed();
+        trace.register_partition(|state| state.removing = nodes(&[2]));
+        trace.register_partition(|state| state.leader_epoch = epoch).lead(0, epoch, 2);
+        trace.register_partition(|state| (state.leader, state.leader_epoch) = (Some(NodeId(2)), 2));
+        trace.register_partition(|state| (state.leader_epoch, state.isr) = (3, nodes(&[2])));
+        trace.write(0, &[1], batch(2, 2, epoch, 2)).commit(0, epoch, 2, 4).lead(2, 3, 2);
+        assert_eq!(trace.outcome("leader-complete"), expected, "epoch {epoch}");
+    }
 }
 
 #[test]
