@@ -90,6 +90,6 @@ fn the_shipped_hazards_name_their_outages() {
     for (name, outage) in cases {
         let ended = kafkasim(directory(&[]).path(), &["run", name]);
         assert_eq!(ended.code, Some(0), "{ended:?}");
-        assert_has(&ended.out, &[outage]);
+        assert_has(&Vec::from_iter(ended.out.split_whitespace()).join(" "), &[outage]);
     }
 }
