@@ -10,7 +10,7 @@ use broker::zk::migration::{DriverState, MigrationEvent};
 use super::ClusterView;
 use crate::nemesis::Change;
 use crate::plan::{HostId, Plan};
-use crate::trace::{EventData, Migration, WorldEvent};
+use crate::trace::{EventData, Migration, StopKind, WorldEvent};
 
 /// What the processes of a migration have logged. It stays empty in a run without one.
 #[derive(Debug, Clone, Default)]
@@ -30,7 +30,7 @@ impl MigrationLogs {
     pub fn observe(&mut self, host: HostId, data: &EventData) -> Change {
         match data {
             _ if self.controllers.is_empty() => return Change::NONE,
-            EventData::World(WorldEvent::Stopped { .. }) => {
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 self.started.remove(&host);
                 self.drivers.remove(&host);
             }
