@@ -105,9 +105,8 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
         }
         CauseKind::ClientSetting => base.resends,
         CauseKind::Retention => base.retention.is_some(),
-        // A controller that stops between the copy and its record in ZooKeeper ends the migration for good.
-        CauseKind::MetadataLost => base.migrates,
         CauseKind::CommittedSuffixLost
+        | CauseKind::MetadataLost
         | CauseKind::WeakAck
         | CauseKind::OffsetsReset
         | CauseKind::StateExpired
