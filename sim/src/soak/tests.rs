@@ -30,7 +30,7 @@ fn every_file_reproduces_its_plan_without_a_warning() {
 /// generator produces it.
 #[test]
 fn every_fault_type_trigger_and_target_is_generated() {
-    let texts: Vec<String> = (0..1_000).map(|seed| file(KINDS[seed as usize % KINDS.len()], seed)).collect();
+    let texts: Vec<String> = (0..400).flat_map(|seed| KINDS.map(|kind| file(kind, seed))).collect();
     let faults: String =
         texts.iter().map(|text| text.split("[[phase]]").next().unwrap_or_default()).collect();
     let words: BTreeSet<&str> = faults.split(|c: char| !c.is_alphanumeric() && c != '_').collect();

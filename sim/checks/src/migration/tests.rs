@@ -108,6 +108,7 @@ impl Run {
 
     /// Commits a copy in one batch.
     fn copy(&mut self, leader_epoch: i32, isr: &[i32]) -> &mut Run {
+        self.trace.wait(1);
         self.partition(leader_epoch, isr);
         let record = MetadataEvent::MigrationStateChanged { state: Migration };
         self.trace
