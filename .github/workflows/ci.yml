@@ -17,7 +17,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install
-      - run: sudo apt-get update && sudo apt-get install -y kcat
       - run: .ci/run
 
   image:
