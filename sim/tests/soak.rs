@@ -26,6 +26,15 @@ fn random_migrations_show_only_permitted_anomalies() {
     soak(&[Kind::Migration], 4);
 }
 
+/// Both plans lose records after the takeover, where a KRaft cluster would be told to enable the feature.
+#[test]
+fn a_migrating_cluster_is_not_told_to_enable_eligible_leader_replicas() {
+    for seed in [7021, 7029] {
+        let trial = Trial::run(Kind::Migration, seed).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(trial.problem.map(|problem| problem.cause()), None, "plan {seed}");
+    }
+}
+
 #[test]
 #[ignore = "a campaign"]
 fn many_random_plans_show_only_permitted_anomalies() {

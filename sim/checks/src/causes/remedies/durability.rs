@@ -145,7 +145,8 @@ impl Remedies<'_> {
         let (model, config, log) = (self.model, self.model.config(), self.model.log(log));
         let (topic, replicas) = (log.id.partition.topic.to_string(), log.partition.as_ref()?.replicas.len());
         let is_configurable = config.topics.contains_key(&topic) || topic.starts_with("__");
-        if config.outline.changes_replication || !is_configurable || model.cluster().is_zookeeper_mode() {
+        // A cluster that starts in ZooKeeper mode cannot enable the feature, even if it migrates.
+        if config.outline.changes_replication || !is_configurable || config.is_zookeeper_mode() {
             return None;
         }
         let copies =
