@@ -231,7 +231,8 @@ pub struct PermittedAnomaly {
     /// The documented behaviour of Kafka that explains the anomaly; null in early version 1 reports.
     #[serde(default)]
     pub cause: Option<CauseKind>,
-    /// The partition, as `topic/index`.
+    /// The partition, as `topic/index`. An anomaly of something else has a topic, `group ID`,
+    /// `znodes of ZooKeeper` or `migration to KRaft` here.
     pub partition: String,
     /// The first and the last affected offset, inclusive.
     pub offsets: [Offset; 2],
