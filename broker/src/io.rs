@@ -116,6 +116,17 @@ pub enum Input {
     DiskSynced { token: SyncToken, result: Result<(), DiskError> },
     /// The operator requests a controlled shutdown.
     ShutdownRequested,
+    /// A fault makes a timeout of a coordinator pass at once.
+    Expire(Box<Expiry>),
+}
+
+/// A timeout that a fault makes pass early.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum Expiry {
+    /// The sessions of a group's members, or only of those with this `client.id`.
+    Sessions { group: Arc<str>, client_id: Option<Arc<str>> },
+    /// The open transaction of this `transactional.id`.
+    Transaction(Arc<str>),
 }
 
 /// An I/O action that a node outputs, for the simulator or the real-time server to perform.

@@ -555,4 +555,9 @@ pub enum Observation {
     ZooKeeper(crate::zookeeper::ZooKeeperEvent),
     /// An event of a broker or the controller in ZooKeeper mode.
     ZkMode(crate::zk::ZkModeEvent),
+
+    // ---- external clients ----
+    /// The leader has set the timestamp in the header of a client's batch, which changes its CRC. Directly
+    /// precedes [`Observation::Appended`].
+    BatchRestamped { received_crc: u32, crc: u32 },
 }

@@ -48,6 +48,9 @@ pub struct Language {
     pub sql: SqlReader,
     /// An additional validation of config tables, beyond the type of each value.
     pub config_rule: Option<ConfigRule>,
+    /// Whether external clients take part, so that faults and conditions may name topics, groups, transactional
+    /// ids and clients that the file does not declare.
+    pub has_external_clients: bool,
 }
 
 /// A function that returns why brokers would reject a table of configs whose values all have the right type.
@@ -135,6 +138,7 @@ pub(crate) mod tests {
     /// A minimal language for tests.
     pub(crate) static SMALL: std::sync::LazyLock<Language> = std::sync::LazyLock::new(|| Language {
         config_rule: None,
+        has_external_clients: false,
         checks: vec![CheckName { id: "liveness", bounds: &[("settle_within", true)] }],
         sql: SqlReader::default(),
         anomalies: vec!["lost"],

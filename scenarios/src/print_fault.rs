@@ -157,6 +157,10 @@ fn action(action: &FaultAction) -> String {
         FaultAction::Migrate(Migrate { to, gap, keep_migration_znode }) => table("to", keyword(to))
             .with("gap", duration(*gap))
             .optional("keep_migration_znode", keep_migration_znode.then_some(true)),
+        FaultAction::Expire(expire) => Table::default()
+            .text("group", &expire.group)
+            .text("client_id", &expire.client_id)
+            .text("transaction", &expire.transaction),
         FaultAction::Znode(edit) => Table::default()
             .optional("controller_epoch", edit.controller_epoch)
             .optional("delete", edit.delete.map(keyword)),

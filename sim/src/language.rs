@@ -35,48 +35,57 @@ pub enum ScenarioError {
 }
 
 /// The language of every scenario file. `LANGUAGE.load(path)` and `LANGUAGE.parse(name, text)` read one.
-pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
-    checks: CHECKS.iter().map(|row| CheckName { id: row.name, bounds: row.bounds }).collect(),
-    anomalies: Anomaly::ALL
-        .map(Anomaly::name)
-        .into_iter()
-        .chain(["doubled"])
-        .chain(CauseKind::ALL.iter().map(|cause| cause.name()))
-        .collect(),
-    goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
-    defects: Defect::ALL.iter().map(|one| DefectName { id: one.id(), name: one.name() }).collect(),
-    apis: (0..i16::MAX).filter_map(|key| Some((format!("{:?}", ApiKey::from_code(key)?), key))).collect(),
-    rejectable_apis: broker::wire::REJECTABLE.iter().map(|api| *api as i16).collect(),
-    errors: error_codes().map(|error| (error_name(error), error.code())).collect(),
-    points: POINTS,
-    sql: SqlReader(topics_of),
-    transition_points: TRANSITION_POINTS,
-    features: FEATURES
-        .iter()
-        .chain([&KRAFT_VERSION])
-        .map(|feature| (feature.name, feature.supported.min..=feature.supported.max))
-        .collect(),
-    missing_configs: missing_configs(),
-    zookeeper_features: Release::ZooKeeper.fixed_features(),
-    config_rule: Some(ConfigRule(config_rule)),
-    configs: Configs::new(
-        [
-            (Section::Broker, Effect::Modelled, BrokerConfig::ROWS),
-            (Section::Broker, Effect::Served, SocketLimits::ROWS),
-            (Section::Topic, Effect::Modelled, TopicConfig::ROWS),
-            (Section::Producer, Effect::Modelled, ProducerConfig::ROWS),
-            (Section::Consumer, Effect::Modelled, ConsumerConfig::ROWS),
-            (Section::Stream, Effect::Modelled, StreamsConfig::ROWS),
-        ]
-        .into_iter()
-        .flat_map(|(section, effect, rows)| {
-            // The simulated network enforces one of the socket limits too.
-            let effect = move |row: &ConfigRow| if row.name == MAX_IDLE { Effect::Modelled } else { effect };
-            rows.iter().map(move |row| (section, config(row, section, effect(row))))
-        })
-        .chain(documented()),
-    ),
-});
+pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| language(false));
+
+/// The language of the scenarios of `serve`, whose faults may name what only external clients use.
+pub static SERVED_LANGUAGE: LazyLock<Language> = LazyLock::new(|| language(true));
+
+fn language(has_external_clients: bool) -> Language {
+    Language {
+        has_external_clients,
+        checks: CHECKS.iter().map(|row| CheckName { id: row.name, bounds: row.bounds }).collect(),
+        anomalies: Anomaly::ALL
+            .map(Anomaly::name)
+            .into_iter()
+            .chain(["doubled"])
+            .chain(CauseKind::ALL.iter().map(|cause| cause.name()))
+            .collect(),
+        goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
+        defects: Defect::ALL.iter().map(|one| DefectName { id: one.id(), name: one.name() }).collect(),
+        apis: (0..i16::MAX).filter_map(|key| Some((format!("{:?}", ApiKey::from_code(key)?), key))).collect(),
+        rejectable_apis: broker::wire::REJECTABLE.iter().map(|api| *api as i16).collect(),
+        errors: error_codes().map(|error| (error_name(error), error.code())).collect(),
+        points: POINTS,
+        sql: SqlReader(topics_of),
+        transition_points: TRANSITION_POINTS,
+        features: FEATURES
+            .iter()
+            .chain([&KRAFT_VERSION])
+            .map(|feature| (feature.name, feature.supported.min..=feature.supported.max))
+            .collect(),
+        missing_configs: missing_configs(),
+        zookeeper_features: Release::ZooKeeper.fixed_features(),
+        config_rule: Some(ConfigRule(config_rule)),
+        configs: Configs::new(
+            [
+                (Section::Broker, Effect::Modelled, BrokerConfig::ROWS),
+                (Section::Broker, Effect::Served, SocketLimits::ROWS),
+                (Section::Topic, Effect::Modelled, TopicConfig::ROWS),
+                (Section::Producer, Effect::Modelled, ProducerConfig::ROWS),
+                (Section::Consumer, Effect::Modelled, ConsumerConfig::ROWS),
+                (Section::Stream, Effect::Modelled, StreamsConfig::ROWS),
+            ]
+            .into_iter()
+            .flat_map(|(section, effect, rows)| {
+                // The simulated network enforces one of the socket limits too.
+                let effect =
+                    move |row: &ConfigRow| if row.name == MAX_IDLE { Effect::Modelled } else { effect };
+                rows.iter().map(move |row| (section, config(row, section, effect(row))))
+            })
+            .chain(documented()),
+        ),
+    }
+}
 
 /// Returns the broker configs that each kind of cluster lacks, with the reason.
 fn missing_configs() -> Vec<(Coordination, &'static str, &'static str)> {

@@ -50,6 +50,11 @@ fn millis(ms: i32) -> Duration {
 }
 
 impl MemberTimer {
+    /// Returns the key of a member's session timeout.
+    pub fn session(group: &Arc<str>, member: &Arc<str>) -> MemberTimer {
+        TimeoutKind::Session.of(group, member)
+    }
+
     /// Returns whether this is the member's session timeout.
     pub fn is_session(&self) -> bool {
         self.kind == TimeoutKind::Session

@@ -212,6 +212,35 @@ impl GroupCoordinator {
         }
     }
 
+    /// Expires the sessions of a group's members, or of those with this `client.id`. As with a real timeout, a
+    /// classic member that waits for a JoinGroup or SyncGroup response stays.
+    pub fn expire_sessions(
+        &mut self,
+        id: &Arc<str>,
+        client_id: Option<&str>,
+        context: &mut CoordinatorContext<'_>,
+    ) {
+        let Ok(partition) = self.groups.coordinator_partition(id, context.image) else { return };
+        let selected = |(member, own): (&Arc<str>, &Arc<str>)| {
+            client_id.is_none_or(|wanted| wanted == &**own).then(|| member.clone())
+        };
+        let classic = self.groups.classic.get(id).into_iter().flat_map(|loaded| loaded.group.client_ids());
+        for member in Vec::from_iter(classic.filter_map(selected)) {
+            self.groups
+                .update_classic(id, context, |group, context| group.on_session_timeout(&member, context));
+        }
+        let consumers =
+            self.groups.consumer_group(partition, id).into_iter().flat_map(|group| group.members.iter());
+        let threads =
+            self.groups.streams_group(partition, id).into_iter().flat_map(|group| group.members.iter());
+        let members = consumers
+            .map(|(member, state)| (member, &state.subscription.client_id))
+            .chain(threads.map(|(member, state)| (member, &state.metadata.client_id)));
+        for member in Vec::from_iter(members.filter_map(selected)) {
+            self.on_member_timeout(MemberTimer::session(id, &member), context);
+        }
+    }
+
     /// Handles a member timer by removing the member if it has missed the timeout.
     fn on_member_timeout(&mut self, timer: MemberTimer, context: &mut CoordinatorContext<'_>) {
         let GroupCoordinator { groups, members, .. } = self;

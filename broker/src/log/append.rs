@@ -102,7 +102,11 @@ impl PartitionLog {
         let known = self.latest_epoch().unwrap_or(NO_EPOCH);
         crate::invariant!(epoch >= known, "{}: leader epoch {epoch} is below the log's {known}", self.id);
         let base_offset = self.log_end_offset();
+        let received_crc = headers[0].crc;
         let stamped = self.stamp_all(records, &mut headers, epoch, log_append_time)?;
+        if headers[0].crc != received_crc && origin == AppendOrigin::Client {
+            out.emit(Observation::BatchRestamped { received_crc, crc: headers[0].crc });
+        }
         self.write(stamped, &headers, AppendRole::Leader(epoch), now, disk, out)?;
         let last_offset = self.log_end_offset() - 1;
         Ok(AppendInfo { base_offset, last_offset, log_append_time, duplicate: false, record_count })

@@ -3,7 +3,8 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::record::Records;
+use super::compression::decompressed;
+use super::record::{Record, Records};
 use crate::ids::*;
 use crate::trace::BatchSummary;
 
@@ -269,6 +270,16 @@ impl Batch {
     /// on untrusted length fields.
     pub fn records(&self) -> Records<'_> {
         Records::new(&self.header, self.body())
+    }
+
+    /// Applies `map` to each record, decompressing the batch if necessary. The records of a compressed batch
+    /// have no headers. Returns `None` if the batch is malformed.
+    pub fn map_records<T>(&self, map: impl Fn(&Record<'_>) -> T) -> Option<Vec<T>> {
+        let map_all = |records: Records<'_>| records.map(|record| Some(map(&record.ok()?))).collect();
+        match self.header.compression() {
+            0 => map_all(self.records()),
+            codec => map_all(Records::of_decompressed(&self.header, &decompressed(codec, self.body())?)),
+        }
     }
 
     /// Returns the encoded records, which may be compressed.

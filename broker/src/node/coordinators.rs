@@ -6,7 +6,7 @@ use super::broker_role::BrokerRole;
 use crate::coordinator::CoordinatorLog;
 use crate::group::OFFSETS_TOPIC;
 use crate::ids::Offset;
-use crate::io::Disk;
+use crate::io::{Disk, Expiry};
 use crate::metadata::MetadataImage;
 use crate::replica::{PartitionKey, ReplicaManager, Scope};
 use crate::rpc::Outbox;
@@ -42,6 +42,18 @@ impl CoordinatorLog for InternalLog<'_> {
 }
 
 impl BrokerRole {
+    /// Lets the coordinator of a group or a transaction act as if its timeout had passed.
+    pub(super) fn expire(&mut self, expiry: &Expiry, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
+        match expiry {
+            Expiry::Sessions { group, client_id } => self.with_groups(now, disk, out, |groups, scope| {
+                groups.expire_sessions(group, client_id.as_deref(), scope)
+            }),
+            Expiry::Transaction(id) => {
+                self.with_transactions(now, disk, out, |all, scope| all.expire_transaction(id, scope))
+            }
+        }
+    }
+
     /// Notifies each coordinator of changes in the leadership and high watermark of its partitions. Repeats
     /// until idle, because a coordinator's reaction can cause further changes.
     pub(super) fn update_coordinators(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {

@@ -122,6 +122,11 @@ impl Node {
             Input::TimerDue => self.timer_due(now, disk, out),
             Input::DiskSynced { token, result } => self.disk_synced(token, &result, now, disk),
             Input::ShutdownRequested => self.with_control(now, disk, |control, cx| control.shut_down(cx)),
+            Input::Expire(expiry) => {
+                if let Some(broker) = &mut self.broker {
+                    broker.expire(&expiry, now, disk, &mut self.outbox);
+                }
+            }
         }
     }
 

@@ -340,6 +340,17 @@ impl TransactionCoordinator {
         }
     }
 
+    /// Aborts the open transaction of this id as if it had timed out.
+    pub fn expire_transaction(&mut self, transactional_id: &str, context: &mut CoordinatorContext<'_>) {
+        let open = self.find_committed(|value| value.is_timed_out(i64::MAX));
+        for (coordinator_partition, id, value) in
+            open.into_iter().filter(|(_, id, _)| **id == *transactional_id)
+        {
+            let fenced = value.prepare_fence(context.now.as_unix_ms());
+            self.write(coordinator_partition, id, Some(fenced), None, context);
+        }
+    }
+
     /// Returns the transactions that match `is_wanted` and have no pending change, each with its
     /// `__transaction_state` partition.
     fn find_committed(

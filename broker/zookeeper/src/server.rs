@@ -171,7 +171,7 @@ impl QuorumPeer {
                 }
             }
             (Input::ShutdownRequested, _) => self.halt(ctx, ExitReason::ControlledShutdown),
-            (Input::ConnectionOpened { .. } | Input::TimerDue, _) => {}
+            (Input::ConnectionOpened { .. } | Input::TimerDue | Input::Expire(_), _) => {}
         }
         Ok(())
     }

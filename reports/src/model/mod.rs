@@ -27,6 +27,7 @@
 //! | `operations.rs` | [`Operations`], [`ProcessExit`] | process exits; faults that were kept, undone or cut short |
 //! | `guarantee.rs` | [`Guarantee`] | the guarantees of the configuration |
 //! | `cluster.rs` | [`Failover`], [`Availability`], [`IsrChange`], [`Elections`] | cluster events and availability |
+//! | `external.rs` | the totals of external clients |
 //! | `failover_summary.rs` | [`FailoverSummary`], [`SeedFailovers`] | failover statistics for one run and for many seeds |
 //! | `clients.rs` | [`Clients`], [`Group`], [`Coverage`], [`Config`] | client statistics and coverage |
 //! | `application.rs` | [`Stall`], [`DroppedRecords`], [`Truncation`] | stalls of groups, and records that are gone |
@@ -47,6 +48,7 @@ mod consistency;
 mod delay;
 mod diff;
 mod explanation;
+mod external;
 mod failover_summary;
 mod fault;
 mod guarantee;
@@ -78,6 +80,7 @@ pub use cluster::{Availability, ControllerElection, Elections, Failover, IsrChan
 pub use delay::{Delay, DelayKind};
 pub use diff::{Difference, RunDiff};
 pub use explanation::{CriticalEvent, CurvePoint, Effect, Experiment, Explanation};
+pub use external::{ExternalClient, ExternalClients, ExternalGroup};
 pub use failover_summary::{FailoverSummary, RunFailovers, SeedFailovers};
 pub use fault::{Fault, Goal, UnfiredFault, UnfiredReason};
 pub use guarantee::{FailureMode, Guarantee, GuaranteeDetails, GuaranteeSubject};

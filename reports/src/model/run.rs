@@ -87,6 +87,9 @@ pub struct Report {
     /// The delays that depend on the amount of data or on a slow disk, in chronological order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub delays: Vec<super::Delay>,
+    /// The totals of the clients of `serve`, or of applications under test. `clients` does not count them.
+    #[serde(default, skip_serializing_if = "super::ExternalClients::is_empty")]
+    pub external: super::ExternalClients,
     /// The controller and partition leader elections.
     pub elections: Elections,
     /// Consumer groups, by id.
@@ -145,6 +148,7 @@ impl Report {
             isr_changes: Vec::new(),
             truncations: Vec::new(),
             dropped_records: Vec::new(),
+            external: super::ExternalClients::default(),
             notices: Vec::new(),
             delays: Vec::new(),
             elections: Elections::default(),

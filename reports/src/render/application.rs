@@ -105,7 +105,9 @@ pub(super) fn refused(name: &str, group: &Group) -> Option<String> {
 /// Returns the number of records that groups consumed more than once. A transactional application is left out: it
 /// commits its results once.
 pub(super) fn consumed_again(report: &Report) -> u64 {
-    report.groups.values().filter(|group| !group.is_transactional).map(|group| group.duplicates).sum()
+    let simulated =
+        report.groups.values().filter(|group| !group.is_transactional).map(|group| group.duplicates);
+    simulated.chain(report.external.groups.values().map(|group| group.processed_again)).sum()
 }
 
 /// The number from which redeliveries are notable. A few follow any failure of a member.

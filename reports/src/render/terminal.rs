@@ -71,6 +71,7 @@ fn summary(report: &Report, style: &Style) -> String {
 pub(crate) fn client_lines(report: &Report) -> Vec<String> {
     let mut lines: Vec<String> =
         [outage::describe(report), written_records(report)].into_iter().flatten().collect();
+    lines.extend(super::external::lines(&report.external));
     lines.extend(report.dropped_records.iter().map(application::dropped));
     lines.extend(report.notices.iter().map(|one| format!("{}: {}", one.description, one.detail)));
     lines

@@ -51,6 +51,12 @@ pub(super) const EXPECTED_VIOLATION: &str = "EXPECTED VIOLATION";
 const PERMITTED: &str = "PERMITTED";
 const INCONCLUSIVE: &str = "INCONCLUSIVE";
 
+/// Returns the first word of a report, such as `PASS`, and the reason that follows it.
+pub fn verdict_line(report: &Report) -> (&'static str, String) {
+    let (word, _, reason) = first_line(report);
+    (word, reason)
+}
+
 fn verdict_label(report: &Report) -> &'static str {
     first_line(report).0
 }

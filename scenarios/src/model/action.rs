@@ -83,6 +83,8 @@ pub enum FaultAction {
     /// `elect`, `move_leader`, `reassign`, `alter`, `admin`: an admin operation, which is retried until it
     /// succeeds or is rejected. `refused` is the Kafka error with which it must be rejected.
     Operate { operation: Operation, refused: Option<String> },
+    /// `expire = { group, client_id }` or `{ transaction }`: sessions or a transaction time out at once.
+    Expire(Expire),
 }
 
 /// The fault types, each with its key, value type, description and reader.
@@ -240,6 +242,12 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
         "Action: an operator deletes /controller or /migration, or raises /controller_epoch.",
         |walk, node| walk.table(node, &ZNODE).map(FaultAction::Znode),
     ),
+    action(
+        "expire",
+        Kind::Table(&EXPIRE.spec),
+        "Action: the sessions of your own application's group, or its open transaction, time out at once.",
+        |walk, node| walk.table(node, &EXPIRE).map(FaultAction::Expire),
+    ),
     not_yet("kill_client"),
     not_yet("pause_client"),
 ];
@@ -317,6 +325,19 @@ table! {
         target = target() as Target;
         /// A name by which later faults can refer to the affected nodes: $name.
         bind "as" = name() as Text, "none";
+    }
+}
+
+table! {
+    /// A timeout of an external client or an application passes at once.
+    EXPIRE "expire" => struct Expire {
+        /// The group whose members' sessions expire.
+        group: Option<String> = text() as Text, "none";
+        /// With `group`: only the members with this client.id.
+        client_id: Option<String> = text() as Text, "all members";
+        /// The transactional.id whose open transaction is aborted.
+        transaction: Option<String> = text() as Text, "none";
+        rule expire_keys_fit();
     }
 }
 
@@ -409,6 +430,7 @@ impl FaultAction {
             FaultAction::Error(_) => "error",
             FaultAction::MetadataLag { .. } => "metadata_lag",
             FaultAction::Fence { .. } => "fence",
+            FaultAction::Expire(_) => "expire",
             FaultAction::ExpireSession { .. } => "expire_session",
             FaultAction::BackupZookeeper { .. } => "backup_zookeeper",
             FaultAction::RestoreZookeeper { .. } => "restore_zookeeper",
@@ -458,7 +480,10 @@ impl FaultAction {
                 LinkScope::Between { one, other } => vec![one, other],
                 LinkScope::Node { target } => vec![target],
             },
-            FaultAction::Heal { .. } | FaultAction::Migrate(_) | FaultAction::Znode(_) => Vec::new(),
+            FaultAction::Heal { .. }
+            | FaultAction::Migrate(_)
+            | FaultAction::Znode(_)
+            | FaultAction::Expire(_) => Vec::new(),
             FaultAction::Operate { operation, .. } => operation.target().into_iter().collect(),
         }
     }
@@ -488,6 +513,7 @@ impl FaultAction {
             | FaultAction::Heal { .. }
             | FaultAction::Migrate(_)
             | FaultAction::Znode(_)
+            | FaultAction::Expire(_)
             | FaultAction::Operate { .. } => None,
         }
     }
@@ -505,6 +531,7 @@ impl FaultAction {
             | FaultAction::RestoreZookeeper { .. }
             | FaultAction::Migrate(_)
             | FaultAction::Znode(_)
+            | FaultAction::Expire(_)
             | FaultAction::Operate { .. } => false,
             FaultAction::Clock(clock) => clock.speed().is_some(),
             _ => true,
@@ -536,6 +563,7 @@ impl FaultAction {
             | FaultAction::Heal { .. }
             | FaultAction::Migrate(_)
             | FaultAction::Znode(_)
+            | FaultAction::Expire(_)
             | FaultAction::Operate { .. } => None,
         }
     }

@@ -127,6 +127,12 @@ pub enum Measure {
     Voters,
     /// `time()`: simulated time since the run began, a duration.
     Time,
+    /// `lag(billing)`: the number of offsets that a group has yet to commit, over all its partitions.
+    Lag(String),
+    /// `committed(billing, orders/0)`: the group's committed offset.
+    Committed(String, PartitionRef),
+    /// `group_size(billing)`: the number of members in the group's last completed rebalance.
+    GroupSize(String),
 }
 
 /// The state of a node.
@@ -285,6 +291,9 @@ impl fmt::Display for Measure {
             Measure::Caught(fault) => write!(f, "caught({fault})"),
             Measure::Voters => write!(f, "voters()"),
             Measure::Time => write!(f, "time()"),
+            Measure::Lag(group) => write!(f, "lag({group})"),
+            Measure::Committed(group, p) => write!(f, "committed({group}, {p})"),
+            Measure::GroupSize(group) => write!(f, "group_size({group})"),
         }
     }
 }

@@ -45,7 +45,7 @@ mod target;
 mod value;
 
 pub use action::{
-    CrashMode, Direction, FaultAction, Halves, Heal, LinkScope, Links, PartitionShape, RollingMode,
+    CrashMode, Direction, Expire, FaultAction, Halves, Heal, LinkScope, Links, PartitionShape, RollingMode,
 };
 pub use chaos::{
     Chaos, ChaosClock, ChaosCrash, ChaosDisk, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause,

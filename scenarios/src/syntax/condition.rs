@@ -22,6 +22,9 @@ const MEASURES: &[&str] = &[
     "caught",
     "voters",
     "time",
+    "lag",
+    "committed",
+    "group_size",
     "drained",
     "all_isr_full",
     "group_state",
@@ -212,10 +215,23 @@ fn word(scanner: &mut Scanner<'_>) -> Parsed<Side> {
             if word == "caught" { Measure::Caught(fault) } else { Measure::AckedSince(fault) }
         }
         "voters" => Measure::Voters,
+        "lag" => Measure::Lag(group(scanner)?),
+        "group_size" => Measure::GroupSize(group(scanner)?),
+        "committed" => {
+            let group = group(scanner)?;
+            scanner.expect(",")?;
+            Measure::Committed(group, scanner.partition()?)
+        }
         _ => Measure::Time,
     };
     scanner.expect(")")?;
     Ok(Side::Operand(Operand::Measure(measure)))
+}
+
+fn group(scanner: &mut Scanner<'_>) -> Parsed<String> {
+    let (id, range) = scanner.name("a group id")?;
+    scanner.add_reference(Reference::Group(id.to_owned()), range);
+    Ok(id.to_owned())
 }
 
 /// Parses `event(isr.proposed, partition=orders/0, node=leader(orders/0))`. The name may be quoted.
@@ -327,6 +343,7 @@ mod tests {
             "state(broker(1)) == fenced",
             "time() >= 10s",
             "caught(stall) >= 1",
+            "lag(billing) == 0 && committed(billing, orders/*) > 5 && group_size(billing) == 2",
             "hw(orders/0, follower(orders/0)) < leo(orders/0, broker(1))",
             "epoch(orders/*) > 3",
         ] {

@@ -13,18 +13,18 @@ const USE_ZOOKEEPER: &str = "set `coordination = \"zookeeper\"` in [cluster]";
 pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     let coordination = scenario.cluster.coordination;
     check_configs(walk, coordination, scenario.has_migration());
-    scenario.faults.iter().for_each(|fault| super::migration::check_fault(walk, scenario, fault));
-    match coordination {
-        Coordination::Kraft => {
-            scenario.faults.iter().for_each(|fault| check_kraft_fault(walk, fault));
-        }
-        Coordination::Zookeeper => {
-            check_zookeeper_cluster(walk, scenario, root);
-            scenario
-                .faults
-                .iter()
-                .for_each(|fault| check_zookeeper_fault(walk, fault, scenario.has_migration()));
-        }
+    if coordination == Coordination::Zookeeper {
+        check_zookeeper_cluster(walk, scenario, root);
+    }
+    scenario.faults.iter().for_each(|fault| check_fault(walk, scenario, fault));
+}
+
+/// Checks one fault against the scenario's `coordination`.
+pub(super) fn check_fault(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
+    super::migration::check_fault(walk, scenario, fault);
+    match scenario.cluster.coordination {
+        Coordination::Kraft => check_kraft_fault(walk, fault),
+        Coordination::Zookeeper => check_zookeeper_fault(walk, fault, scenario.has_migration()),
     }
 }
 

@@ -38,6 +38,7 @@ impl Walk<'_> {
                     | FaultAction::RestoreZookeeper { .. }
                     | FaultAction::Migrate(_)
                     | FaultAction::Znode(_)
+                    | FaultAction::Expire(_)
                     | FaultAction::Operate { .. }
                     | FaultAction::Clock(ClockFault { drift: None, freeze: false, .. })
             )
@@ -235,6 +236,13 @@ impl Walk<'_> {
                 let message = format!("`{key}` requires `mode = \"{word}\"`");
                 self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
             }
+        }
+    }
+
+    pub(crate) fn expire_keys_fit(&mut self, fields: &Fields<'_>) {
+        let has = |key| fields.table.get(key).is_some();
+        if has("group") == has("transaction") || has("client_id") && !has("group") {
+            self.bad_value(fields.span, "give either `group`, optionally with `client_id`, or `transaction`");
         }
     }
 

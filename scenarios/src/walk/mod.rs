@@ -28,9 +28,11 @@
 //! | `phase.rs` | phases, including the implicit ones |
 //! | `length.rs` | nothing: it fits the default run phase and time limit to the file |
 //! | `root.rs` | the top level of the file |
+//! | `addition.rs` | a fault or a condition that is given while the scenario runs |
 //! | `names.rs` | cross-references: topics, ids, brokers |
 //! | `lint.rs` | warnings for valid files that are probably mistaken |
 
+mod addition;
 mod bytes;
 mod chaos;
 mod client;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Walk;
 use crate::diagnostic::Diagnostic;
 use crate::model::{
-    FaultAction, Heal, Operation, PartitionIndex, Producer, Scenario, Span, Value, client_id,
+    Fault, FaultAction, Heal, Operation, PartitionIndex, Producer, Scenario, Span, Value, client_id,
 };
 use crate::syntax::scanner::Reference;
 use crate::syntax::tree::{Node, Table};
@@ -22,6 +22,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     unique_transactional_ids(walk, scenario);
     references(walk, scenario);
     operations_on_groups(walk, scenario);
+    scenario.faults.iter().for_each(|fault| expiry(walk, scenario, fault));
     phases_of_faults(walk, scenario, root);
     after_cycles(walk, scenario);
     heals_of_permanent_faults(walk, scenario);
@@ -106,7 +107,7 @@ const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The internal topic that stores transaction state.
 const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
-fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
+pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let upper_bound = |count: &Value<u32>| count.max().unwrap_or(0);
     let cluster = &scenario.cluster;
     let controllers = cluster.controllers.as_ref().map_or(upper_bound(&cluster.brokers).min(3), upper_bound);
@@ -136,6 +137,13 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
         }
         match &reference {
             Reference::Topic(_) | Reference::Partition(_) if walk.has_invalid_sql => {}
+            Reference::Topic(_)
+            | Reference::Partition(_)
+            | Reference::Client(_)
+            | Reference::ClientId(_)
+            | Reference::Group(_)
+            | Reference::TransactionalId(_)
+                if walk.language.has_external_clients => {}
             Reference::Topic(topic) if !topics.contains(&topic.as_str()) => {
                 walk.unknown_word("scn::unknown_topic", "topic", topic, &topics, span);
             }
@@ -206,6 +214,18 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             _ => {}
         }
         seen.push((reference, span));
+    }
+}
+
+/// Checks that `expire` does not name a simulated client, whose checks would take the timeout for a bug.
+pub(super) fn expiry(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
+    let FaultAction::Expire(expire) = &fault.action else { return };
+    let is_simulated = scenario.group_ids().any(|id| Some(id) == expire.group.as_deref())
+        || expire.transaction.as_ref().is_some_and(|id| has_transactional_id(scenario, id));
+    if is_simulated || !walk.language.has_external_clients {
+        let message = "`expire` applies only to your own application, such as a client of `serve`";
+        let finding = Diagnostic::error("scn::bad_value", message).at(fault.action_span, "");
+        walk.report(finding.help("to let a timeout of a simulated client pass, `pause` it"));
     }
 }
 

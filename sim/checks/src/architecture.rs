@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 const CHECK_MODULES: &[&str] = &[
     "assertions",
     "consumer",
+    "external",
     "group",
     "isr",
     "leader",

@@ -289,6 +289,7 @@ impl Checker {
         if self.stopped_at.is_some() {
             return self.finish_stopped(end);
         }
+        self.model.finish_external_clients();
         self.causes.finish(end, &self.model);
         let last = end.as_event();
         let summary = "no controller was ever elected".to_owned();
@@ -300,6 +301,9 @@ impl Checker {
             if has_cluster {
                 checker.check.report_deferred(&mut checker.findings);
                 checker.check.finish(end, &self.model, &mut checker.findings);
+                if let Some(external) = checker.definition.external {
+                    external(end, &self.model, &mut checker.findings);
+                }
             } else if checker.definition.name == QUORUM_FORMATION_CHECK {
                 checker.findings.anomaly(
                     no_quorum
@@ -352,7 +356,9 @@ impl Checker {
 }
 
 fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &CheckerConfig) -> Finding {
-    let is_enabled = checker.is_some() && (definition.applies)(config);
+    // The plan does not say which features external clients use.
+    let is_used = |checker: &ActiveCheck| config.has_external_clients && checker.findings.evaluations > 0;
+    let is_enabled = checker.as_ref().is_some_and(|checker| (definition.applies)(config) || is_used(checker));
     let (found, tolerated) = checker.map(|checker| (checker.findings, checker.tolerated)).unwrap_or_default();
     let permitted = tolerated.permitted.iter().map(|loss| loss.records).sum();
     let (result, count) = if found.count > 0 {

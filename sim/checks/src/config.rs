@@ -369,8 +369,8 @@ pub struct CheckerConfig {
     /// Faults that change quotas, by fault id: the client (`None` for the default quota) and the rates by
     /// name. A rate of 0 removes the quota.
     pub quotas: BTreeMap<String, (Option<String>, BTreeMap<String, u64>)>,
-    /// Whether external clients take part. They may send any request, and the checker neither sees their
-    /// requests nor verifies the outcomes at the end.
+    /// Whether external clients take part. They may send any request, and the checker sees only their
+    /// writes, reads and offset commits.
     pub has_external_clients: bool,
     /// `unclean.leader.election.enable` of topics that the plan does not have, such as `__consumer_offsets`.
     pub unclean_by_default: bool,

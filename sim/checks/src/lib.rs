@@ -37,6 +37,7 @@
 //! | `findings.rs` | [`Findings`], [`Violation`], [`PermittedLoss`], [`Finding`]: the results of a check |
 //! | `model/` | [`Model`]: the shared cluster model; [`Step`]: the effect of one event on it |
 //! | `anomaly.rs` | what a check reports when some behaviour of Kafka might explain it |
+//! | `external/` | the part of the checks that concerns external clients |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations and permitted losses |
 //! | `remedy.rs`, `suggestion.rs` | [`Remedy`], [`Suggestion`]: advice as typed values |
@@ -88,6 +89,7 @@ mod config;
 mod consumer;
 mod dense_map;
 mod end_of_run;
+mod external;
 mod findings;
 #[cfg(test)]
 mod fixture;

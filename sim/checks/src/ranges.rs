@@ -61,11 +61,18 @@ impl RangeSet {
         self.ranges.iter().map(|(start, end)| *start..*end)
     }
 
+    /// Returns the parts of `from..to` that are members, as pairs of start and end.
+    pub fn overlaps(&self, from: i64, to: i64) -> Vec<(i64, i64)> {
+        let gaps = RangeSet { ranges: self.gaps(from, to).into_iter().collect() };
+        gaps.gaps(from, to)
+    }
+
     /// Returns the parts of `from..to` that are not members, as pairs of start and end.
     pub fn gaps(&self, from: i64, to: i64) -> Vec<(i64, i64)> {
         let mut next = from;
         let mut gaps = Vec::new();
-        for (&start, &end) in &self.ranges {
+        let first = self.ranges.range(..=from).next_back().map_or(from, |(start, _)| *start);
+        for (&start, &end) in self.ranges.range(first..).take_while(|(start, _)| **start < to) {
             gaps.push((next, start.min(to)));
             next = next.max(end);
         }

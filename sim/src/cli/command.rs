@@ -7,7 +7,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use super::screen::{Colour, Screen};
 use super::{
-    Exit, Failure, bench, certify, check, completions, diff, drive, explain, explore, init, list, merge,
+    Exit, Failure, bench, certify, check, completions, ctl, diff, drive, explain, explore, init, list, merge,
     museum, promises, regress, replay, run, schema, serve, show, shrink, sql, suite, sweep,
 };
 use crate::report::tool;
@@ -31,7 +31,7 @@ pub const GROUPS: [(&str, &[&str]); 6] = [
     ("Run", &["run", "suite", "merge", "sweep"]),
     ("Find failures", &["promises", "certify", "explore"]),
     ("Debug", &["replay", "explain", "shrink", "diff"]),
-    ("Real systems", &["serve", "init", "drive", "check"]),
+    ("Real systems", &["serve", "ctl", "init", "drive", "check"]),
     ("Reference", &["list", "show", "schema", "completions", "sql"]),
     ("Development", &["dev museum", "dev bench"]),
 ];
@@ -78,6 +78,8 @@ pub enum Command {
     Diff(diff::DiffArgs),
     /// Serve a simulated cluster to real Kafka clients.
     Serve(serve::ServeArgs),
+    /// Inject faults into a served cluster, and read its state and verdict.
+    Ctl(ctl::CtlArgs),
     /// Create a scenario from the configuration of a real cluster.
     Init(init::InitArgs),
     /// Run a scenario's clients against a real cluster.
@@ -140,6 +142,7 @@ impl Command {
             Command::Shrink(args) => shrink::shrink(args, screen),
             Command::Diff(args) => diff::diff(args, screen),
             Command::Serve(args) => serve::serve(args, screen),
+            Command::Ctl(args) => ctl::ctl(args, screen),
             Command::Init(args) => init::init(args, screen),
             Command::Drive(args) => drive::drive(args, screen),
             Command::Check(args) => check::check(args, screen),

@@ -42,6 +42,7 @@ mod check;
 mod cluster_state;
 mod command;
 mod completions;
+mod ctl;
 mod diff;
 mod drive;
 pub mod exit;

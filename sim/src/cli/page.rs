@@ -9,9 +9,7 @@ use reports::{Report, SuiteReport, write};
 
 use super::args::PageArgs;
 use super::{Exit, Failure};
-use crate::page::record;
-use crate::report::{TraceLevel, TracePrinter};
-use crate::run::Outcome;
+pub use crate::page::recording;
 
 /// Verifies, before anything runs, that the output file of `option` is not a directory, a scenario or a
 /// report.
@@ -28,13 +26,6 @@ pub fn validate_output(option: &str, file: Option<&Path>) -> Result<(), Failure>
         return Ok(());
     };
     Err(Failure::new(Exit::Usage, format!("{option} {}: {why}", file.display())))
-}
-
-/// Returns the data for the HTML page of a run, or `None` if the run has no trace.
-pub fn recording(outcome: &Outcome) -> Option<Recording> {
-    let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Info);
-    let trace = outcome.trace.as_deref()?;
-    Some(record(&outcome.plan, trace, |event| printer.describe(event)))
 }
 
 /// Writes the HTML page of a run, if `--html` is given.

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use broker::collections::sort;
+use scenarios::Language;
 use scenarios::Parsed;
 use scenarios::load::{LoadError, Overrides};
 use scenarios::shipped::{self, ScenarioFile};
@@ -62,8 +63,14 @@ impl RunSelector {
     /// Finds and parses the scenario, and applies the variant and the overrides. Returns it with the
     /// seed: the chosen one, or the scenario's default.
     pub fn load(&self) -> Result<(ScenarioSource, u64), Failure> {
+        self.load_in(&LANGUAGE)
+    }
+
+    /// Like [`RunSelector::load`], in the given language.
+    pub fn load_in(&self, language: &'static Language) -> Result<(ScenarioSource, u64), Failure> {
         let overrides = Overrides { variant: self.variant.clone(), set: parse_overrides(&self.set)? };
-        let origin = load(&find(&self.source)?, &overrides)?;
+        let origin =
+            ScenarioSource::new(parse_in(language, &find(&self.source)?, &overrides)?, &directory()?);
         let seed = self.seed.unwrap_or_else(|| default_seed(&origin));
         Ok((origin, seed))
     }
@@ -143,8 +150,12 @@ pub fn files(dir: &Path) -> Result<Vec<ScenarioFile>, Failure> {
 
 /// Parses the scenario at `path`: the file on disk if there is one, otherwise the built-in one.
 pub fn parse(path: &Path, overrides: &Overrides) -> Result<Parsed, LoadError> {
-    let Some(text) = built_in::fallback_text(path) else { return LANGUAGE.load_with(path, overrides) };
-    LANGUAGE.parse_with(&path.display().to_string(), text, overrides).map_err(LoadError::Invalid)
+    parse_in(&LANGUAGE, path, overrides)
+}
+
+fn parse_in(language: &'static Language, path: &Path, overrides: &Overrides) -> Result<Parsed, LoadError> {
+    let Some(text) = built_in::fallback_text(path) else { return language.load_with(path, overrides) };
+    language.parse_with(&path.display().to_string(), text, overrides).map_err(LoadError::Invalid)
 }
 
 /// Parses the scenario at `path` as [`parse`] does, and records where it came from.

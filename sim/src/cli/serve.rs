@@ -1,6 +1,6 @@
 //! `kafkasim serve`: serves a simulated cluster to real Kafka clients until Ctrl-C.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
@@ -13,18 +13,22 @@ use super::batch::verify_consistency;
 use super::screen::Screen;
 use super::select::RunSelector;
 use super::{Exit, Failure, page, select};
-use crate::language::LANGUAGE;
-use crate::plan::{HostId, Plan};
+use crate::language::SERVED_LANGUAGE;
+use crate::plan::Plan;
 use crate::report::{ScenarioSource, report};
+use crate::run::Outcome;
+use crate::serve::control::{self, ControlOptions};
 use crate::serve::{Cluster, DEFAULT_SCENARIO, ServeOptions, remove_latency};
 
 const HELP: &str = "\
-Runs in real time, injects the faults of the scenario, and prints the results of the checks on Ctrl-C. \
+Prints bootstrap.servers when the brokers and the declared topics are ready; the times of faults count from then. \
+Runs in real time, and prints the results of the checks, which include your clients, on Ctrl-C. \
 Without --data-dir, records stay in memory until retention deletes them, so limit log.retention.bytes \
-and log.segment.bytes in long sessions. With --html, the whole trace stays in memory.
+and log.segment.bytes in long sessions. With --html or --control, the whole trace stays in memory.
 
 Examples:
   kafkasim serve
+  kafkasim serve --control
   kafkasim serve --data-dir data
   kafkasim serve failover/leader-crash --port 19092 --out kafkasim-out";
 
@@ -51,6 +55,19 @@ pub struct ServeArgs {
     /// The host name that brokers advertise to clients [default: the address of --bind].
     #[arg(long, value_name = "HOST")]
     advertise: Option<String>,
+    /// The port that the first broker advertises, if its port is forwarded [default: --port].
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    advertise_port: Option<u16>,
+    /// Open the control port for tests and `kafkasim ctl`, and print control.url [default: 127.0.0.1:9090].
+    #[arg(long, value_name = "[IP:]PORT", value_parser = control_address)]
+    #[arg(num_args = 0..=1, default_missing_value = control::DEFAULT_ADDRESS)]
+    control: Option<SocketAddr>,
+    /// The token that the control port requires. It must be set unless the port is on a loopback address.
+    #[arg(long, value_name = "SECRET", env = "KAFKASIM_TOKEN", hide_env_values = true)]
+    token: Option<String>,
+    /// Stop when standard input is closed, which happens when the parent process ends.
+    #[arg(long)]
+    watch_stdin: bool,
     /// Store the logs in this directory instead of in memory. They are recovered at the next start.
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
@@ -78,28 +95,25 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
     start_logging();
     page::validate_output("--html", args.page.html.as_deref())?;
     let (origin, seed) = origin(args)?;
-    let (plan, outside) = plan(args, &origin, seed)?;
-    let cluster = Cluster::open(plan, outside, serve_options(args))?;
+    let mut cluster = Cluster::open(plan(args, &origin, seed)?, serve_options(args))?;
+    let mut addresses = format!("bootstrap.servers={}\n", cluster.servers().join(","));
+    if let Some(address) = args.control {
+        let (options, source) = (ControlOptions { address, token: args.token.clone() }, origin.clone());
+        let reporter = Box::new(move |outcome: &Outcome| served_report(outcome, &source));
+        let address = cluster.open_control(options, origin.parsed.clone(), reporter)?;
+        addresses.push_str(&format!("control.url=http://{address}\n"));
+    }
     if let Some(bound) = cluster.bound() {
         print_exposure(bound);
     }
-    if let Err(error) = ctrlc::set_handler(cluster.stopper()) {
-        eprintln!("kafkasim: failed to install the Ctrl-C handler, so there will be no report: {error}");
-    }
-    let servers = cluster.servers();
-    screen.print(&format!("bootstrap.servers={}\n", servers.join(",")))?;
-    eprintln!(
-        "kafkasim: serving {}; press Ctrl-C to stop and print the report",
-        reports::render::counted(servers.len() as u64, "broker")
-    );
-    let outcome = cluster.run(args.page.html.is_some())?;
-    let mut report = verify_consistency(report(&outcome, &origin));
-    // Socket limits have an effect here, though not in other runs.
-    let limits = broker::config::SocketLimits::ROWS;
-    report
-        .config
-        .unmodelled
-        .retain(|config| !limits.iter().any(|row| *config == format!("broker: {}", row.name)));
+    install_stoppers(args, &cluster);
+    let (brokers, mut printed) = (reports::render::counted(cluster.servers().len() as u64, "broker"), Ok(()));
+    let outcome = cluster.run(args.page.html.is_some(), || {
+        printed = screen.print(&addresses).map(drop);
+        eprintln!("kafkasim: serving {brokers}; press Ctrl-C to stop and print the report");
+    })?;
+    printed?;
+    let report = served_report(&outcome, &origin);
     let about = &origin.parsed.scenario.about;
     page::write_run(&args.page, &report, page::recording(&outcome).as_ref(), about)?;
     if let Some(dir) = &args.out {
@@ -109,9 +123,48 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(Exit::from_code(i32::from(report.exit_code)))
 }
 
+fn served_report(outcome: &Outcome, origin: &ScenarioSource) -> reports::Report {
+    let mut report = verify_consistency(report(outcome, origin));
+    // Socket limits have an effect here, though not in other runs.
+    let limits = broker::config::SocketLimits::ROWS;
+    report
+        .config
+        .unmodelled
+        .retain(|config| !limits.iter().any(|row| *config == format!("broker: {}", row.name)));
+    report
+}
+
+/// Stops the cluster on Ctrl-C, and with `--watch-stdin` at the end of standard input.
+fn install_stoppers(args: &ServeArgs, cluster: &Cluster) {
+    if let Err(error) = ctrlc::set_handler(cluster.stopper()) {
+        eprintln!("kafkasim: failed to install the Ctrl-C handler, so there will be no report: {error}");
+    }
+    if args.watch_stdin {
+        let stop = cluster.stopper();
+        std::thread::spawn(move || {
+            // An error also means that the parent is gone.
+            let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+            stop();
+        });
+    }
+}
+
+fn control_address(text: &str) -> Result<SocketAddr, &'static str> {
+    let local = text.parse::<u16>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+    local
+        .or_else(|_| text.parse())
+        .map_err(|_| "expected a port or IP:PORT; put the scenario before --control")
+}
+
 fn serve_options(args: &ServeArgs) -> ServeOptions<'_> {
-    let ServeArgs { bind, port, advertise, data_dir, .. } = args;
-    ServeOptions { bind, port: *port, advertise: advertise.as_deref(), data_dir: data_dir.as_deref() }
+    let &ServeArgs { ref bind, port, ref advertise, advertise_port, ref data_dir, .. } = args;
+    ServeOptions {
+        bind,
+        port,
+        advertise: advertise.as_deref(),
+        advertise_port,
+        data_dir: data_dir.as_deref(),
+    }
 }
 
 /// Sends broker logs to standard error, at the level of `RUST_LOG` (default: warnings).
@@ -131,10 +184,11 @@ fn origin(args: &ServeArgs) -> Result<(ScenarioSource, u64), Failure> {
         .chain(args.modifiers.set.iter().cloned())
         .collect();
     if let Some(scenario) = &args.scenario {
-        return RunSelector { set, ..RunSelector::parse(scenario, &args.modifiers)? }.load();
+        return RunSelector { set, ..RunSelector::parse(scenario, &args.modifiers)? }
+            .load_in(&SERVED_LANGUAGE);
     }
     let overrides = Overrides { variant: None, set: select::parse_overrides(&set)? };
-    let parsed = LANGUAGE.parse_with("serve.toml", DEFAULT_SCENARIO, &overrides);
+    let parsed = SERVED_LANGUAGE.parse_with("serve.toml", DEFAULT_SCENARIO, &overrides);
     let parsed = parsed.map_err(|report| Failure::diagnostics(vec![report]))?;
     let origin = ScenarioSource::new(parsed, &select::directory()?);
     let seed = select::default_seed(&origin);
@@ -154,7 +208,7 @@ fn broker_count_overrides(brokers: u32) -> [String; 5] {
     ]
 }
 
-fn plan(args: &ServeArgs, origin: &ScenarioSource, seed: u64) -> Result<(Plan, HostId), Failure> {
+fn plan(args: &ServeArgs, origin: &ScenarioSource, seed: u64) -> Result<Plan, Failure> {
     let mut plan = select::plan(origin, seed)?;
     if args.speed_limit == SpeedLimit::None {
         remove_latency(&mut plan);
@@ -184,7 +238,7 @@ mod tests {
         let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/quickstart.toml");
         let arguments = ["kafkasim", "serve", scenario, "--speed-limit", speed_limit];
         let Command::Serve(args) = Cli::parse_from(arguments).command else { panic!("expected `serve`") };
-        let (plan, _) = plan(&args, &origin(&args).unwrap().0, 1).unwrap();
+        let plan = plan(&args, &origin(&args).unwrap().0, 1).unwrap();
         [plan.network.latency, plan.disk.write, plan.disk.fsync]
     }
 

@@ -14,6 +14,8 @@ use scenarios::model::NodeState;
 use crate::history::{HistoryEvent, InFlightRecords, Value};
 use crate::nemesis::ClusterView;
 use crate::plan::{HostId, HostKind, Plan, PlannedHost};
+use crate::report::{TraceLevel, TracePrinter};
+use crate::run::Outcome;
 use crate::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
 /// Builds the recording of a run. `line` returns the trace line for an event, or `None` to omit it.
@@ -30,6 +32,13 @@ pub fn record(
         }
     }
     recorder.finish()
+}
+
+/// Returns the data for the HTML page of a run, or `None` if the run has no trace.
+pub fn recording(outcome: &Outcome) -> Option<Recording> {
+    let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Info);
+    let trace = outcome.trace.as_deref()?;
+    Some(record(&outcome.plan, trace, |event| printer.describe(event)))
 }
 
 struct Recorder {
@@ -58,7 +67,11 @@ impl Recorder {
         Recorder {
             view: ClusterView::new(plan),
             timeline: TimeAxis::default(),
-            machines: plan.hosts.iter().map(machine).collect(),
+            machines: plan
+                .hosts()
+                .filter(|(id, _)| !plan.is_spare(*id))
+                .map(|(_, host)| machine(host))
+                .collect(),
             in_flight: vec![InFlightRecords::default(); plan.hosts.len()],
             controller: Track::default(),
             partitions: VecMap::new(),

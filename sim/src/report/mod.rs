@@ -9,10 +9,12 @@
 //! | `findings.rs` | checks with their witnesses, permitted losses and coverage |
 //! | `events.rs` | phases, elections and the fingerprint |
 //! | `trace.rs` | [`TracePrinter`]: one line for each trace event |
+//! | `external.rs` | the trace lines of external clients |
 //! | `librdkafka.rs` | librdkafka's names for the configs and errors that a report mentions |
 //! | `warnings.rs` | warnings for the user |
 
 mod events;
+mod external;
 mod findings;
 mod librdkafka;
 mod origin;
@@ -72,6 +74,7 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.isr_changes = measured.isr_changes.clone();
     report.truncations = measured.truncations.clone();
     report.dropped_records = measured.dropped_records.clone();
+    report.external = measured.external.clone();
     report.notices = measured.notices.clone();
     report.delays = outcome.stats.delays(plan, outcome.at);
     report.summarize_failovers();

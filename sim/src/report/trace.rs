@@ -172,6 +172,7 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         Observation::LogCopied { log, path } => (Debug, format!("{log} future log in {path} has caught up")),
         Observation::LogMoved { log, path } => (Info, format!("{log} moved to log directory {path}")),
         Observation::FoundCompacted { log, .. } => (Debug, format!("{log} was compacted earlier")),
+        Observation::BatchRestamped { .. } => (Debug, "sets the timestamp of a batch".to_owned()),
         Observation::ProducersExpired { log } => (Debug, format!("{log} producer state expired")),
         Observation::ProducerStates { log, log_end, states } => {
             (Debug, format!("{log} has the state of {} producers at offset {log_end}", states.len()))
@@ -481,6 +482,7 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
             (Debug, format!("fails to process offset {offset} of {partition}"))
         }
         HistoryEvent::CommitFailed { error } => (Info, format!("offset commit fails: {error}")),
+        HistoryEvent::External(event) => super::external::describe(event),
         HistoryEvent::JoinRefused { error } => (Info, format!("cannot join its group: {error}")),
         HistoryEvent::TransactionCheckpointed => (Debug, "checkpoints its transaction".to_owned()),
         HistoryEvent::Bootstrap { is_done: true } => {

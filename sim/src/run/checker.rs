@@ -54,16 +54,6 @@ impl KafkaChecker {
         KafkaChecker { checker: Some(Checker::new(adjust(checker_config(plan)))), adjust, last_event: 0 }
     }
 
-    /// Creates a checker for a run with external clients.
-    pub fn with_external_clients(plan: &Plan) -> KafkaChecker {
-        KafkaChecker::adjusted(plan, |config| CheckerConfig {
-            has_external_clients: true,
-            has_compaction: true,
-            recent_records: None,
-            ..config
-        })
-    }
-
     /// Like [`KafkaChecker::new`], but boxed for [`super::RunSetup`].
     pub fn boxed(plan: &Plan) -> Box<dyn RunChecker> {
         Box::new(KafkaChecker::new(plan))
@@ -123,7 +113,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         }
     });
     let controller = plan.first_controller_config();
-    let clocks = clock_errors(plan);
+    let (clocks, has_external_clients) = (clock_errors(plan), !plan.external_hosts.is_empty());
     CheckerConfig {
         hosts: plan.hosts.iter().map(|host| host.kind.clone()).collect(),
         names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
@@ -145,7 +135,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         records_deletions: operations(plan, deleted_records),
         group_operations: operations(plan, group_operation),
         quotas: operations(plan, quota),
-        has_external_clients: false,
+        has_external_clients,
         settings: settings(plan),
         max_clock_skew: clocks.max_skew,
         max_clock_gain: clocks.gain,
@@ -155,7 +145,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         first_fetch_delays: btree_map(plan.first_fetch_delays()),
         client_ids: btree_map(plan.client_ids()),
         bootstrap_lists: btree_map(plan.partial_bootstrap_lists()),
-        has_compaction: has_compaction(plan),
+        has_compaction: has_external_clients || has_compaction(plan),
         has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
             || plan.members.iter().any(|member| member.stream.is_some()),
         unclean_by_default: TopicConfig::resolve(controller, &ConfigMap::new())
@@ -173,7 +163,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         recovery_threads: recovery_threads(plan),
         offsets_retention: plan.first_broker_config().offsets_retention,
         time_limit: Duration::from_micros(plan.time_limit_us),
-        recent_records: Some(RECENT_RECORDS),
+        recent_records: (!has_external_clients).then_some(RECENT_RECORDS),
         bounds: bounds(plan),
     }
 }
@@ -430,21 +420,5 @@ fn settings(plan: &Plan) -> PlannedSettings {
         topics: btree_map(internal.into_iter().chain(planned)),
         changes,
         throttled_reassignments,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::language::LANGUAGE;
-    use crate::seed::Seed;
-
-    #[test]
-    fn a_served_cluster_still_expects_external_clients_after_a_plan_update() {
-        let text = include_str!("../../../scenarios/failover/leader-crash.toml");
-        let plan = Plan::build(&LANGUAGE.parse("plan.toml", text).unwrap(), Seed(1)).unwrap();
-        let mut checker = KafkaChecker::with_external_clients(&plan);
-        checker.update_plan(&plan);
-        assert!(checker.checker.unwrap().model().config().has_external_clients);
     }
 }

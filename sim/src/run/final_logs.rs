@@ -42,14 +42,20 @@ pub(super) fn logs(
                         all.push((one.offset, Value::of_record(one), raw(one)));
                     }
                 };
-                held.insert(
-                    partition,
-                    records(location, log, committed, &mut *disk, keep).unwrap_or_default(),
-                );
+                let mut records = records(location, log, committed, &mut *disk, keep).unwrap_or_default();
+                // The records of external clients do not begin with an id.
+                records.retain(|record| plan.external_hosts.is_empty() || is_simulated(plan, record.value));
+                held.insert(partition, records);
             }
         }
     }
     (held, contents)
+}
+
+/// Returns whether one of the plan's own clients may have written a record with this id.
+fn is_simulated(plan: &Plan, value: Value) -> bool {
+    plan.producers.iter().any(|one| one.number == value.load())
+        || plan.members.iter().any(|one| one.number() == Some(value.load()))
 }
 
 fn records(

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `simulate.rs` | [`simulate`], [`simulate_and_explain`], [`RunOptions`]: runs a plan |
 //! | `serve.rs` | [`serve`]: runs a plan in real time, for external clients |
+//! | `session.rs` | [`Session`]: the observer of a served run, which a test steers |
 //! | `recorder.rs` | the observer that feeds the fingerprint, view, nemesis and checker |
 //! | `strategy.rs` | [`SearchStrategy`]: a search strategy that steers a run in progress |
 //! | `branch_point.rs` | [`BranchPoint`]: a new seed and fewer faults from a given event on |
@@ -46,6 +47,7 @@ mod producers;
 mod programs;
 mod recorder;
 mod serve;
+mod session;
 mod simulate;
 mod statistics;
 mod strategy;
@@ -67,6 +69,7 @@ pub use outcome::Outcome;
 pub use programs::node_program;
 pub use recorder::{EventLine, Until};
 pub use serve::{ExternalIo, serve};
+pub use session::{FaultResult, Session};
 pub use simulate::{RunOptions, RunSetup, replay, simulate, simulate_and_explain, simulate_with_strategy};
 pub use statistics::RunStats;
 pub use strategy::{PlanUpdate, RunState, SearchStrategy};

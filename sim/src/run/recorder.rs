@@ -1,13 +1,15 @@
 //! The observer that passes each event to the fingerprint, the cluster view, the nemesis and the checker.
 
-use broker::io::Input;
+use broker::io::{Effect, Input};
 use broker::time::{Duration, Instant};
+use broker::trace::Observation;
 use scenarios::model::PhaseKind;
 
 use super::branch_point::BranchPoint;
 use super::checking::RunChecker;
 use super::statistics::RunStats;
-use super::strategy::{RunState, SearchStrategy};
+use super::strategy::{PlanUpdate, RunState, SearchStrategy};
+use crate::history::{ExternalEvent, FrameDecoder, HistoryEvent};
 use crate::nemesis::{Change, ClusterView, Director, SuppressedFaults};
 use crate::plan::{HostId, Plan};
 use crate::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
@@ -72,6 +74,8 @@ pub(super) struct Recorder {
     is_any_blocked: bool,
     options: RecorderOptions,
     strategy: Option<Box<dyn SearchStrategy>>,
+    /// The decoder of the frames of external clients, if the plan has any.
+    decoder: Option<FrameDecoder>,
 }
 
 impl Recorder {
@@ -104,6 +108,7 @@ impl Recorder {
             is_any_blocked: false,
             options,
             strategy: None,
+            decoder: (!plan.external_hosts.is_empty()).then(FrameDecoder::default),
             plan,
         }
     }
@@ -142,6 +147,29 @@ impl Recorder {
         if self.pending.len() == Self::EVENT_BATCH {
             self.check_pending();
         }
+    }
+
+    /// Records the events that the decoder derives, if the host is one of external clients.
+    fn decode(
+        &mut self,
+        at: Instant,
+        host: HostId,
+        derive: impl FnOnce(&mut FrameDecoder) -> Vec<ExternalEvent>,
+    ) {
+        let Some(decoder) = self.decoder.as_mut().filter(|_| self.plan.external_hosts.contains(&host)) else {
+            return;
+        };
+        for event in derive(decoder) {
+            self.record(at, Some(host), EventData::Client(HistoryEvent::External(event)));
+        }
+    }
+
+    /// Continues the run as if it had followed a new plan from the start.
+    pub fn update_plan(&mut self, update: PlanUpdate, now: Instant) {
+        self.check_pending();
+        self.nemesis.update_plan(&update.plan, update.due, now);
+        self.checker.update_plan(&update.plan);
+        self.plan = update.plan;
     }
 
     /// Passes the pending events to the checker, the statistics and the trace.
@@ -186,10 +214,7 @@ impl Recorder {
         let Some(mut strategy) = self.strategy.take() else { return };
         let now = world.now();
         if let Some(plan_update) = strategy.steer(&self.run_state(now), world) {
-            self.check_pending();
-            self.nemesis.update_plan(&plan_update.plan, plan_update.due, now);
-            self.checker.update_plan(&plan_update.plan);
-            self.plan = plan_update.plan;
+            self.update_plan(plan_update, now);
         }
         self.nemesis.set_extra_wake(strategy.next_deadline());
         self.strategy = Some(strategy);
@@ -268,9 +293,35 @@ impl Observer for Recorder {
     fn input(&mut self, at: Instant, host: HostId, input: &Input) {
         let number = self.fingerprint.input(at, host, input);
         self.line(number, at, Some(host), || describe(input));
+        self.decode(at, host, |decoder| match input {
+            Input::FrameReceived { connection, frame } => decoder.on_response(host, *connection, frame),
+            Input::ConnectionClosed { connection } => decoder.on_closed(host, *connection),
+            _ => Vec::new(),
+        });
+    }
+
+    fn effect(&mut self, at: Instant, host: HostId, effect: &Effect) {
+        self.decode(at, host, |decoder| match effect {
+            Effect::Send { connection, frame } => decoder.on_request(host, *connection, frame),
+            Effect::Close { connection } => decoder.on_closed(host, *connection),
+            _ => Vec::new(),
+        });
     }
 
     fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+        match (&data, &mut self.decoder, host) {
+            // Only the checks of external clients need this event, so other runs keep their fingerprints.
+            (EventData::Node(Observation::BatchRestamped { .. }), None, _) => return,
+            (
+                EventData::Node(Observation::LogOpened { log, .. } | Observation::LogCreated { log }),
+                Some(decoder),
+                _,
+            ) => decoder.learn_topic(log),
+            (EventData::World(WorldEvent::Stopped { .. }), _, Some(host)) if self.plan.served.is_none() => {
+                self.decode(at, host, |decoder| decoder.on_stopped(host))
+            }
+            _ => {}
+        }
         self.record(at, host, data);
     }
 

@@ -1,5 +1,6 @@
 //! Runs a plan in real time, for external clients.
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::mpsc::Receiver;
 
@@ -12,13 +13,13 @@ use super::programs::node_program;
 use super::recorder::{Recorder, RecorderOptions};
 use super::simulate::{SimulationEnd, build_outcome};
 use super::world_spec::world_spec;
-use super::{KafkaChecker, KafkaPrograms, ProgramFactory, RunOptions};
-use crate::host::{self, ExternalInput, PersistentDisk};
+use super::{KafkaChecker, KafkaPrograms, ProgramFactory, RunOptions, Session};
+use crate::host::{ExternalInput, Live, PersistentDisk};
 use crate::plan::{HostId, Plan};
 use crate::seed::Seed;
 use crate::trace::Fingerprint;
 use crate::workload::SlowRecordsSeen;
-use crate::world::{Boot, Program, StartError};
+use crate::world::{Boot, Observer, Program, StartError};
 
 /// The links between a served cluster and the outside: addresses, disks, client input and the wall clock.
 pub struct ExternalIo<'a> {
@@ -37,41 +38,39 @@ pub struct ExternalIo<'a> {
     pub has_trace: bool,
 }
 
-/// Runs a plan in real time until it is stopped. `outside` is the host through which external clients
-/// connect.
-///
-/// Checks on the nodes apply as in a simulation. The results that external clients see are unknown, so they
-/// are not checked.
+/// Runs the plan of a served cluster ([`Plan::with_external_clients`]) in real time until it is stopped. Calls
+/// `on_ready` before it accepts clients, with whether the cluster became ready in its start phase.
 ///
 /// # Errors
 ///
 /// Fails if a host's program cannot be created.
-pub fn serve(plan: &Plan, outside: HostId, external: ExternalIo<'_>) -> Result<Outcome, RunError> {
+pub fn serve(
+    plan: &Plan,
+    external: ExternalIo<'_>,
+    on_ready: impl FnOnce(bool),
+) -> Result<Outcome, RunError> {
     let trace_until = external.has_trace.then_some(u64::MAX);
     let options = RunOptions { trace_until, ..RunOptions::default() };
-    let factory = ServedPrograms { advertised: &external.advertised, outside };
+    let factory = ServedPrograms { advertised: &external.advertised };
     let mut spec = world_spec(plan, &factory, options.wall_watchdog)?;
     spec.seed = external.entropy;
     for host in &mut spec.hosts {
-        host.starts |= host.id == outside;
+        host.starts |= plan.external_hosts.contains(&host.id);
         host.clock.offset_us = (external.unix_ms - START_UNIX_MS) * 1_000;
     }
-    let checker = Box::new(KafkaChecker::with_external_clients(plan));
-    let mut recorder = Recorder::new(
-        plan.clone(),
-        false,
-        checker,
-        RecorderOptions { trace_until, ..RecorderOptions::default() },
-    );
+    let keep = RecorderOptions { trace_until, ..RecorderOptions::default() };
+    let mut recorder = Recorder::new(plan.clone(), false, KafkaChecker::boxed(plan), keep);
     recorder.fingerprint = Fingerprint::counting();
-    let run = host::live(
-        spec,
-        Box::new(recorder),
-        outside,
-        &external.advertised,
-        external.disks,
-        external.arrivals,
-    );
+    let (session, hosts) = (Box::new(Session::new(recorder)), plan.external_hosts.clone());
+    let mut live = Live::new(spec, session, hosts, &external.advertised, external.disks, external.arrivals);
+    let readiness = |observer: &dyn Observer| {
+        let director = &(observer as &dyn Any).downcast_ref::<Session>()?.recorder.nemesis;
+        director.has_started().then(|| director.phases()[0].is_met)
+    };
+    if let Some(is_ready) = live.start(readiness) {
+        on_ready(is_ready);
+    }
+    let run = live.serve();
     let end = SimulationEnd {
         reason: run.reason.clone(),
         at: run.at,
@@ -80,17 +79,16 @@ pub fn serve(plan: &Plan, outside: HostId, external: ExternalIo<'_>) -> Result<O
         traffic: run.traffic.clone(),
         disks: Vec::new(),
     };
-    let recorder = run.observer_as::<Recorder>().ok_or(RunError::NoRecorder)?;
-    Ok(build_outcome(*recorder, end, options).0)
+    let session = run.observer_as::<Session>().ok_or(RunError::NoRecorder)?;
+    Ok(build_outcome(session.recorder, end, options).0)
 }
 
 /// A program factory whose nodes advertise external addresses.
 struct ServedPrograms<'a> {
     advertised: &'a BTreeMap<HostId, Address>,
-    outside: HostId,
 }
 
-/// A placeholder program for the host that represents external clients.
+/// A placeholder program for the hosts that stand for external clients.
 struct NoProgram;
 
 impl Program for NoProgram {
@@ -107,7 +105,7 @@ impl ProgramFactory for ServedPrograms<'_> {
         seen: &SlowRecordsSeen,
     ) -> Result<Box<dyn Program>, RunError> {
         match self.advertised.get(&host) {
-            _ if host == self.outside => Ok(Box::new(NoProgram)),
+            _ if plan.external_hosts.contains(&host) => Ok(Box::new(NoProgram)),
             Some(address) => node_program(plan, host, Some(address.clone())),
             None => KafkaPrograms.program(plan, host, seen),
         }

@@ -7,13 +7,13 @@ use broker::time::{Duration, Instant};
 use reports::model::{EndReason, Goal, ProcessExit};
 use scenarios::model::PhaseKind;
 
-use super::checking::{FinalState, RunChecker};
+use super::checking::{FinalState, NoChecker, RunChecker};
 use super::final_logs;
 use super::outcome::Outcome;
 use super::recorder::{EventLine, Recorder, RecorderOptions, Until};
 use super::verdict::{Evidence, check_run};
 use super::world_spec::{approximation_warnings, world_spec};
-use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, SearchStrategy};
+use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, RunStats, SearchStrategy};
 use crate::checks::{CheckResults, ExplainedExit, Finding};
 use crate::host;
 use crate::plan::Plan;
@@ -190,9 +190,22 @@ pub(super) fn build_outcome(
     options: RunOptions,
 ) -> (Outcome, Vec<EventLine>) {
     recorder.check_pending();
-    let (end_reason, failure) = end_reason(&recorder, &end.reason);
+    let mut checker = std::mem::replace(&mut recorder.checker, Box::new(NoChecker));
+    let stats = std::mem::take(&mut recorder.stats);
+    let outcome = conclude(&recorder, &mut *checker, stats, end);
+    (Outcome { trace: options.trace_until.map(|_| recorder.trace), ..outcome }, recorder.lines)
+}
+
+/// Builds an outcome without a trace, from a checker and statistics that have seen every event of the recorder.
+pub(super) fn conclude(
+    recorder: &Recorder,
+    checker: &mut dyn RunChecker,
+    mut stats: RunStats,
+    end: SimulationEnd,
+) -> Outcome {
+    let (end_reason, failure) = end_reason(recorder, &end.reason);
     let (logs, contents) = final_logs::logs(&recorder.plan, &recorder.view, end.disks);
-    recorder.stats.finish(&logs);
+    stats.finish(&logs);
     let phases = recorder.nemesis.phases().to_vec();
     let settle = phases.iter().find(|phase| phase.kind == PhaseKind::Settle);
     let is_settled = recorder.nemesis.is_settled();
@@ -201,7 +214,7 @@ pub(super) fn build_outcome(
         || end_reason == EndReason::StopRequested
         || matches!(end.reason, host::EndReason::LimitExceeded { .. });
     let is_quorum_lost = recorder.view.is_quorum_lost();
-    let check_results = recorder.checker.finish(&FinalState {
+    let check_results = checker.finish(&FinalState {
         is_settled,
         is_unsettled_by_cause: recorder.nemesis.is_unsettled_by_cause(),
         is_drained: end_reason == EndReason::Settled
@@ -214,11 +227,11 @@ pub(super) fn build_outcome(
         contents: Arc::new(contents),
     });
     if let Some(event) = check_results.stopped_at.filter(|_| check_results.is_metadata_lost) {
-        recorder.stats.on_metadata_lost(event);
+        stats.on_metadata_lost(event);
     }
     let unfired = recorder.nemesis.unfired(&recorder.view);
     let mut operations = recorder.nemesis.operations(&recorder.view);
-    let plan = recorder.plan;
+    let plan = recorder.plan.clone();
     explain_exits(&mut operations.exits, &check_results, &plan);
     let mut warnings = approximation_warnings(&plan);
     warnings.extend(is_quorum_lost.then(|| liveness_warning(&plan, unsettled.first())));
@@ -236,12 +249,12 @@ pub(super) fn build_outcome(
         } else {
             &phases
         },
-        panics: &recorder.stats.panics,
+        panics: &stats.panics,
         end_reason,
         unsettled: failure.as_ref().or(unsettled.first()).map(String::as_str),
         is_internal_error: matches!(end.reason, host::EndReason::Failed { .. }),
     });
-    let outcome = Outcome {
+    Outcome {
         fingerprint: recorder.fingerprint.digest(),
         events: recorder.fingerprint.events(),
         checkpoints: recorder.fingerprint.checkpoints().to_vec(),
@@ -256,15 +269,14 @@ pub(super) fn build_outcome(
         unfired,
         operations,
         skipped_faults: recorder.nemesis.skipped(),
-        stats: recorder.stats,
+        stats,
         check_results,
         reach,
         conclusion,
         warnings,
-        trace: options.trace_until.map(|_| recorder.trace),
+        trace: None,
         plan,
-    };
-    (outcome, recorder.lines)
+    }
 }
 
 fn liveness_warning(plan: &Plan, unsettled: Option<&String>) -> String {

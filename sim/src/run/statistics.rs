@@ -213,6 +213,7 @@ impl RunStats {
             | HistoryEvent::EpochReceived { .. }
             | HistoryEvent::JoinRefused { .. }
             | HistoryEvent::CommitFailed { .. }
+            | HistoryEvent::External(_)
             | HistoryEvent::ResetRequested { .. }
             | HistoryEvent::OffsetsCommitted { .. }
             | HistoryEvent::OffsetsFetched { .. }

@@ -110,17 +110,21 @@ fn describe(plan: &Plan) -> String {
     format!("cluster {} with brokers {brokers} and {quorum}\n", plan.cluster_id())
 }
 
-/// Lists the files of a disk. Their contents are loaded only if the plan has a power loss or disk damage.
-fn existing_files(root: &Path, plan: &Plan) -> io::Result<StoredFiles> {
-    let mut lengths = Vec::new();
-    list_all(root, "", &mut lengths)?;
-    let is_power = |action: &FaultAction| match action {
+/// Returns whether a fault can be simulated only if the contents of the files are in memory.
+pub(super) fn needs_contents(action: &FaultAction) -> bool {
+    match action {
         FaultAction::Crash { mode, .. } => *mode == CrashMode::Power,
         FaultAction::RollingRestart { mode, .. } => *mode == RollingMode::Power,
         FaultAction::Disk(disk) => disk.mode.is_damage(),
         _ => false,
-    };
-    if !plan.faults.iter().any(|fault| is_power(&fault.action)) {
+    }
+}
+
+/// Lists the files of a disk. Their contents are loaded only if the plan has a power loss or disk damage.
+fn existing_files(root: &Path, plan: &Plan) -> io::Result<StoredFiles> {
+    let mut lengths = Vec::new();
+    list_all(root, "", &mut lengths)?;
+    if !plan.faults.iter().any(|fault| needs_contents(&fault.action)) {
         return Ok(StoredFiles::Lengths(lengths));
     }
     let contents =

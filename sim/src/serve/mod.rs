@@ -7,10 +7,12 @@
 //! |---|---|
 //! | `listen.rs` | binds a port for each broker |
 //! | `sockets.rs` | client connections over real sockets |
+//! | `control/` | the control port |
 //! | `data_dir.rs` | the directory in which a cluster persists its data |
 //! | `files.rs` | a disk backed by real files |
 //! | `cluster.toml` | the default cluster, if no scenario is given |
 
+pub mod control;
 mod data_dir;
 mod files;
 mod listen;
@@ -18,14 +20,16 @@ mod sockets;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use broker::io::Address;
 use rand::RngCore;
 use rand::rngs::OsRng;
 use reports::write::WriteError;
+use scenarios::Parsed;
 use scenarios::model::{Distribution, Micros};
 use tokio::runtime::Runtime;
 
@@ -33,6 +37,7 @@ use crate::host::{ExternalInput, PersistentDisk};
 use crate::plan::{HostId, Plan};
 use crate::run::{ExternalIo, Outcome, serve};
 use crate::seed::Seed;
+use control::{Api, ControlOptions, Reporter};
 use data_dir::DataDir;
 
 /// The default scenario, used if none is given.
@@ -47,6 +52,8 @@ pub struct ServeOptions<'a> {
     pub port: u16,
     /// The host name that brokers advertise to clients. Defaults to `bind`.
     pub advertise: Option<&'a str>,
+    /// The port that the first broker advertises; the others advertise the following ports. Defaults to `port`.
+    pub advertise_port: Option<u16>,
     /// The directory in which brokers persist their data.
     pub data_dir: Option<&'a Path>,
 }
@@ -90,20 +97,19 @@ impl ServeError {
 /// A cluster whose listeners are bound and that has not started yet.
 pub struct Cluster {
     plan: Plan,
-    outside: HostId,
     advertised: BTreeMap<HostId, Address>,
     bound: Option<IpAddr>,
     disks: Vec<PersistentDisk>,
     arrivals: Sender<ExternalInput>,
     inbox: Receiver<ExternalInput>,
-    _sockets: Runtime,
-    _data: Option<DataDir>,
+    api: Option<Arc<Api>>,
+    sockets: Runtime,
+    data: Option<DataDir>,
 }
 
 impl Cluster {
-    /// Binds the ports and locks the data directory. `outside` is the host through which external clients
-    /// connect.
-    pub fn open(plan: Plan, outside: HostId, options: ServeOptions<'_>) -> Result<Cluster, ServeError> {
+    /// Binds the ports and locks the data directory. The plan must be [a served one](Plan::with_external_clients).
+    pub fn open(plan: Plan, options: ServeOptions<'_>) -> Result<Cluster, ServeError> {
         let (arrivals, inbox) = channel();
         let data = options.data_dir.map(|root| DataDir::open(root, &plan)).transpose()?;
         let disks = data.iter().map(|data| data.disks(&plan, &arrivals)).collect::<Result<Vec<_>, _>>()?;
@@ -116,8 +122,24 @@ impl Cluster {
         let sockets = sockets::open(endpoints, &arrivals)
             .map_err(|error| ServeError::Socket(format!("failed to serve: {error}")))?;
         let disks = disks.into_iter().flatten().collect();
-        let (_sockets, _data) = (sockets, data);
-        Ok(Cluster { plan, outside, advertised, bound, disks, arrivals, inbox, _sockets, _data })
+        Ok(Cluster { plan, advertised, bound, disks, arrivals, inbox, api: None, sockets, data })
+    }
+
+    /// Opens the control port for the scenario of the plan, and returns its address. The cluster then keeps all
+    /// events in memory until a reset.
+    pub fn open_control(
+        &mut self,
+        options: ControlOptions,
+        scenario: Parsed,
+        reporter: Reporter,
+    ) -> Result<SocketAddr, ServeError> {
+        let failed = |error| ServeError::Socket(format!("failed to open the control port: {error}"));
+        let listener = control::bind(&options)?;
+        let address = listener.local_addr().map_err(failed)?;
+        let api = Api::new(scenario, reporter, self.servers(), self.data.is_some(), self.arrivals.clone());
+        control::open(listener, options.token, self.api.insert(Arc::new(api)).clone(), &self.sockets)
+            .map_err(failed)?;
+        Ok(address)
     }
 
     /// Returns the advertised `host:port` of each broker.
@@ -137,18 +159,34 @@ impl Cluster {
         move || _ = arrivals.send(ExternalInput::Stop)
     }
 
-    /// Runs the cluster until it is stopped. Brokers with persistent disks then shut down cleanly. With
-    /// `has_trace`, all events are kept in memory.
-    pub fn run(self, has_trace: bool) -> Result<Outcome, ServeError> {
+    /// Runs the cluster until it is stopped, and returns the outcome since the last reset. Brokers with
+    /// persistent disks then shut down cleanly. With `has_trace`, all events are kept in memory. Calls `on_ready`
+    /// when the first cluster accepts clients.
+    pub fn run(mut self, has_trace: bool, on_ready: impl FnOnce()) -> Result<Outcome, ServeError> {
+        let mut outcome = self.run_once(has_trace, on_ready)?;
+        while let Some(on_ready) = self.api.as_ref().and_then(|api| api.take_reset()) {
+            drop(outcome);
+            outcome = self.run_once(has_trace, on_ready)?;
+        }
+        Ok(outcome)
+    }
+
+    fn run_once(&mut self, has_trace: bool, on_ready: impl FnOnce()) -> Result<Outcome, ServeError> {
         let endpoints = ExternalIo {
-            advertised: self.advertised,
-            disks: self.disks,
+            advertised: self.advertised.clone(),
+            disks: std::mem::take(&mut self.disks),
             arrivals: &self.inbox,
             unix_ms: unix_ms(),
             entropy: Seed(OsRng.next_u64()),
-            has_trace,
+            has_trace: has_trace || self.api.is_some(),
         };
-        serve(&self.plan, self.outside, endpoints).map_err(ServeError::Plan)
+        let announce = |is_ready: bool| {
+            if !is_ready {
+                tracing::warn!("the brokers or the declared topics did not become ready in the start phase");
+            }
+            on_ready();
+        };
+        serve(&self.plan, endpoints, announce).map_err(ServeError::Plan)
     }
 }
 

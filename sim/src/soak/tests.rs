@@ -34,7 +34,9 @@ fn every_fault_type_trigger_and_target_is_generated() {
     let faults: String =
         texts.iter().map(|text| text.split("[[phase]]").next().unwrap_or_default()).collect();
     let words: BTreeSet<&str> = faults.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
-    let keys = names::actions().chain(names::triggers()).map(|(name, _)| name);
+    // Random scenarios have no external clients.
+    let keys =
+        names::actions().chain(names::triggers()).map(|(name, _)| name).filter(|name| *name != "expire");
     let missed: Vec<&str> = keys.chain(TASKS).chain(TARGETS).filter(|word| !words.contains(word)).collect();
     assert_eq!(missed, Vec::<&str>::new());
 }

@@ -1,7 +1,9 @@
 //! `serve`, as a client sees it over TCP.
 
 pub mod client;
+mod control;
 mod disks;
+mod external;
 mod limits;
 
 use std::net::TcpListener;

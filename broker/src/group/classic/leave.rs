@@ -70,6 +70,11 @@ impl ClassicGroup {
         Ok(self.remove_and_rebalance(&named, context))
     }
 
+    /// Returns the `member.id` and the `client.id` of each member.
+    pub fn client_ids(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<str>)> {
+        self.members.iter().map(|(id, member)| (id, &member.client_id))
+    }
+
     /// Handles the expiry of a member's session timer.
     pub fn on_session_timeout(&mut self, id: &Arc<str>, context: &mut GroupContext<'_>) -> Persist {
         if self.pending_members.remove(id) {

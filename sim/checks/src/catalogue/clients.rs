@@ -4,7 +4,7 @@ use super::{CheckDefinition, CheckKind, always, row};
 use crate::witness::EvidenceKind::{
     Ack, Append, Change, Fault, Heal, Lost, Overwrite, Quorum, Read, Restart, Role, Task, Truncation,
 };
-use crate::{CheckerConfig, consumer, group, leader, log, producer, stream, transaction};
+use crate::{CheckerConfig, consumer, external, group, leader, log, producer, stream, transaction};
 
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<log::AckedDurable>(
@@ -14,7 +14,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "H-1, P-13; KIP-101",
         &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Lost, Overwrite],
         CheckerConfig::has_acknowledgements,
-    ),
+    )
+    .with_external(external::lost),
     row::<consumer::OffsetsConsistent>(
         "offsets-consistent",
         CheckKind::History,
@@ -30,7 +31,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "D-4, D-5; KIP-98",
         &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Read],
         CheckerConfig::has_producers,
-    ),
+    )
+    .with_external(external::duplicated),
     row::<producer::ProducerOrder>(
         "producer-order",
         CheckKind::History,
@@ -38,7 +40,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "H-5; KIP-98",
         &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Read],
         CheckerConfig::has_producers,
-    ),
+    )
+    .with_external(external::reordered),
     row::<producer::KeyOrder>(
         "key-order",
         CheckKind::History,
@@ -70,7 +73,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "H-3; Jepsen nonmonotonic-poll, poll-skip",
         &[Fault, Heal, Restart, Change, Truncation, Lost, Read],
         CheckerConfig::has_standalone_consumers,
-    ),
+    )
+    .with_external(external::gaps_in_responses),
     row::<consumer::TruncationNoticed>(
         "truncation-noticed",
         CheckKind::History,
@@ -174,7 +178,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "G-9",
         &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
-    ),
+    )
+    .with_external(external::unread_by_groups),
     row::<group::GroupResumes>(
         "group-resumes",
         CheckKind::History,
@@ -234,7 +239,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
                 || config.has_standalone_transactions()
                 || config.streams.values().any(|one| one.is_exactly_once)
         },
-    ),
+    )
+    .with_external(external::aborted_reads),
     row::<stream::StreamResults>(
         "stream-results",
         CheckKind::History,

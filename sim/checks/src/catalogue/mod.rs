@@ -11,7 +11,7 @@ mod zk_mode;
 use std::sync::LazyLock;
 
 use crate::witness::EvidenceKind;
-use crate::{Check, CheckerConfig};
+use crate::{Check, CheckerConfig, EndOfRun, Findings, Model};
 
 /// The input from which a check is evaluated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +45,16 @@ pub struct CheckDefinition {
     /// The bounds that `[checks]` may set besides the level: the name of each, and whether it is a duration
     /// (otherwise a count).
     pub bounds: &'static [(&'static str, bool)],
+    /// Evaluates the property for external clients, at the end of the run.
+    pub external: Option<ExternalCheck>,
+}
+
+type ExternalCheck = fn(&EndOfRun, &Model, &mut Findings);
+
+impl CheckDefinition {
+    const fn with_external(self, external: ExternalCheck) -> CheckDefinition {
+        CheckDefinition { external: Some(external), ..self }
+    }
 }
 
 const fn row<C: Check + Default + 'static>(
@@ -55,7 +65,17 @@ const fn row<C: Check + Default + 'static>(
     evidence: &'static [EvidenceKind],
     applies: fn(&CheckerConfig) -> bool,
 ) -> CheckDefinition {
-    CheckDefinition { name, kind, property, source, evidence, new: boxed::<C>, applies, bounds: &[] }
+    CheckDefinition {
+        name,
+        kind,
+        property,
+        source,
+        evidence,
+        new: boxed::<C>,
+        applies,
+        bounds: &[],
+        external: None,
+    }
 }
 
 fn boxed<C: Check + Default + 'static>(config: &CheckerConfig) -> Box<dyn Check> {

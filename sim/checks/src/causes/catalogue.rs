@@ -122,6 +122,15 @@ pub const CAUSES: &[CauseRow] = &[
     },
     CauseRow {
         kind: ClientSetting,
+        recorded_when: "An external client of a group fetches from beyond the committed offset, or a client \
+            outside the group commits a higher one.",
+        scope: "The offsets in between, for that group.",
+        closes: "Never.",
+        explains: "Records that the group never fetched, but not those that it fetched and never processed",
+        source: "",
+    },
+    CauseRow {
+        kind: ClientSetting,
         recorded_when: "An application resends failed records.",
         scope: "That producer's records.",
         closes: "Never.",

@@ -189,6 +189,8 @@ pub enum ResetTrigger {
     Compaction,
     /// Another cause removed or failed an earlier batch.
     After(Box<Cause>),
+    /// An external client sent failed records again under other sequence numbers. Its frames do not show why.
+    External,
 }
 
 /// A client setting that waives a guarantee.
@@ -218,6 +220,8 @@ pub enum ClientSetting {
     Aborted(AbortReason),
     /// `auto.offset.reset` moved a group back after an injected `OFFSET_OUT_OF_RANGE`.
     Rewound,
+    /// The position of an external group moved forward other than by reading.
+    PositionMoved,
 }
 
 /// Why a transaction was aborted.

@@ -20,6 +20,7 @@
 //! | `coordinators.rs` | the commits, generations and transactions that were stored on a discarded branch |
 //! | `deletions.rs` | retention, deletion by request, and state that expires through compaction |
 //! | `retries.rs` | retries of producers without idempotence |
+//! | `external.rs` | weak acknowledgements, retries and seeks of external clients |
 //! | `sequences.rs` | sequence resets and expired producers |
 //! | `sends.rs`, `exits.rs` | failed sends, and clients that exit with an error |
 //! | `aborts.rs`, `poison.rs` | aborted transactions of producers, and records that cannot be processed |
@@ -51,6 +52,7 @@ mod coordinators;
 mod deletions;
 mod deployments;
 mod exits;
+mod external;
 mod failed_commits;
 mod forks;
 mod groups;
@@ -212,6 +214,7 @@ impl Causes {
             self.exits.observe_node(observed);
             self.partial_topics.observe(observed, taints);
         } else {
+            external::observe(observed, taints);
             self.poison.observe(observed, taints);
             self.workers.observe(observed, taints);
             self.deployments.observe(event);
@@ -236,6 +239,7 @@ impl Causes {
         self.record_blocks(end.settled, model);
         self.forks.finish(end, model, &mut self.taints);
         weak_acks::finish(model, &mut self.taints);
+        external::finish(model, &mut self.taints);
         self.groups.finish(model, &mut self.taints);
         self.streams.finish(end, model, &mut self.taints);
     }

@@ -147,6 +147,7 @@ fn of_setting(setting: &ClientSetting) -> &'static [&'static [Entry]] {
         ClientSetting::OffsetReset { .. } | ClientSetting::EarlyCommit | ClientSetting::OutOfOrderCommit => {
             &[&[(Unread, UNREAD), (OutputNotProduced, None)]]
         }
+        ClientSetting::PositionMoved => &[&[(Unread, UNREAD)]],
         ClientSetting::ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
         ClientSetting::AtLeastOnce | ClientSetting::Rewound => {
             &[&[(Duplicate, DUPLICATED), (ChangedResult, LOST)]]

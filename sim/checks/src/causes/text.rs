@@ -277,6 +277,10 @@ fn reset(trigger: &ResetTrigger) -> CauseDescription {
             "more than five batches were in flight to an old and a new leader, and the producer reset its sequences",
         ),
         ResetTrigger::Compaction => plain("cleanup.policy=compact"),
+        ResetTrigger::External => text(
+            "an idempotent producer sent failed records again under new sequence numbers",
+            "a delivery.timeout.ms that outlasts the outage, and leaving retries to the producer",
+        ),
         ResetTrigger::After(cause) => match &**cause {
             Cause::SendFailed(SendFailure { limit: Limit::DeliveryTimeout { ms, .. }, .. }) => {
                 plain(format!("delivery.timeout.ms={ms}"))
@@ -324,6 +328,10 @@ fn client_setting(setting: &ClientSetting) -> CauseDescription {
         ClientSetting::Rewound => text(
             "auto.offset.reset moved the group back after OFFSET_OUT_OF_RANGE (injected by a fault)",
             "auto.offset.reset=none, which leaves the decision to the application",
+        ),
+        ClientSetting::PositionMoved => text(
+            "a seek, auto.offset.reset or an offset reset moved the group past them",
+            "auto.offset.reset=earliest, unless the application skips them on purpose",
         ),
         ClientSetting::ReadUncommitted => plain("isolation.level=read_uncommitted"),
         ClientSetting::AtLeastOnce | ClientSetting::ZombieWrite { .. } => {

@@ -162,7 +162,8 @@ impl Check for CommitFencing {
         let Some((current, members)) = self.current.get(group) else { return };
         findings.evaluations += 1;
         // A static member rejoins with a new member id in the same generation.
-        let may_be_new = model.config().groups.get(&**group).is_some_and(|known| known.is_static);
+        let may_be_new = model.config().groups.get(&**group).is_some_and(|known| known.is_static)
+            || model.external().reads.static_groups.contains(group);
         let is_member =
             generation > *current || (generation == *current && (may_be_new || members.contains(member)));
         if !is_member {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::ids::{NodeId, Offset};
+use broker::ids::Offset;
 use broker::time::Instant;
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::HostId;
@@ -184,20 +184,6 @@ fn report_missing(
     anomalies
 }
 
-/// Returns the broker whose log counts at the end of the run: the leader. If the leader has restarted and not
-/// registered again, it no longer leads despite the metadata, and the ISR member that would be elected counts
-/// instead. An offline partition waits for an eligible leader replica (KIP-966), so its last leader counts only
-/// if it is one, or if there is none.
-fn final_leader(log: &LogModel, model: &Model) -> Option<NodeId> {
-    let state = log.partition.as_ref();
-    let elr = state.map_or(&[][..], |state| &state.elr);
-    let awaited = log.last_leader.filter(|last| elr.contains(last)).or(elr.first().copied());
-    let leader = state.and_then(|state| state.leader).or(awaited).or(log.last_leader);
-    let isr = state.into_iter().flat_map(|state| state.isr.iter().copied());
-    let mut candidates = leader.into_iter().chain(isr);
-    candidates.find(|node| model.is_serving(*node)).or(leader)
-}
-
 /// Returns the hash of the acknowledged content up to `end`: that of the committed log, or of a replica whose
 /// high watermark covers it (a stale leader may also acknowledge, and its ISR upholds that guarantee). For
 /// `acks=1` it is that of the leader's log, or of any replica if the leader has nothing there, as after a
@@ -372,7 +358,7 @@ impl Check for AckedDurable {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (index, log) in model.logs() {
-            let host = final_leader(log, model).and_then(|node| model.host_of(node));
+            let host = model.final_leader(log).and_then(|node| model.host_of(node));
             let Some((host, replica)) = host.and_then(|host| Some((host, log.replica(host)?))) else {
                 findings.skip(
                     self.acked_ranges.get(&index).map_or(0, BTreeMap::len) as u64,
@@ -555,7 +541,7 @@ mod tests {
             let offline = || {
                 let mut trace = acked();
                 trace.crash(0, CrashMode::Power).elect(None, 1, &[]).open(0, 1, &[]);
-                trace.register_partition(|state| state.elr = vec![NodeId(1)]);
+                trace.register_partition(|state| state.elr = vec![broker::ids::NodeId(1)]);
                 trace
             };
             assert_eq!(offline().outcome(NAME), CheckResult::Held);

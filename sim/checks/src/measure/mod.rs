@@ -85,6 +85,8 @@ pub struct Measurements {
     pub streams: BTreeMap<String, reports::model::Stream>,
     /// The availability of each partition, keyed by `topic/index`.
     pub availability: BTreeMap<String, Availability>,
+    /// The totals of external clients.
+    pub external: reports::model::ExternalClients,
     /// The effects above that a suggestion can reduce. Reports do not list them.
     pub symptoms: Vec<Symptom>,
 }
@@ -515,6 +517,7 @@ impl Meter {
     /// Ends the run and returns the measurements.
     pub fn finish(mut self, end: &EndOfRun, model: &Model) -> Measurements {
         self.measured.streams = std::mem::take(&mut self.streams).finish(end, model);
+        self.measured.external = model.external().totals();
         self.measured.recreated_topics = recreated::topics(model);
         self.measured.groups = self.groups.finish(&mut self.measured.symptoms, end.at, model);
         for (partition, mut current) in self.partitions {

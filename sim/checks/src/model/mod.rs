@@ -32,6 +32,7 @@ mod dependencies;
 mod disturbances;
 mod dropped_connections;
 mod evidence;
+mod external;
 mod faults;
 mod impairments;
 mod logs;
@@ -68,6 +69,7 @@ pub use commits::{Commit, GroupPartition};
 pub use compacted::{Compacted, RecordStatus};
 pub use data_work::ThrottledFollower;
 pub use evidence::{ContributingEvent, EvidenceStep, StepState};
+pub use external::{Affected, GroupProgress};
 pub use faults::is_instant;
 pub use migration::ElectionBlock;
 pub use offset_expiry::OffsetExpiryTracker;
@@ -129,6 +131,7 @@ pub struct Model {
     migration: migration::MigrationModel,
     resent_writes: resent_writes::ResentWrites,
     partial_metadata: partial_metadata::PartialMetadata,
+    external: external::ExternalModel,
     /// The time of the last event.
     now: Instant,
     recent_events: VecDeque<(Option<usize>, EvidenceStep)>,
@@ -176,6 +179,7 @@ impl Model {
             migration: Default::default(),
             resent_writes: Default::default(),
             partial_metadata: Default::default(),
+            external: Default::default(),
             now: Instant::ZERO,
             recent_events: VecDeque::new(),
         }
@@ -310,6 +314,20 @@ impl Model {
     /// Returns the host of a partition's committed leader.
     pub fn leader_of(&self, log: &LogModel) -> Option<HostId> {
         self.host_of(log.partition.as_ref()?.leader?)
+    }
+
+    /// Returns the broker whose log counts at the end of the run: the leader. If the leader has restarted and not
+    /// registered again, it no longer leads despite the metadata, and the ISR member that would be elected counts
+    /// instead. An offline partition waits for an eligible leader replica (KIP-966), so its last leader counts only
+    /// if it is one, or if there is none.
+    pub fn final_leader(&self, log: &LogModel) -> Option<NodeId> {
+        let state = log.partition.as_ref();
+        let elr = state.map_or(&[][..], |state| &state.elr);
+        let awaited = log.last_leader.filter(|last| elr.contains(last)).or(elr.first().copied());
+        let leader = state.and_then(|state| state.leader).or(awaited).or(log.last_leader);
+        let isr = state.into_iter().flat_map(|state| state.isr.iter().copied());
+        let mut candidates = leader.into_iter().chain(isr);
+        candidates.find(|node| self.is_serving(*node)).or(leader)
     }
 
     /// Returns the first offset of the oldest transaction that is open in the leader's log.
@@ -517,6 +535,9 @@ impl Model {
         if self.config.has_streams() {
             self.record_activity(event, step);
         }
+        if self.config.has_external_clients {
+            self.track_external_clients(event, step);
+        }
     }
 
     fn index(&mut self, id: &LogId) -> usize {
@@ -650,7 +671,7 @@ impl Model {
                 self.on_log_start_advanced(event, index, host, *to, step);
                 self.logs[index].replica_mut(host).start = *to;
                 if self.config.has_external_clients {
-                    self.logs[index].prune_deleted();
+                    self.prune_deleted(index);
                 }
             }
             Observation::TransactionChanged { transactional_id, producer_id, .. } => {
@@ -768,6 +789,7 @@ impl Model {
             | Observation::ZkMode(_)
             | Observation::GroupBatchTooLarge { .. }
             | Observation::GroupUpgradeFailed { .. }
+            | Observation::BatchRestamped { .. }
             | Observation::HeartbeatInOtherEpoch { .. }
             | Observation::OffsetForgotten { .. }
             | Observation::TransactionTimedOut { .. }

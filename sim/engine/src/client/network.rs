@@ -333,7 +333,10 @@ impl<T> Network<T> {
                 }
             }
             Input::TimerDue => self.time_out(now, out, &mut events),
-            Input::ConnectionAccepted { .. } | Input::DiskSynced { .. } | Input::ShutdownRequested => {}
+            Input::ConnectionAccepted { .. }
+            | Input::DiskSynced { .. }
+            | Input::ShutdownRequested
+            | Input::Expire(_) => {}
         }
         events
     }

@@ -9,10 +9,10 @@ use broker::wire::messages::fetch_response::PartitionData;
 const ABORT: [u8; 2] = [0, 0];
 
 /// Aborted transactions as (first offset, producer id), sorted.
-pub(super) type AbortedTransactions = Vec<(Offset, ProducerId)>;
+pub(crate) type AbortedTransactions = Vec<(Offset, ProducerId)>;
 
 /// Returns the aborted transactions listed in a Fetch response. There are none with `read_uncommitted`.
-pub(super) fn aborted_in(data: &PartitionData) -> AbortedTransactions {
+pub(crate) fn aborted_in(data: &PartitionData) -> AbortedTransactions {
     let named = data.aborted_transactions.iter().flatten();
     let mut aborted: AbortedTransactions = named.map(|one| (one.first_offset, one.producer_id.0)).collect();
     aborted.sort_unstable();
@@ -21,7 +21,7 @@ pub(super) fn aborted_in(data: &PartitionData) -> AbortedTransactions {
 
 /// Tracks aborted transactions while iterating over the batches of one Fetch response in order.
 #[derive(Debug)]
-pub(super) struct AbortedFilter<'a> {
+pub(crate) struct AbortedFilter<'a> {
     /// The aborted transactions that start after the current batch.
     upcoming: &'a [(Offset, ProducerId)],
     /// Producers with an aborted transaction in progress at the current batch.

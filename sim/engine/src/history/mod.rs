@@ -36,10 +36,14 @@
 //! | [`HistoryEvent::JoinRefused`] | a config keeps a running member out of its group |
 //! | [`HistoryEvent::ProcessingFailed`] | the application cannot process a record |
 //! | [`HistoryEvent::Stream`] | task events of a streams application |
+//! | [`HistoryEvent::External`] | what an external client sent or received, as [`FrameDecoder`] sees it |
 //!
 //! [`InFlightRecords`] tracks the records whose outcome is still pending. [`StaleAssignments`] tracks the
 //! partitions that a group's assignment may lack.
 
+pub(crate) mod aborted;
+mod external;
+mod frames;
 mod in_flight;
 mod stale_assignments;
 mod stream;
@@ -53,6 +57,8 @@ use broker::wire::ErrorCode;
 use scenarios::model::OnFailure;
 
 pub use crate::config::Acks;
+pub use external::{ExternalEvent, ExternalProducer, FetchedRecords, SentBatch};
+pub use frames::FrameDecoder;
 pub use in_flight::InFlightRecords;
 pub use stale_assignments::{STALE_ASSIGNMENT, StaleAssignments};
 pub use stream::{BlockingCall, StreamEvent, raw, task_name};
@@ -254,6 +260,8 @@ pub enum HistoryEvent {
     /// An offset commit outside a transaction failed, and the client does not retry it. `error`: Kafka's
     /// error name, or the exception of a Java client that did not send the commit.
     CommitFailed { error: String },
+    /// An event of a client whose code is unknown.
+    External(ExternalEvent),
 }
 
 /// The error with which a member exits after [`HistoryEvent::GroupFenced`].

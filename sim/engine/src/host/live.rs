@@ -1,12 +1,12 @@
 //! Runs a world in real time. Machines, network, disks and faults are simulated, but time follows the wall
-//! clock, and external clients connect through one proxy host.
+//! clock, and external clients connect through hosts that run no program.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use broker::collections::{VecMap, VecSet};
-use broker::io::{Address, ConnectionId, DiskError, Input, SyncToken};
+use broker::io::{Address, ConnectionId, DiskError, Effect, Input, SyncToken};
 use broker::time::Instant;
 use bytes::Bytes;
 
@@ -25,6 +25,8 @@ const LONGEST_WAIT_US: u64 = 100_000;
 /// The timeout for controlled shutdown, in microseconds; a network partition or a missing controller may
 /// prevent it.
 const SHUTDOWN_TIMEOUT_US: u64 = 15_000_000;
+/// The time that every broker gets to learn the metadata with which the cluster became ready, in microseconds.
+const METADATA_DELAY_US: u64 = 20_000;
 
 /// An input from outside the simulation.
 pub enum ExternalInput {
@@ -36,9 +38,14 @@ pub enum ExternalInput {
     Closed { client: u64 },
     /// A [`DiskBackend`] completed a sync, successfully or not.
     Synced { host: HostId, token: SyncToken, result: Result<(), DiskError> },
+    /// A function to call between two steps.
+    Call(ObserverCall),
     /// A request to stop. A second one skips the controlled shutdown.
     Stop,
 }
+
+/// A function that reads the observer of a running world, or lets it act.
+pub type ObserverCall = Box<dyn FnOnce(&mut dyn Observer, &mut dyn Control) + Send>;
 
 /// The persistent backend of one machine's disk, and its existing contents.
 pub type PersistentDisk = (HostId, Box<dyn DiskBackend>, StoredFiles);
@@ -47,81 +54,132 @@ pub type PersistentDisk = (HostId, Box<dyn DiskBackend>, StoredFiles);
 pub type ResponseCallback = Box<dyn Fn(Option<Bytes>) + Send>;
 
 /// A simulation that follows the wall clock, with the connections of its external clients.
-struct Live<'a> {
+///
+/// The same observer checks the run as in a simulation, but the run is not reproducible. It sees the frames of
+/// all external clients as inputs and effects of the first external host.
+pub struct Live<'a> {
     sim: Sim,
-    outside: HostId,
+    /// The hosts that stand for external clients. They run no program, and faults on them affect the clients.
+    external: Vec<HostId>,
+    /// The brokers whose disks persist.
+    persistent: Vec<HostId>,
     clients: VecMap<ConnectionId, ResponseCallback>,
     /// Connections that clients have opened but the simulated network has not yet. Closing one now would lose
     /// what was sent on it.
     opening: VecSet<ConnectionId>,
     arrivals: &'a Receiver<ExternalInput>,
+    /// The inputs that wait until the cluster is ready; `None` once it is.
+    deferred: Option<Vec<ExternalInput>>,
 }
 
-/// Runs a world in real time until it is stopped, accepting external clients. `outside` is the host that
-/// represents them: it runs no program, and faults on it affect them. `advertised` holds the addresses that
-/// nodes advertise to clients, and `disks` the persistent disks.
-///
-/// The same observer checks the run as in a simulation, but timing follows the wall clock, so the run is not
-/// reproducible. After a stop, brokers with persistent disks do a controlled shutdown, which the observer no
-/// longer sees.
-pub fn live(
-    spec: WorldSpec,
-    observer: Box<dyn Observer>,
-    outside: HostId,
-    advertised: &BTreeMap<HostId, Address>,
-    disks: Vec<PersistentDisk>,
-    arrivals: &Receiver<ExternalInput>,
-) -> RunEnd {
-    install_hook();
-    let mut core = Core::new(spec);
-    for (host, address) in advertised {
-        core.net.advertise(address.clone(), host.0);
+impl<'a> Live<'a> {
+    /// Creates a world that has not started. Connections begin at the first of the `external` hosts.
+    /// `advertised` holds the addresses that nodes advertise to clients, and `disks` the persistent disks.
+    pub fn new(
+        spec: WorldSpec,
+        observer: Box<dyn Observer>,
+        external: Vec<HostId>,
+        advertised: &BTreeMap<HostId, Address>,
+        disks: Vec<PersistentDisk>,
+        arrivals: &'a Receiver<ExternalInput>,
+    ) -> Live<'a> {
+        install_hook();
+        let mut core = Core::new(spec);
+        for (host, address) in advertised {
+            core.net.advertise(address.clone(), host.0);
+        }
+        let persistent =
+            disks.iter().map(|(host, ..)| *host).filter(|host| advertised.contains_key(host)).collect();
+        for (host, backend, files) in disks {
+            core.hosts[host.0 as usize].disk.attach_backend(backend, files);
+        }
+        let sim = Sim { core, observer: Some(observer), outputs: Outputs::default() };
+        let (clients, opening) = (VecMap::new(), VecSet::new());
+        Live { sim, external, persistent, clients, opening, arrivals, deferred: Some(Vec::new()) }
     }
-    let persistent: Vec<HostId> =
-        disks.iter().map(|(host, ..)| *host).filter(|host| advertised.contains_key(host)).collect();
-    for (host, backend, files) in disks {
-        core.hosts[host.0 as usize].disk.attach_backend(backend, files);
-    }
-    let sim = Sim { core, observer: Some(observer), outputs: Outputs::default() };
-    let mut live = Live { sim, outside, clients: VecMap::new(), opening: VecSet::new(), arrivals };
-    live.run(|_| false);
-    let core = &mut live.sim.core;
-    let (at, inputs, frames) = (Instant(core.now), core.inputs, core.frames);
-    let reason = core.end.take().unwrap_or(EndReason::Ended);
-    let observer = live.sim.observer.take().expect("it is absent only while it acts");
-    live.shut_down(&persistent);
-    RunEnd { observer, reason, at, inputs, frames, traffic: live.sim.core.net.traffic(), disks: Vec::new() }
-}
 
-impl Live<'_> {
-    /// Runs the world until it ends or `is_reached` returns true.
+    /// Runs the world without external clients until `readiness` returns a value, and returns that; `None` if
+    /// the world was stopped first.
+    ///
+    /// Unless disks are persistent, this takes no longer than the computation. The wall clocks of the machines
+    /// are then set back by the time that was saved.
     #[expect(clippy::disallowed_types, reason = "real-time mode follows the wall clock")]
-    fn run(&mut self, is_reached: impl Fn(&Core) -> bool) {
+    pub fn start<T>(&mut self, readiness: impl Fn(&dyn Observer) -> Option<T>) -> Option<T> {
+        let (started, is_real_time) = (std::time::Instant::now(), !self.persistent.is_empty());
+        self.run_until(is_real_time, |sim| sim.observer.as_deref().and_then(&readiness).is_some());
+        let until = self.sim.core.now + METADATA_DELAY_US;
+        self.run_until(is_real_time, |sim| sim.core.now >= until);
+        let core = &mut self.sim.core;
+        let saved_us = core.now.saturating_sub(started.elapsed().as_micros() as u64);
+        (0..core.hosts.len() as u32).for_each(|host| core.set_wall_clock_back(HostId(host), saved_us));
+        self.sim.observer.as_deref().filter(|_| core.end.is_none()).and_then(readiness)
+    }
+
+    /// Serves external clients until the world is stopped, and then closes their connections. Brokers with
+    /// persistent disks do a controlled shutdown, which the observer no longer sees.
+    pub fn serve(mut self) -> RunEnd {
+        self.deferred.take().into_iter().flatten().for_each(|arrival| self.handle_external_input(arrival));
+        self.run_until(true, |_| false);
+        let core = &mut self.sim.core;
+        let (at, inputs, frames) = (Instant(core.now), core.inputs, core.frames);
+        let reason = core.end.take().unwrap_or(EndReason::Ended);
+        let observer = self.sim.observer.take().expect("it is absent only while it acts");
+        self.shut_down();
+        self.clients.values().for_each(|respond| respond(None));
+        RunEnd {
+            observer,
+            reason,
+            at,
+            inputs,
+            frames,
+            traffic: self.sim.core.net.traffic(),
+            disks: Vec::new(),
+        }
+    }
+
+    /// Runs the world until it ends or `is_reached` returns true. Unless `is_real_time`, time jumps to the next
+    /// event whenever the machines are idle.
+    #[expect(clippy::disallowed_types, reason = "real-time mode follows the wall clock")]
+    fn run_until(&mut self, is_real_time: bool, is_reached: impl Fn(&Sim) -> bool) {
         let (began, started) = (self.sim.core.now, std::time::Instant::now());
-        while self.sim.core.end.is_none() && !is_reached(&self.sim.core) {
-            let passed = u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX);
-            self.sim.core.now = began.saturating_add(passed);
+        while self.sim.core.end.is_none() && !is_reached(&self.sim) {
+            if is_real_time {
+                let passed = u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX);
+                self.sim.core.now = began.saturating_add(passed);
+            }
             self.process_due_events();
-            let has_more = self.step_machines();
+            self.step_machines();
             self.forward_to_clients();
+            // The observer may wait for the clock, or for the effect of a call.
+            observe(&mut self.sim, |observer, control| observer.after_step(control));
+            let core = &mut self.sim.core;
             // Real-time mode has no madsim tasks, so drop pending start and stop requests.
-            self.sim.core.lifecycle.clear();
-            self.wait_for_input(if has_more { Some(0) } else { self.sim.core.event_queue.next_at() });
+            core.lifecycle.clear();
+            let mut simulated = core.hosts.iter().take(core.hosts.len() - self.external.len());
+            let next = if simulated.any(|host| host.is_ready()) {
+                core.now
+            } else {
+                core.event_queue.next_at().unwrap_or(u64::MAX)
+            };
+            match is_real_time {
+                true => self.wait_for_input(next),
+                false => core.now = next.clamp(core.now, core.now + METADATA_DELAY_US),
+            }
         }
         flush_events(&mut self.sim);
     }
 
     /// Shuts the brokers down cleanly, so that their next start needs no recovery. Controllers need no
     /// shutdown.
-    fn shut_down(&mut self, brokers: &[HostId]) {
-        let core = &mut self.sim.core;
+    fn shut_down(&mut self) {
+        let (core, brokers) = (&mut self.sim.core, self.persistent.clone());
         let until = core.now.saturating_add(SHUTDOWN_TIMEOUT_US);
-        for broker in brokers {
+        for broker in &brokers {
             core.resume(*broker);
             core.deliver(*broker, Input::ShutdownRequested);
         }
         let runs = |core: &Core, broker: &HostId| core.state(*broker) != HostState::Down;
-        self.run(|core| core.now >= until || !brokers.iter().any(|broker| runs(core, broker)));
+        self.run_until(true, |sim| sim.core.now >= until || !brokers.iter().any(|one| runs(&sim.core, one)));
         for broker in brokers.iter().filter(|broker| runs(&self.sim.core, broker)) {
             let name = &self.sim.core.hosts[broker.0 as usize].name;
             tracing::warn!(
@@ -145,103 +203,102 @@ impl Live<'_> {
         }
     }
 
-    /// Lets the simulated hosts handle their pending inputs, up to a limit. Returns whether more may be
-    /// pending.
-    fn step_machines(&mut self) -> bool {
+    /// Lets the simulated hosts handle their pending inputs, up to a limit.
+    fn step_machines(&mut self) {
+        // The external hosts are the last ones.
+        let simulated = (self.sim.core.hosts.len() - self.external.len()) as u32;
         let mut left = MAX_STEPS_PER_POLL;
         let mut worked = true;
         while worked && left > 0 {
             worked = false;
-            for host in (0..self.sim.core.hosts.len() as u32).filter(|host| *host != self.outside.0) {
+            for host in 0..simulated {
                 worked |= self.sim.core.hosts[host as usize].is_ready() && step_machine(&mut self.sim, host);
                 left = left.saturating_sub(1);
             }
             self.process_due_events();
         }
-        worked
     }
 
-    /// Forwards frames and connection events to the external clients.
+    /// Forwards frames and connection events to the external clients. A paused client receives nothing. A
+    /// crash closes the client's connections, and it can connect again at once.
     fn forward_to_clients(&mut self) {
-        let slot = &mut self.sim.core.hosts[self.outside.0 as usize];
-        let was_up = slot.state != HostState::Down;
-        for input in std::mem::take(&mut slot.mailbox) {
-            match input {
-                Input::FrameReceived { connection, frame } => {
-                    if let Some(respond) = self.clients.get(&connection) {
-                        respond(Some(frame));
+        for index in 0..self.external.len() {
+            let host = self.external[index];
+            let slot = &mut self.sim.core.hosts[host.0 as usize];
+            match slot.state {
+                HostState::Paused => {}
+                HostState::Down => {
+                    let net = &self.sim.core.net;
+                    let open = self.clients.keys().chain(&self.opening).copied();
+                    for connection in Vec::from_iter(open.filter(|id| net.external_host(*id) == Some(host.0)))
+                    {
+                        self.forward(Input::ConnectionClosed { connection });
                     }
+                    self.sim.core.start(host);
                 }
-                Input::ConnectionOpened { connection } => {
-                    self.opening.remove(&connection);
-                    self.close_if_disconnected(connection);
-                }
-                Input::ConnectionClosed { connection } => {
-                    self.opening.remove(&connection);
-                    if let Some(respond) = self.clients.remove(&connection) {
-                        respond(None);
-                    }
-                }
-                _ => {}
+                _ => std::mem::take(&mut slot.mailbox).into_iter().for_each(|input| self.forward(input)),
             }
         }
-        if !was_up {
-            std::mem::take(&mut self.clients).into_values().for_each(|respond| respond(None));
-            self.opening.clear();
-            self.sim.core.start(self.outside);
+    }
+
+    fn forward(&mut self, input: Input) {
+        if let Some(observer) = &mut self.sim.observer {
+            observer.input(Instant(self.sim.core.now), self.external[0], &input);
+        }
+        match input {
+            Input::FrameReceived { connection, frame } => {
+                if let Some(respond) = self.clients.get(&connection) {
+                    respond(Some(frame));
+                }
+            }
+            Input::ConnectionOpened { connection } => {
+                self.opening.remove(&connection);
+                self.close_if_disconnected(connection);
+            }
+            Input::ConnectionClosed { connection } => {
+                self.opening.remove(&connection);
+                match self.clients.remove(&connection) {
+                    Some(respond) => respond(None),
+                    None => _ = self.sim.core.net.remove_external(connection),
+                }
+            }
+            _ => {}
         }
     }
 
     /// Closes a connection whose client is gone, as soon as it is open.
     fn close_if_disconnected(&mut self, id: ConnectionId) {
-        if !self.clients.contains_key(&id) && !self.opening.contains(&id) {
-            let (net, mut ctx) = self.sim.core.net();
-            net.close(&mut ctx, self.outside.0, id);
+        let (net, mut ctx) = self.sim.core.net();
+        if !self.clients.contains_key(&id)
+            && !self.opening.contains(&id)
+            && let Some(host) = net.remove_external(id)
+        {
+            net.close(&mut ctx, host, id);
         }
     }
 
     /// Waits for external input until this time at the latest, then handles what has arrived.
-    fn wait_for_input(&mut self, until: Option<u64>) {
-        let core = &self.sim.core;
-        let wait = until.unwrap_or(u64::MAX).saturating_sub(core.now).min(LONGEST_WAIT_US);
-        let first = match wait {
+    fn wait_for_input(&mut self, until: u64) {
+        let first = match until.saturating_sub(self.sim.core.now).min(LONGEST_WAIT_US) {
             0 => None,
-            _ => match self.arrivals.recv_timeout(Duration::from_micros(wait)) {
+            wait => match self.arrivals.recv_timeout(Duration::from_micros(wait)) {
                 Ok(arrival) => Some(arrival),
                 Err(RecvTimeoutError::Timeout) => return,
                 Err(RecvTimeoutError::Disconnected) => Some(ExternalInput::Stop),
             },
         };
+        // What arrives after the end is for the next world.
         let arrivals = self.arrivals;
-        first
-            .into_iter()
-            .chain(arrivals.try_iter().take(MAX_STEPS_PER_POLL))
-            .for_each(|arrival| self.handle_external_input(arrival));
+        for arrival in first.into_iter().chain(arrivals.try_iter().take(MAX_STEPS_PER_POLL)) {
+            self.handle_external_input(arrival);
+            if self.sim.core.end.is_some() {
+                return;
+            }
+        }
     }
 
     fn handle_external_input(&mut self, arrival: ExternalInput) {
-        let outside = self.outside.0;
-        let (net, mut ctx) = self.sim.core.net();
         match arrival {
-            ExternalInput::Connected { client, to, respond } => {
-                let id = ConnectionId::outgoing(client);
-                match net.connect(&mut ctx, outside, id, &to) {
-                    Ok(()) => {
-                        self.clients.insert(id, respond);
-                        self.opening.insert(id);
-                    }
-                    Err(_) => respond(None),
-                }
-            }
-            ExternalInput::Frame { client, frame, taken } => {
-                net.send(&mut ctx, outside, ConnectionId::outgoing(client), frame);
-                drop(taken);
-            }
-            ExternalInput::Closed { client } => {
-                let id = ConnectionId::outgoing(client);
-                self.clients.remove(&id);
-                self.close_if_disconnected(id);
-            }
             ExternalInput::Synced { host, token, result } => {
                 let slot = &mut self.sim.core.hosts[host.0 as usize];
                 if let Some(result) = slot.disk.on_backend_synced(token, result) {
@@ -249,6 +306,52 @@ impl Live<'_> {
                 }
             }
             ExternalInput::Stop => self.sim.core.end(EndReason::Ended),
+            early if let Some(deferred) = &mut self.deferred => deferred.push(early),
+            ExternalInput::Call(call) => observe(&mut self.sim, call),
+            ExternalInput::Connected { client, to, respond } => {
+                self.connect(ConnectionId::outgoing(client), &to, respond)
+            }
+            ExternalInput::Frame { client, frame, taken } => {
+                self.send(ConnectionId::outgoing(client), frame);
+                drop(taken);
+            }
+            ExternalInput::Closed { client } => {
+                let connection = ConnectionId::outgoing(client);
+                self.report(&Effect::Close { connection });
+                self.clients.remove(&connection);
+                self.close_if_disconnected(connection);
+            }
+        }
+    }
+
+    fn connect(&mut self, id: ConnectionId, to: &Address, respond: ResponseCallback) {
+        let (outside, (net, mut ctx)) = (self.external[0].0, self.sim.core.net());
+        match net.connect(&mut ctx, outside, id, to) {
+            Ok(()) => {
+                net.add_external(id, outside);
+                self.clients.insert(id, respond);
+                self.opening.insert(id);
+            }
+            Err(_) => respond(None),
+        }
+    }
+
+    /// Sends a client's request, unless its connection belongs to an earlier world.
+    fn send(&mut self, connection: ConnectionId, frame: Bytes) {
+        if self.sim.core.net.external_host(connection).is_none() {
+            return;
+        }
+        self.sim.core.net.identify_external(connection, &frame);
+        self.report(&Effect::Send { connection, frame: frame.clone() });
+        let (net, mut ctx) = self.sim.core.net();
+        if let Some(host) = net.external_host(connection) {
+            net.send(&mut ctx, host, connection, frame);
+        }
+    }
+
+    fn report(&mut self, effect: &Effect) {
+        if let Some(observer) = &mut self.sim.observer {
+            observer.effect(Instant(self.sim.core.now), self.external[0], effect);
         }
     }
 }

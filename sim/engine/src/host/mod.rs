@@ -4,7 +4,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `run.rs` | [`run`], [`run_on_current_thread`]: run a world from first boot to end |
-//! | `live.rs` | [`live`]: a world in real time, with external clients |
+//! | `live.rs` | [`Live`]: a world in real time, with external clients |
 //! | `scheduler.rs` | the madsim tasks: one for the event queue and one per machine |
 //! | `step.rs` | one step of a machine: its input, effects and events |
 //! | `bench.rs` | benchmarks of the simulator itself |
@@ -16,5 +16,5 @@ mod scheduler;
 mod step;
 
 pub use crate::world::{Boot, EndReason, Machine, Outputs, Program};
-pub use live::{ExternalInput, PersistentDisk, ResponseCallback, live};
+pub use live::{ExternalInput, Live, ObserverCall, PersistentDisk, ResponseCallback};
 pub use run::{RunEnd, run, run_on_current_thread};

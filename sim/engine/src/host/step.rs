@@ -97,6 +97,11 @@ fn apply_outputs(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind
     let mut stop = None;
     let at = Instant(sim.core.now);
     for effect in out.effects.list.drain(..) {
+        if let (Effect::Send { .. } | Effect::Close { .. }, Some(observer), None) =
+            (&effect, &mut sim.observer, &stop)
+        {
+            observer.effect(at, HostId(host), &effect);
+        }
         let (net, mut ctx) = sim.core.net();
         match effect {
             Effect::Observe(observation) => {

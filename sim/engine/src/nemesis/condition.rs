@@ -14,7 +14,7 @@ use crate::plan::{HostId, Plan, PlannedPoint};
 enum OperandValue {
     Int(i64),
     Set(Vec<u32>),
-    Leader(Option<u32>),
+    NoLeader,
     State(&'static str),
     Micros(u64),
 }
@@ -59,6 +59,8 @@ fn of_operand(operand: &Operand) -> Change {
             Measure::State(_) => Change::HOSTS.union(Change::METADATA),
             Measure::Caught(_) => Change::HOSTS,
             Measure::Acked(_) | Measure::AckedSince(_) => Change::CLIENTS,
+            Measure::Lag(_) => Change::CLIENTS.union(Change::OFFSETS).union(Change::METADATA),
+            Measure::Committed(..) | Measure::GroupSize(_) => Change::CLIENTS,
             Measure::Time => Change::ALL,
         },
         _ => Change::NONE,
@@ -110,7 +112,7 @@ impl ConditionContext<'_> {
         Some(match operand {
             Operand::Int(n) => vec![OperandValue::Int(*n)],
             Operand::Set(ids) => vec![OperandValue::Set(ids.clone())],
-            Operand::None => vec![OperandValue::Leader(None)],
+            Operand::None => vec![OperandValue::NoLeader],
             Operand::Duration(time) => vec![OperandValue::Micros(time.0)],
             Operand::State(state) => vec![OperandValue::State(state.name())],
             Operand::Measure(measure) => return self.measure(measure),
@@ -135,7 +137,7 @@ impl ConditionContext<'_> {
             }
             Measure::Leader(p) => self.each(p, |v, p| {
                 let leader = v.partition(p)?.leader;
-                Some(OperandValue::Leader(leader.map(|id| id.0 as u32)))
+                Some(leader.map_or(OperandValue::NoLeader, |id| OperandValue::Int(id.0.into())))
             }),
             Measure::LeaderEpoch(p) => {
                 self.each(p, |v, p| Some(OperandValue::Int(i64::from(v.partition(p)?.leader_epoch))))
@@ -152,6 +154,14 @@ impl ConditionContext<'_> {
             Measure::Acked(topic) => Some(vec![OperandValue::Int(self.view.acked(topic) as i64)]),
             Measure::AckedSince(fault) => Some(vec![OperandValue::Int(self.view.acked_since(fault) as i64)]),
             Measure::Caught(fault) => Some(vec![OperandValue::Int(self.view.intercepted(fault) as i64)]),
+            Measure::Lag(group) => Some(vec![OperandValue::Int(self.view.group_lag(group)? as i64)]),
+            Measure::Committed(group, p) => {
+                self.each(p, |v, p| Some(OperandValue::Int(*v.group(group)?.offsets.get(p)?)))
+            }
+            Measure::GroupSize(group) => match self.view.group(group) {
+                Some(group) => group.is_stable().then(|| vec![OperandValue::Int(group.members.len() as i64)]),
+                None => Some(vec![OperandValue::Int(0)]),
+            },
             Measure::Time => Some(vec![OperandValue::Micros(self.now.as_micros())]),
         }
     }

@@ -3,6 +3,7 @@
 mod backoffs;
 mod migration;
 mod processing;
+mod requests;
 mod restarts;
 mod results;
 mod settle;
@@ -14,6 +15,7 @@ use broker::time::{Duration, Instant};
 use reports::model::{Operations, UnfiredReason};
 use scenarios::model::{Condition, FaultAction, Heal, Operation, PhaseEnd, PhaseKind};
 
+pub use self::requests::FaultStatus;
 use super::active_faults::ActiveFaults;
 use super::condition::{ConditionContext, depends_on, time_marks};
 use super::exits::ExitLog;
@@ -160,7 +162,9 @@ impl Director {
         let phase = self.phases.last().map_or("", |phase| phase.name.as_str());
         for fault in plan.faults.iter().skip(self.triggers.len()) {
             let mut watch = TriggerState::new(plan, fault);
-            if matches!(fault.scope, FaultScope::Run) || fault.scope == FaultScope::Phase(phase.to_owned()) {
+            if !matches!(fault.scope, FaultScope::Phase(_))
+                || fault.scope == FaultScope::Phase(phase.to_owned())
+            {
                 watch.arm(fault, now, self.first_run.unwrap_or(now));
             }
             self.triggers.push(watch);
@@ -368,7 +372,11 @@ impl Director {
                     PhaseKind::Settle => now >= self.settle_deadline(record.start),
                     _ => within.is_some_and(|within| is_past(within.0)),
                 };
-                let is_stable = phase.kind != PhaseKind::Settle || self.is_stable(view, record.start, now);
+                let is_stable = match phase.kind {
+                    PhaseKind::Start => self.plan.served.is_none() || view.is_ready_for_clients(&self.plan),
+                    PhaseKind::Run => true,
+                    PhaseKind::Settle => self.is_stable(view, record.start, now),
+                };
                 let is_met = is_stable && met(condition);
                 (is_met || is_late, is_met)
             }
@@ -717,6 +725,9 @@ impl Director {
         if self.is_operator_busy() || self.awaits_producers_until.is_some() || awaits_readiness {
             interest = interest.union(Change::CLIENTS);
         }
+        if self.plan.served.is_some() && self.first_run.is_none() {
+            interest = Change::ALL;
+        }
         wakes.extend(self.expiries.iter().map(|(at, _, _)| *at));
         if let (Some(phase), Some(record)) = (self.current(), self.phases.last()) {
             let from = |start: Instant, micros: u64| start + Duration::from_micros(micros);
@@ -766,17 +777,8 @@ fn watches_points(plan: &Plan) -> bool {
 
 /// Returns all node events that the plan's conditions refer to.
 fn events_of(plan: &Plan) -> Vec<PlannedPoint> {
-    let of_faults = plan.faults.iter().filter_map(|fault| match &fault.trigger {
-        PlannedTrigger::When { condition, .. } => Some(condition),
-        PlannedTrigger::After { condition, .. } => condition.as_ref(),
-        _ => None,
-    });
-    let of_phases = plan.phases.iter().filter_map(|phase| match &phase.end {
-        PhaseEnd::Until { condition, .. } => Some(condition),
-        _ => None,
-    });
     let mut events = Vec::new();
-    for condition in of_faults.chain(of_phases) {
+    for condition in plan.conditions() {
         condition.visit_events(&mut |point| events.push(point.clone()));
     }
     events

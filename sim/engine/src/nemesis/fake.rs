@@ -125,6 +125,7 @@ impl Control for FakeControl {
         self.wakes.push(at);
     }
     fn reseed(&mut self, _: crate::seed::Seed) {}
+    fn route_client(&mut self, _: &str, _: HostId) {}
     fn keep_idle_connections(&mut self) {}
 
     fn end_run(&mut self) {

@@ -178,6 +178,7 @@ impl Injection<'_> {
             FaultAction::Error(error) => message::answer_with_error(self, error),
             FaultAction::MetadataLag { target, .. } => message::metadata_lag(self, target),
             FaultAction::Fence { target, .. } => message::fence(self, target),
+            FaultAction::Expire(fault) => super::expiry::expire(self, fault),
             FaultAction::ExpireSession { target } => zookeeper::expire_session(self, target),
             FaultAction::BackupZookeeper { target } => zookeeper::backup(self, target),
             FaultAction::RestoreZookeeper { target } => zookeeper::restore(self, target),

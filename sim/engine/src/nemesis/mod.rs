@@ -21,7 +21,7 @@
 //! | `rolling.rs` | `Rolling`: a rolling restart |
 //! | `migration/` | the operator of a migration from ZooKeeper to KRaft |
 //! | `update.rs` | `RollingUpdate`: replaces the members of a group |
-//! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `zookeeper.rs`, `heal.rs` | the fault families |
+//! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `expiry.rs`, `zookeeper.rs`, `heal.rs` | the fault families |
 //!
 //! To add a fault type, add a variant of [`scenarios::model::FaultAction`] with its row, a function in this
 //! module, and a match arm in `injection.rs`; the compiler points out each place.
@@ -32,6 +32,7 @@ mod cluster;
 mod condition;
 mod director;
 mod exits;
+mod expiry;
 mod hardware;
 mod heal;
 mod injection;
@@ -58,11 +59,11 @@ mod tests;
 pub use active_faults::ActiveFaults;
 pub use change::Change;
 pub use condition::ConditionContext;
-pub use director::Director;
+pub use director::{Director, FaultStatus};
 pub use injection::SuppressedFaults;
 pub use network::random_sides;
 pub use points::{POINTS, TRANSITION_POINTS, point_of, target_of};
 pub use record::PhaseRecord;
 pub use target::{Bindings, resolve};
-pub use view::ClusterView;
+pub use view::{ClusterView, GroupState};
 pub use zookeeper::requested_expiry;

@@ -24,6 +24,8 @@ pub(super) struct TriggerState {
     pub completed: Option<Instant>,
     /// Whether the fault will not fire again.
     pub is_over: bool,
+    /// Whether the run does not depend on the fault having an effect.
+    pub is_withdrawn: bool,
     /// The instant from which the trigger's times are measured; `None` until the fault's phase begins.
     anchor: Option<Instant>,
     /// The time of the next injection or, for a fault triggered by a node event, the time from which such
@@ -59,6 +61,7 @@ impl TriggerState {
             refusal: None,
             completed: None,
             is_over: false,
+            is_withdrawn: false,
             anchor: None,
             next: None,
             deadline: None,

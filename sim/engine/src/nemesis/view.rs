@@ -3,6 +3,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `distance.rs` | how close the cluster is to losing committed records |
+//! | `groups.rs` | the members, committed offsets and lag of groups |
 //! | `migration.rs` | the progress of a migration to KRaft |
 //! | `processes.rs` | hosts that stay out of service, and the work that clients have left |
 //! | `queries.rs` | queries |
@@ -12,6 +13,7 @@
 
 mod data_work;
 mod distance;
+mod groups;
 mod migration;
 mod processes;
 mod queries;
@@ -32,13 +34,14 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 
+pub use self::groups::GroupState;
 use self::migration::MigrationLogs;
 use self::settled::LastUnsettled;
 use self::writers::Writer;
 use super::Change;
 use crate::trace::Blocked;
 
-use crate::history::{HistoryEvent, StreamEvent};
+use crate::history::{ExternalEvent, HistoryEvent, StreamEvent};
 use crate::plan::{HostId, Plan};
 use crate::trace::{Cluster, Commit, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
 
@@ -108,6 +111,11 @@ pub struct ClusterView {
     reads: Vec<ConsumerReads>,
     readers: Vec<(HostId, TopicPartition)>,
     groups: Vec<GroupReads>,
+    group_states: Option<groups::GroupStates>,
+    /// Whether topics that the plan lacks must be healthy too, because external clients can create them.
+    expects_all_topics: bool,
+    /// The brokers that have reported since their start that they serve clients.
+    serving: VecSet<HostId>,
     writers: Vec<Writer>,
     transactional_producers: Vec<Writer>,
     /// Partitions without an eligible leader.
@@ -242,6 +250,9 @@ impl ClusterView {
             readers,
             last_unsettled: LastUnsettled::new(groups.len()),
             groups,
+            group_states: groups::GroupStates::if_needed(plan),
+            expects_all_topics: !plan.external_hosts.is_empty(),
+            serving: VecSet::new(),
             writers: Writer::members(plan),
             transactional_producers: Writer::standalone(plan),
             no_eligible_leader: VecSet::new(),
@@ -303,7 +314,8 @@ impl ClusterView {
         };
         let work = host.map_or(Change::NONE, |host| self.data_work.observe(host, data));
         let logs = host.map_or(Change::NONE, |host| self.migration_logs.observe(host, data));
-        self.change = self.change.union(change).union(work).union(logs);
+        let groups = self.group_states.as_mut().map_or(Change::NONE, |all| all.observe(data));
+        self.change = self.change.union(change).union(work).union(logs).union(groups);
     }
 
     fn replica(&mut self, host: HostId, log: &LogId) -> &mut Replica {
@@ -338,6 +350,11 @@ impl ClusterView {
                 *replica = Replica { committed: replica.committed, ..Replica::default() };
             }
             Observation::BrokerState { state: SHUTTING_DOWN } => _ = self.shutting_down.insert(host),
+            Observation::BrokerState { state: "running" } => {
+                self.serving.insert(host);
+                // Only a served cluster waits for this.
+                return if self.expects_all_topics { Change::HOSTS } else { Change::NONE };
+            }
             Observation::QuorumRoleChanged { epoch, role, .. } => {
                 // A node that learns of its election after a newer epoch has begun is a stale leader.
                 let is_late = *epoch < self.quorum_epoch && !self.cluster.may_elect_again(*epoch);
@@ -491,13 +508,10 @@ impl ClusterView {
             HistoryEvent::Acked { partition, values, .. } => {
                 self.resolved(host, values.len() as u64);
                 self.progress_count += u64::from(!self.is_transforming(host));
-                self.acked_total += values.len() as u64;
-                match self.acked.get_mut(&*partition.topic) {
-                    Some(count) => *count += values.len() as u64,
-                    None => {
-                        self.acked.insert(partition.topic.to_string(), values.len() as u64);
-                    }
-                }
+                self.count_acked(&partition.topic, values.len() as u64);
+            }
+            HistoryEvent::External(ExternalEvent::Acked { batch, .. }) => {
+                self.count_acked(&batch.producer.partition.topic, batch.record_count())
             }
             HistoryEvent::Refused { .. } => {}
             HistoryEvent::Failed { values, .. } => self.resolved(host, values.len() as u64),
@@ -559,6 +573,7 @@ impl ClusterView {
             | HistoryEvent::ProducerReplaced { .. }
             | HistoryEvent::EpochReceived { .. }
             | HistoryEvent::CommitFailed { .. }
+            | HistoryEvent::External(_)
             | HistoryEvent::ResetRequested { .. }
             | HistoryEvent::Throttled { .. }
             | HistoryEvent::Stream(_)
@@ -576,6 +591,14 @@ impl ClusterView {
             | HistoryEvent::EndOffset { .. } => return Change::NONE,
         }
         Change::CLIENTS
+    }
+
+    fn count_acked(&mut self, topic: &str, records: u64) {
+        self.acked_total += records;
+        match self.acked.get_mut(topic) {
+            Some(count) => *count += records,
+            None => _ = self.acked.insert(topic.to_owned(), records),
+        }
     }
 
     /// Counts an application's commit as progress, if it has a processing time.
@@ -628,7 +651,7 @@ impl ClusterView {
         self.no_eligible_leader.remove(partition);
         if let Some(expected) = self.expected.get_mut(partition) {
             *expected = replicas;
-        } else if self.topics.contains(&*partition.topic) {
+        } else if self.expects_all_topics || self.topics.contains(&*partition.topic) {
             self.expected.insert(partition.clone(), replicas);
             let readers = self.reads.iter().filter(|reads| reads.covers(partition));
             self.readers.extend(readers.map(|reads| (reads.host, partition.clone())));

@@ -167,6 +167,8 @@ impl Plan {
             operator: None,
             standby,
             observers,
+            external_hosts: Vec::new(),
+            served: None,
             features: scenario.cluster.features.clone(),
             producers,
             consumers,
@@ -251,7 +253,7 @@ impl Plan {
     }
 
     /// Adds an operator host for administrative actions. It comes last, so that other host ids do not change.
-    fn add_operator(&mut self) {
+    pub(super) fn add_operator(&mut self) {
         if self.operator.is_none() {
             self.operator = Some(push_client(&mut self.hosts, "operator".into()));
         }
@@ -586,7 +588,7 @@ fn phase(phase: &Phase) -> PlannedPhase {
     }
 }
 
-fn scripted(fault: &scenarios::model::Fault, seed: Seed) -> PlannedFault {
+pub(super) fn scripted(fault: &scenarios::model::Fault, seed: Seed) -> PlannedFault {
     let stream = format!("fault/{}", fault.id);
     let micros = |what: &str, value: &scenarios::model::Value<Micros>| {
         sample_value(value, &mut seed.stream(&format!("{stream}/{what}"))).0

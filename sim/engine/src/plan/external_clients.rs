@@ -1,23 +1,111 @@
-//! Adapts a plan for use by external clients.
+//! Adapts a plan for the external clients of `serve`.
+//!
+//! All of them connect from the host `outside`. A client that a fault names moves to a host of its own, so that
+//! every fault type can affect it alone.
 
-use scenarios::model::{Micros, PhaseEnd, PhaseKind};
+use scenarios::model::{Condition, Fault, Micros, PhaseEnd, PhaseKind, Target};
+use serde::{Deserialize, Serialize};
 
-use super::build::push_client;
-use super::{HostId, Plan};
+use super::build::{push_client, scripted};
+use super::{FaultScope, HostId, HostKind, Plan, PlannedFault};
 
 /// An effectively infinite duration, in microseconds: 140 years.
 const NEVER_US: u64 = 1 << 52;
+/// How many external clients faults can name.
+const SPARE_HOSTS: usize = 32;
+
+/// The hosts from which the external clients of `serve` connect.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServedHosts {
+    /// The host of every client that no fault names.
+    pub outside: HostId,
+    /// The hosts that no client has yet. They are the last ones of the plan.
+    pub spare: Vec<HostId>,
+    /// The hosts of the clients that have joined each group that a fault names.
+    pub members: Vec<(String, HostId)>,
+}
+
+/// The error when faults name too many external clients.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("faults can name at most {SPARE_HOSTS} external clients, and {0} is one more; reset the cluster")]
+pub struct NoSpareHost(String);
 
 impl Plan {
-    /// Adds a proxy host for external clients and removes the end of the run: the settle phase is dropped,
-    /// and the last phase lasts until the run is stopped.
-    pub fn with_external_clients(mut self) -> (Plan, HostId) {
+    /// Adds hosts for external clients and an operator, counts fault times from the end of the start phase, and
+    /// removes the end of the run: the settle phase is dropped, and the last phase lasts until the run is
+    /// stopped.
+    pub fn with_external_clients(mut self) -> Plan {
+        self.add_operator();
         let outside = push_client(&mut self.hosts, "outside".to_owned());
+        let spare =
+            Vec::from_iter((1..=SPARE_HOSTS).map(|n| push_client(&mut self.hosts, format!("outside-{n}"))));
+        self.external_hosts.extend([outside].iter().chain(&spare));
+        self.served = Some(ServedHosts { outside, spare, members: Vec::new() });
+        self.faults.iter_mut().for_each(count_from_readiness);
         self.phases.retain(|phase| phase.kind != PhaseKind::Settle);
+        // The director waits for readiness instead, which also works if the metadata are read from a snapshot.
+        if let Some(PhaseEnd::Until { condition: condition @ Condition::AllIsrFull, .. }) =
+            self.phases.first_mut().map(|start| &mut start.end)
+        {
+            *condition = Condition::And(Vec::new());
+        }
         if let Some(last) = self.phases.last_mut() {
             last.end = PhaseEnd::For { length: Micros(NEVER_US) };
         }
         (self.time_limit_us, self.event_budget) = (u64::MAX, u64::MAX);
-        (self, outside)
+        self
+    }
+
+    /// Appends a fault to the plan of a served cluster.
+    pub fn add_served_fault(&mut self, fault: &Fault) {
+        let mut planned = scripted(fault, self.seed);
+        count_from_readiness(&mut planned);
+        self.faults.push(planned);
+    }
+
+    /// Returns whether a host is reserved for an external client and has none yet.
+    pub fn is_spare(&self, host: HostId) -> bool {
+        self.served.as_ref().is_some_and(|served| served.spare.contains(&host))
+    }
+
+    /// Gives a host to each external client that a fault names, with `client(ID)` or, among `members` (group and
+    /// `client.id`), with `members(GROUP)`. Returns the `client.id` and the host of those that had none.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no spare host is left.
+    pub fn assign_hosts(&mut self, members: &[(&str, &str)]) -> Result<Vec<(String, HostId)>, NoSpareHost> {
+        let mut named: Vec<(Option<String>, String)> = Vec::new();
+        for target in self.faults.iter().flat_map(|fault| fault.action.targets()) {
+            target.walk(&mut |part| match part {
+                Target::Client(id) => named.push((None, id.clone())),
+                Target::Members(group) => {
+                    let own = members.iter().filter(|(of, _)| of == group);
+                    named.extend(own.map(|(_, id)| (Some(group.clone()), (*id).to_owned())));
+                }
+                _ => {}
+            });
+        }
+        let mut assigned = Vec::new();
+        for (group, id) in named {
+            let known = self.client(&id).filter(|host| !self.is_spare(*host));
+            let Some(served) = &mut self.served else { break };
+            let host = known.or(served.spare.first().copied()).ok_or_else(|| NoSpareHost(id.clone()))?;
+            served.spare.retain(|spare| *spare != host);
+            let member = group.map(|group| (group, host)).filter(|member| !served.members.contains(member));
+            served.members.extend(member);
+            if known.is_none() {
+                let planned = &mut self.hosts[host.0 as usize];
+                (planned.name, planned.kind) = (id.clone(), HostKind::Client { name: id.clone() });
+                assigned.push((id, host));
+            }
+        }
+        Ok(assigned)
+    }
+}
+
+fn count_from_readiness(fault: &mut PlannedFault) {
+    if fault.scope == FaultScope::Run {
+        fault.scope = FaultScope::AfterStart;
     }
 }

@@ -2,7 +2,7 @@
 
 /// An injection point: a node event that triggers a fault.
 pub use scenarios::model::Point as PlannedPoint;
-use scenarios::model::{Condition, FaultAction};
+use scenarios::model::{Condition, FaultAction, PhaseEnd};
 use serde::{Deserialize, Serialize};
 
 use crate::seed::{ChaCha8Rng, Seed};
@@ -35,6 +35,22 @@ impl PlannedFault {
     /// Returns the random stream for the fault's `n`-th injection attempt, starting at 1.
     pub fn rng(&self, seed: Seed, n: u32) -> ChaCha8Rng {
         seed.stream(&format!("{}/{n}", self.stream))
+    }
+}
+
+impl super::Plan {
+    /// Returns the conditions that faults and phases wait for.
+    pub fn conditions(&self) -> impl Iterator<Item = &Condition> {
+        let of_faults = self.faults.iter().filter_map(|fault| match &fault.trigger {
+            PlannedTrigger::When { condition, .. } => Some(condition),
+            PlannedTrigger::After { condition, .. } => condition.as_ref(),
+            _ => None,
+        });
+        let of_phases = self.phases.iter().filter_map(|phase| match &phase.end {
+            PhaseEnd::Until { condition, .. } => Some(condition),
+            _ => None,
+        });
+        of_faults.chain(of_phases)
     }
 }
 

@@ -47,6 +47,7 @@ pub use crate::config::KeyHash;
 pub use application::{PlannedTransactions, ProducerExit};
 pub use build::PlanError;
 pub use clocks::{ClockErrors, clock_errors, clock_errors_of, max_timestamp_age};
+pub use external_clients::{NoSpareHost, ServedHosts};
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};
 pub use hosts::{HostId, HostKind, MetadataQuorum, NodeMode};
 pub use misconfiguration::{Fix, Misconfiguration};

@@ -56,6 +56,12 @@ pub struct Plan {
     /// Controllers that are not voters until the operator adds them (KIP-853).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub observers: Vec<HostId>,
+    /// The hosts of clients whose code is unknown. Their history is decoded from their frames.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub external_hosts: Vec<HostId>,
+    /// The hosts of the clients of `serve`; `None` in a simulation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub served: Option<super::ServedHosts>,
     /// Feature levels that the cluster is formatted with; unlisted features have Kafka's defaults.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub features: BTreeMap<String, i16>,
@@ -431,13 +437,14 @@ impl Plan {
     pub fn is_internal(&self, host: HostId) -> bool {
         host == self.setup
             || Some(host) == self.operator
+            || self.is_spare(host)
             || self.consumers.iter().any(|one| one.host == host && one.is_verifier)
     }
 
     /// Returns the scenario's clients, without the setup and operator clients.
     pub fn clients(&self) -> Vec<HostId> {
         let is_client = |host: &PlannedHost| matches!(host.kind, HostKind::Client { .. });
-        let is_own = |id: HostId| id == self.setup || Some(id) == self.operator;
+        let is_own = |id: HostId| id == self.setup || Some(id) == self.operator || self.is_spare(id);
         self.hosts().filter(|(id, host)| is_client(host) && !is_own(*id)).map(|(id, _)| id).collect()
     }
 
@@ -463,12 +470,12 @@ impl Plan {
             Target::Brokers => self.brokers(),
             Target::Controllers => self.controller_targets(),
             Target::Clients => self.clients(),
-            Target::Members(group) => self
-                .members
-                .iter()
-                .filter(|member| member.group == *group)
-                .map(|member| member.host)
-                .collect(),
+            Target::Members(group) => {
+                let external =
+                    self.served.iter().flat_map(|served| &served.members).map(|(of, host)| (of, *host));
+                let all = self.members.iter().map(|member| (&member.group, member.host)).chain(external);
+                all.filter(|(of, _)| *of == group).map(|(_, host)| host).collect()
+            }
             Target::Union(a, b) => {
                 let (mut a, b) = both(a, b);
                 a.extend(b);

@@ -2,7 +2,7 @@
 
 use std::any::Any;
 
-use broker::io::Input;
+use broker::io::{Effect, Input};
 use broker::log::LogDir;
 use broker::time::{Duration, Instant};
 use scenarios::model::{DiskMode, Milli};
@@ -189,6 +189,8 @@ pub trait Control {
     /// on `from` notice immediately; the others after one trip or, unless `notifies_peer`, when they next
     /// send.
     fn reset(&mut self, from: &[HostId], to: &[HostId], notifies_peer: bool) -> usize;
+    /// Moves the present and future connections of the external clients with this `client.id` to a host.
+    fn route_client(&mut self, client_id: &str, host: HostId);
     /// Stops the network from dropping further idle connections. Those that it has dropped stay so.
     fn keep_idle_connections(&mut self);
     /// Delivers an input, such as `ShutdownRequested`, to a machine.
@@ -209,6 +211,8 @@ pub trait Control {
 pub trait Observer: Any + Send {
     /// Called before a machine is given an input. `host` and the input are part of the fingerprint.
     fn input(&mut self, at: Instant, host: HostId, input: &Input);
+    /// Called before a machine's effect on the network is executed. Not part of the fingerprint.
+    fn effect(&mut self, _at: Instant, _host: HostId, _effect: &Effect) {}
     /// Called for each trace event of a node, a client or the simulator.
     fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData);
     /// Called after a step that leaves a client in a backoff until `end`. Not part of the fingerprint.

@@ -420,6 +420,10 @@ impl Control for Core {
         self.hosts.iter_mut().zip(0..).for_each(|(slot, host)| slot.disk.reseed(seed, host));
     }
 
+    fn route_client(&mut self, client_id: &str, host: HostId) {
+        self.net.route_client(client_id, host.0);
+    }
+
     fn keep_idle_connections(&mut self) {
         self.net.keeps_idle_connections = true;
     }

@@ -14,7 +14,7 @@ use broker::wire::messages::{FetchRequest, MetadataRequest, MetadataResponse, Pr
 use broker::wire::{ErrorCode, NO_ERROR, Request, Response, StrBytes, decode_response, encode_request};
 use bytes::Bytes;
 
-use crate::support::{CommandOutput, command, root};
+use crate::support::{CommandOutput, command, kafkasim, root};
 
 /// The maximum number of requests while polling for a condition.
 const MAX_POLLS: u32 = 1_000_000;
@@ -32,6 +32,8 @@ pub struct Served {
     process: Option<Child>,
     /// The port of each broker, by broker id.
     pub ports: Vec<u16>,
+    /// `control.url`, or nothing without `--control`.
+    pub url: String,
 }
 
 impl Served {
@@ -41,20 +43,56 @@ impl Served {
     }
 
     pub fn with(more: &[&str]) -> Served {
-        let arguments = [&["serve", "--port", "0"], more].concat();
+        let free_ports: &[&str] = if more.contains(&"--port") { &[] } else { &["--port", "0"] };
+        let arguments = [&["serve"], free_ports, more].concat();
         let mut process = command(&root(), &arguments)
+            .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
             .expect("the binary starts");
-        let mut first = String::new();
         // Read byte by byte, so that the rest of the output remains for `stop`.
         let out = process.stdout.as_mut().expect("it is piped");
-        BufReader::with_capacity(1, out).read_line(&mut first).unwrap();
+        let mut lines = BufReader::with_capacity(1, out).lines().map(Result::unwrap);
+        let first = lines.next().unwrap_or_default();
+        let url = more.contains(&"--control").then(|| lines.next()).flatten().unwrap_or_default();
+        let url = url.trim_start_matches("control.url=").to_owned();
         let servers = first.trim_end().strip_prefix("bootstrap.servers=");
         let servers = servers.unwrap_or_else(|| panic!("the first line is {first:?}")).split(',');
         let port = |server: &str| server.strip_prefix("127.0.0.1:").expect("it is local").parse().unwrap();
-        Served { process: Some(process), ports: servers.map(port).collect() }
+        Served { process: Some(process), ports: servers.map(port).collect(), url }
+    }
+
+    /// Starts three brokers with a control port and the topic `orders`, whose one partition broker 0 leads.
+    pub fn controlled(more: &[&str]) -> Served {
+        let topic = "topic=[{ name = 'orders', replication_factor = 3, assignment = [[0, 1, 2]] }]";
+        Served::with(&[&["--control", "0", "--set", topic], more].concat())
+    }
+
+    /// Runs `kafkasim ctl`.
+    pub fn try_ctl(&self, arguments: &[&str]) -> CommandOutput {
+        kafkasim(&root(), &[&["ctl", "--url", &self.url], arguments].concat())
+    }
+
+    /// Runs `kafkasim ctl`, which must succeed, and returns its output.
+    pub fn ctl(&self, arguments: &[&str]) -> String {
+        let ended = self.try_ctl(arguments);
+        assert_eq!(ended.code, Some(0), "{arguments:?}: {}{}", ended.out, ended.err);
+        ended.out
+    }
+
+    pub fn state(&self) -> serde_json::Value {
+        serde_json::from_str(&self.ctl(&["state"])).unwrap()
+    }
+
+    /// Returns the verdict so far, on one line.
+    pub fn verdict(&self) -> String {
+        Vec::from_iter(self.try_ctl(&["verdict"]).out.split_whitespace()).join(" ")
+    }
+
+    /// Closes the standard input of the process, and waits for it to exit.
+    pub fn close_stdin(mut self) -> CommandOutput {
+        self.process.take().expect("it runs").wait_with_output().unwrap().into()
     }
 
     pub fn connect(&self) -> TcpStream {
@@ -102,7 +140,7 @@ impl Drop for Served {
     }
 }
 
-fn connect(port: u16) -> TcpStream {
+pub fn connect(port: u16) -> TcpStream {
     let stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
     stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     stream
@@ -118,8 +156,17 @@ pub fn try_send_request(
     request: impl Into<Request>,
     version: i16,
 ) -> Option<Response> {
-    let request = request.into();
-    let frame = encode_request(&request, version, 7, &StrBytes::from_static_str("test")).unwrap();
+    try_send_as("test", stream, request.into(), version)
+}
+
+/// Like [`try_send_request`], with this `client.id`.
+pub fn try_send_as(
+    client_id: &'static str,
+    stream: &mut TcpStream,
+    request: Request,
+    version: i16,
+) -> Option<Response> {
+    let frame = encode_request(&request, version, 7, &StrBytes::from_static_str(client_id)).unwrap();
     stream.write_all(&frame).ok()?;
     let mut length = [0; 4];
     stream.read_exact(&mut length).ok()?;
@@ -151,7 +198,7 @@ pub fn topic(stream: &mut TcpStream, name: &TopicName) -> MetadataResponse {
     panic!("the topic has no leader")
 }
 
-fn produce(topic: &TopicName, value: &[u8], acks: i16) -> ProduceRequest {
+pub fn produce(topic: &TopicName, value: &[u8], acks: i16) -> ProduceRequest {
     let mut batch = BatchBuilder::new();
     batch.push(0, Some(b"k"), Some(value), &[]);
     let data = PartitionProduceData::default().with_records(Some(batch.build()));

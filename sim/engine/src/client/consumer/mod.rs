@@ -11,7 +11,6 @@
 //! | `position.rs` | the position and fetch state of one partition |
 //! | `prefetch.rs` | librdkafka's queue of fetched records |
 //! | `reader.rs` | decodes record batches into delivered records |
-//! | `aborted.rs` | filters out aborted transactions |
 //!
 //! Differs from Kafka:
 //! - With `auto.offset.reset=none`, Java throws an exception and the application decides. Here a consumer
@@ -24,7 +23,6 @@
 //!   immediately.
 //! - Fetched records are delivered on arrival unless the application polls for them, as it does in groups.
 
-mod aborted;
 mod assignment;
 mod delivery;
 mod fetcher;

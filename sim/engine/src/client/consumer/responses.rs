@@ -8,7 +8,6 @@ use broker::wire::messages::FetchResponse;
 use broker::wire::messages::fetch_response::PartitionData;
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 
-use super::aborted::aborted_in;
 use super::fetcher::{Consumer, RequestedPosition};
 use super::position::{Position, Stage};
 use super::reader::CompletedFetch;
@@ -16,6 +15,7 @@ use crate::client::metadata::LeaderHint;
 use crate::client::network::RequestFailure;
 use crate::client::reactions::{ClientKind, Reaction, exit};
 use crate::config::OffsetReset;
+use crate::history::aborted::aborted_in;
 use crate::history::{HistoryEvent, PositionReason};
 use crate::host::Outputs;
 

@@ -78,7 +78,7 @@ impl Director {
                 .then_some(UnfiredReason::Unfinished),
             };
             let did = watch.fired > 0 && !is_empty && operator_failure.is_none();
-            if did || (fault.is_chaos && !(self.is_inert && watch.attempts > 0)) {
+            if did || watch.is_withdrawn || (fault.is_chaos && !(self.is_inert && watch.attempts > 0)) {
                 continue;
             }
             let missed = operator_failure.or(watch.missed).unwrap_or(UnfiredReason::ConditionUnmet);

@@ -76,6 +76,8 @@ fn conditions_read_the_committed_state() {
     assert!(is(compare(Measure::Isr(orders(0)), Equal, Operand::Set(vec![0, 2]))));
     assert!(is(compare(Measure::Leader(orders(1)), Equal, Operand::None)));
     assert!(!is(compare(Measure::Leader(orders(0)), Equal, Operand::None)));
+    assert!(is(compare(Measure::Leader(orders(0)), Equal, Operand::Int(0))));
+    assert!(!is(compare(Measure::Leader(orders(0)), NotEqual, Operand::Int(0))));
     assert!(is(compare(Measure::IsrSize(all_orders()), LessOrEqual, Operand::Int(2))));
     assert!(!is(compare(Measure::IsrSize(all_orders()), Equal, Operand::Int(2))), "a wildcard means all");
     assert!(is(compare(Measure::Time, GreaterOrEqual, Operand::Duration(Micros(5 * SECOND)))));

@@ -8,7 +8,7 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::NodeState;
 
 use super::{ClusterView, Replica};
-use crate::plan::{HostId, MetadataQuorum};
+use crate::plan::{HostId, MetadataQuorum, Plan};
 use crate::trace::{Ensemble, HostState};
 
 impl ClusterView {
@@ -37,6 +37,26 @@ impl ClusterView {
     /// Returns the committed state of a partition.
     pub fn partition(&self, partition: &TopicPartition) -> Option<&PartitionSnapshot> {
         self.partitions.get(partition).map(|partition| &partition.state)
+    }
+
+    /// Returns every partition with its committed state.
+    pub fn named_partitions(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionSnapshot)> {
+        self.partitions.iter().map(|(name, partition)| (name, &partition.state))
+    }
+
+    /// Returns whether the plan's brokers serve clients, and each of its partitions has a leader that knows it.
+    pub fn is_ready_for_clients(&self, plan: &Plan) -> bool {
+        let is_led = |partition: &TopicPartition| {
+            self.replicas.get(partition).is_some_and(|all| all.iter().any(|replica| replica.leads.is_some()))
+        };
+        let mut brokers = plan.brokers().into_iter().filter(|host| !plan.standby.contains(host));
+        let mut declared = self.expected.keys().filter(|partition| self.topics.contains(&*partition.topic));
+        brokers.all(|host| self.serving.contains(&host) && self.is_in_service(host)) && declared.all(is_led)
+    }
+
+    /// Returns the `transactional.id`s whose transaction is open, or not all of whose markers are written.
+    pub fn open_transactions(&self) -> impl Iterator<Item = &str> {
+        self.transactions.iter().map(|id| &**id)
     }
 
     /// Returns the committed state of every partition.

@@ -27,7 +27,7 @@ pub(super) struct Replacement {
 }
 
 /// Returns the `client.id` of a request frame, which has the same place in every header version.
-fn client_id(frame: &[u8]) -> Option<&[u8]> {
+pub(super) fn client_id(frame: &[u8]) -> Option<&[u8]> {
     let (length, rest) = frame.get(12..)?.split_first_chunk()?;
     rest.get(..usize::try_from(i16::from_be_bytes(*length)).ok()?)
 }

@@ -11,6 +11,7 @@
 //! | `links.rs` | [`Links`]: latency, loss and partitions of each directed pair of machines |
 //! | `connection.rs` | [`Connection`]: two ends, two flows of segments |
 //! | `handshake.rs` | connection setup |
+//! | `external.rs` | the hosts of the clients of `serve` |
 //! | `flow.rs` | segments in flight, retransmission, reset |
 //! | `idle.rs` | closing and dropping idle client connections |
 //! | `intercept.rs` | holding or dropping messages of one kind |
@@ -19,6 +20,7 @@
 //! | `sim_net.rs` | [`SimNet`]: all connections and the operations on them |
 
 mod connection;
+mod external;
 mod flow;
 mod handshake;
 mod idle;

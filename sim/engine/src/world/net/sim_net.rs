@@ -7,6 +7,7 @@ use broker::io::{Address, ConnectionId, Input};
 use bytes::Bytes;
 
 use super::connection::{Connection, EndState, Flow, Phase, Segment};
+use super::external::ExternalRoutes;
 use super::intercept::Intercepts;
 use super::links::Links;
 use crate::plan::HostId;
@@ -60,6 +61,7 @@ pub(crate) struct SimNet {
     pub(super) names: VecMap<Arc<str>, u32>,
     /// Additional addresses that lead to client listeners.
     pub(super) advertised: VecMap<Address, u32>,
+    pub(super) external: ExternalRoutes,
     pub(super) connections: Vec<Connection>,
     free: Vec<u32>,
     /// For each machine, its connection ids with their slots, sorted by id.
@@ -87,6 +89,7 @@ impl SimNet {
             intercepts: Intercepts::default(),
             names,
             advertised: VecMap::new(),
+            external: ExternalRoutes::default(),
             connections: Vec::new(),
             free: Vec::new(),
             ports,

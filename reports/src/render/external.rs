@@ -1,0 +1,33 @@
+//! Describes what external clients have written, read and processed.
+
+use super::style::counted;
+use crate::model::{ExternalClient, ExternalClients};
+
+/// The most clients that get a line of their own.
+const MAX_LINES: usize = 8;
+
+/// Returns a sentence for each client and for each group that reports its processing.
+pub(super) fn lines(external: &ExternalClients) -> Vec<String> {
+    let mut lines = Vec::from_iter(external.clients.iter().take(MAX_LINES).map(|(id, one)| client(id, one)));
+    let omitted = external.clients.len() - lines.len();
+    lines.extend((omitted > 0).then(|| format!("{} in report.json", counted(omitted as u64, "more client"))));
+    lines.extend(external.groups.iter().map(|(id, group)| {
+        let processed = format!("group {id} processed {}", counted(group.processed, "record"));
+        match group.processed_again {
+            0 => processed,
+            again => format!("{processed}, and {again} again"),
+        }
+    }));
+    lines
+}
+
+fn client(id: &str, totals: &ExternalClient) -> String {
+    let sent = format!("sent {} ({} acknowledged)", counted(totals.sent, "record"), totals.acked);
+    let fetched = format!("fetched {}", counted(totals.fetched, "record"));
+    let what = match (totals.sent, totals.fetched) {
+        (0, _) => fetched,
+        (_, 0) => sent,
+        _ => format!("{sent} and {fetched}"),
+    };
+    format!("client {} {what}", if id.is_empty() { "without client.id" } else { id })
+}

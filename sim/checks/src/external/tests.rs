@@ -1,0 +1,177 @@
+use std::ops::Range;
+use std::sync::Arc;
+
+use broker::ids::Offset;
+use engine::history::{Acks, ExternalEvent, ExternalProducer, FetchedRecords, HistoryEvent, SentBatch};
+
+use crate::CheckResult::{Held, PermittedLoss, Violated};
+use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, config, partition};
+use crate::{CheckResult, CheckerConfig};
+
+fn started() -> TraceBuilder {
+    TraceBuilder::started(CheckerConfig { has_external_clients: true, ..config() })
+}
+
+fn external(trace: &mut TraceBuilder, event: ExternalEvent) {
+    trace.client(CONSUMER, HistoryEvent::External(event));
+}
+
+/// Sends the records with these numbers, in a batch whose CRC is its first number.
+fn send(trace: &mut TraceBuilder, acks: Acks, is_idempotent: bool, records: Range<i64>) -> Arc<SentBatch> {
+    let producer =
+        ExternalProducer { number: 0, client: "app".into(), partition: partition(), acks, is_idempotent };
+    let (producer, crc) = (Arc::new(producer), records.start as u32);
+    let sent =
+        Arc::new(SentBatch { producer, crc, records: vec![records], is_renumbered: false, connection: 1 });
+    trace.client(PRODUCER, HistoryEvent::External(ExternalEvent::Sent(sent.clone())));
+    sent
+}
+
+/// Appends a sent batch on broker 0 and these followers.
+fn append(trace: &mut TraceBuilder, sent: &SentBatch, base: Offset, followers: &[u32]) {
+    trace.write(0, followers, batch(base, sent.record_count() as i64, 0, sent.crc));
+}
+
+fn result(trace: TraceBuilder, check: &str) -> (CheckResult, u64) {
+    let finding = trace.verdict(check);
+    (finding.result, finding.count)
+}
+
+/// Three records are acknowledged that only broker 0 has.
+fn unreplicated(acks: Acks) -> TraceBuilder {
+    let mut trace = started();
+    let sent = send(&mut trace, acks, false, 0..3);
+    append(&mut trace, &sent, 0, &[]);
+    external(&mut trace, ExternalEvent::Acked { batch: sent, base_offset: 0 });
+    trace
+}
+
+#[test]
+fn a_leader_change_explains_a_loss_only_with_acks_1() {
+    assert_eq!(result(unreplicated(Acks::Leader), "acked-writes-durable"), (Held, 0));
+    for (acks, expected) in [(Acks::Leader, PermittedLoss), (Acks::All, Violated)] {
+        let mut trace = unreplicated(acks);
+        trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
+        assert_eq!(result(trace, "acked-writes-durable"), (expected, 3));
+    }
+}
+
+#[test]
+fn acks_1_does_not_explain_a_loss_without_a_leader_change() {
+    let mut trace = unreplicated(Acks::Leader);
+    trace.truncate(0, 3, 0);
+    assert_eq!(result(trace, "acked-writes-durable"), (Violated, 3));
+}
+
+#[test]
+fn a_record_with_acks_0_is_lost_once_its_connection_has_closed() {
+    for (is_closed, expected) in [(false, 0), (true, 3)] {
+        let mut trace = started();
+        send(&mut trace, Acks::None, false, 0..3);
+        external(&mut trace, ExternalEvent::Disconnected { connection: if is_closed { 1 } else { 2 } });
+        trace.wait(1_000).feature("any", 1);
+        assert_eq!(result(trace, "acked-writes-durable").1, expected);
+    }
+}
+
+#[test]
+fn a_retry_explains_a_duplicate_or_a_reordering_only_without_idempotence() {
+    for (is_idempotent, expected) in [(false, PermittedLoss), (true, Violated)] {
+        for (is_appended_twice, check) in [(true, "no-duplicates"), (false, "producer-order")] {
+            let mut trace = started();
+            let first = send(&mut trace, Acks::All, is_idempotent, 0..2);
+            if is_appended_twice {
+                append(&mut trace, &first, 0, &[1, 2]);
+            }
+            external(
+                &mut trace,
+                ExternalEvent::Failed { batch: first, error: Some("REQUEST_TIMED_OUT".into()) },
+            );
+            let base = if is_appended_twice { 2 } else { 0 };
+            for (records, base) in [(2..3, base), (0..2, base + 1)] {
+                let sent = send(&mut trace, Acks::All, is_idempotent, records);
+                append(&mut trace, &sent, base, &[1, 2]);
+            }
+            assert_eq!(result(trace, check), (expected, 2), "{check}");
+        }
+    }
+}
+
+fn fetch(
+    trace: &mut TraceBuilder,
+    offsets: Range<Offset>,
+    delivered: Range<Offset>,
+    is_read_committed: bool,
+) {
+    let (client, partition) = (Arc::<str>::from("app"), partition());
+    external(
+        trace,
+        ExternalEvent::Positioned {
+            client: client.clone(),
+            partition: partition.clone(),
+            offset: offsets.start,
+        },
+    );
+    let fetched =
+        FetchedRecords { partition, offsets, delivered: vec![delivered], records: 1, is_read_committed };
+    external(trace, ExternalEvent::Fetched { client, fetched: Box::new(fetched) });
+}
+
+fn commit(trace: &mut TraceBuilder, offset: Offset) {
+    let offsets = vec![(partition(), offset)];
+    external(
+        trace,
+        ExternalEvent::Committed { client: "app".into(), group: "g".into(), offsets, is_member: true },
+    );
+}
+
+/// A log of ten records, whose group has fetched the first three.
+fn reading() -> TraceBuilder {
+    let mut trace = started();
+    trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+    let offsets = vec![(partition(), None)];
+    external(&mut trace, ExternalEvent::OffsetsFetched { client: "app".into(), group: "g".into(), offsets });
+    fetch(&mut trace, 0..3, 0..3, false);
+    trace
+}
+
+#[test]
+fn a_seek_explains_unfetched_records_but_a_commit_beyond_them_does_not() {
+    let mut sought = reading();
+    fetch(&mut sought, 8..10, 8..10, false);
+    commit(&mut sought, 10);
+    assert_eq!(result(sought, "group-reads-all"), (PermittedLoss, 5));
+
+    let mut committed = reading();
+    commit(&mut committed, 8);
+    fetch(&mut committed, 8..10, 8..10, false);
+    assert_eq!(result(committed, "group-reads-all"), (Violated, 5));
+}
+
+#[test]
+fn a_seek_does_not_explain_fetched_records_that_were_never_processed() {
+    let mut trace = reading();
+    external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 0 });
+    fetch(&mut trace, 3..10, 3..10, false);
+    commit(&mut trace, 3);
+    assert_eq!(result(trace, "group-reads-all"), (Violated, 2));
+}
+
+#[test]
+fn a_response_that_omits_records_is_a_violation() {
+    let mut trace = reading();
+    fetch(&mut trace, 3..10, 5..10, false);
+    assert_eq!(result(trace, "reads-monotonic"), (Violated, 2));
+}
+
+#[test]
+fn only_read_uncommitted_explains_an_aborted_read() {
+    for (is_read_committed, delivered, expected) in
+        [(true, 1..2, Held), (true, 0..2, Violated), (false, 0..2, PermittedLoss)]
+    {
+        let mut trace = started();
+        trace.transaction(0, true).commit(0, 0, 0, 2);
+        fetch(&mut trace, 0..2, delivered, is_read_committed);
+        assert_eq!(result(trace, "no-aborted-reads").0, expected);
+    }
+}

@@ -1,0 +1,79 @@
+//! Reports the records of external producers that are lost, duplicated or reordered.
+
+use engine::history::Acks;
+use reports::render::counted;
+
+use super::describe;
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::model::Affected;
+use crate::{ContributingEvent, EndOfRun, Findings, Model};
+
+/// Returns an anomaly of records whose cause, if there is one, lies with their producer.
+fn anomaly(kind: AnomalyKind, affected: &Affected, problem: &str) -> Anomaly {
+    let (producer, offsets) = (&affected.producer, affected.offsets());
+    let place =
+        offsets.as_ref().map_or(producer.partition.to_string(), |at| describe(&producer.partition, at));
+    let summary =
+        format!("{place}: {} of client {} {problem}", counted(affected.count(), "record"), producer.client);
+    let scope = Subject::Records(Some(producer.partition.clone())).over(producer.values(&affected.records));
+    let anomaly = Anomaly::new(kind, [scope], summary).reported_under(producer.partition.clone());
+    let log = affected.location.map(|(log, _)| log);
+    Anomaly { log, offsets, ..anomaly.with_record_count(affected.count()) }
+}
+
+/// Returns the scopes of committed offsets that a leader lacks.
+fn scopes_in_log(affected: &Affected, model: &Model) -> Vec<Scope> {
+    let Some(((log, _), offsets)) = affected.location.zip(affected.offsets()) else { return Vec::new() };
+    let leader = model.final_leader(model.log(log)).and_then(|node| model.host_of(node));
+    let subjects = [Subject::Branch(log)].into_iter().chain(leader.map(|host| Subject::Replica(log, host)));
+    subjects.map(|subject| subject.over(offsets.clone())).collect()
+}
+
+/// Reports acknowledged records, and records with `acks=0`, that are not in the leader's log. Source: H-1.
+pub fn lost(_: &EndOfRun, model: &Model, findings: &mut Findings) {
+    let writes = &model.external().writes;
+    findings.evaluations += writes.expected;
+    findings.examined += writes.expected;
+    findings.skip(writes.undecided, "records with acks=0 may still be in flight");
+    for lost in &writes.lost {
+        let (event, at) = lost.seen;
+        let mut anomaly =
+            anomaly(AnomalyKind::Lost, lost, "acknowledged, but not in the leader's log").since(event);
+        if lost.producer.acks == Acks::All {
+            anomaly.scopes = scopes_in_log(lost, model);
+        }
+        let what = if lost.producer.acks == Acks::None { "sent" } else { "acknowledged" };
+        let (client, partition) = (&lost.producer.client, &lost.producer.partition);
+        let description = format!("the first lost record of {client} in {partition} is {what}");
+        findings.anomaly(anomaly.with_evidence([ContributingEvent {
+            fault: None,
+            event,
+            at,
+            partition: None,
+            description,
+        }]));
+    }
+}
+
+/// Reports records that are in the log more than once. Source: D-5.
+pub fn duplicated(_: &EndOfRun, model: &Model, findings: &mut Findings) {
+    report(
+        AnomalyKind::Duplicate,
+        &model.external().writes.duplicated,
+        "also at a lower offset",
+        model,
+        findings,
+    );
+}
+
+/// Reports records that are in the log after records that their producer sent later. Source: H-5.
+pub fn reordered(_: &EndOfRun, model: &Model, findings: &mut Findings) {
+    let problem = "after records that were sent later";
+    report(AnomalyKind::Reordered, &model.external().writes.reordered, problem, model, findings);
+}
+
+fn report(kind: AnomalyKind, all: &[Affected], problem: &str, model: &Model, findings: &mut Findings) {
+    findings.evaluations += model.external().writes.appended;
+    findings.examined += model.external().writes.appended;
+    all.iter().for_each(|affected| findings.anomaly(anomaly(kind, affected, problem).since(0)));
+}

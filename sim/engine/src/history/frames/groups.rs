@@ -1,0 +1,155 @@
+//! Derives the events of groups from requests to join, offset commits and OffsetFetch.
+
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicId, TopicPartition};
+use broker::wire::messages::{
+    OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse,
+    TxnOffsetCommitRequest, TxnOffsetCommitResponse,
+};
+use broker::wire::{Request, Response};
+
+use super::TopicNames;
+use crate::history::ExternalEvent;
+
+/// Returns the event of a request to join a group.
+pub(super) fn joining(client: &Arc<str>, request: &Request) -> Option<ExternalEvent> {
+    let (group, is_static) = match request {
+        Request::JoinGroup(join) => (join.group_id.as_str(), join.group_instance_id.is_some()),
+        Request::ConsumerGroupHeartbeat(beat) if beat.member_epoch == 0 => {
+            (beat.group_id.as_str(), beat.instance_id.is_some())
+        }
+        Request::StreamsGroupHeartbeat(beat) if beat.member_epoch == 0 => {
+            (&*beat.group_id, beat.instance_id.is_some())
+        }
+        _ => return None,
+    };
+    Some(ExternalEvent::Joining { client: client.clone(), group: group.into(), is_static })
+}
+
+/// Returns whether the response to a request tells something about committed offsets.
+pub(super) fn concerns_offsets(request: &Request) -> bool {
+    use Request::{EndTxn, InitProducerId, OffsetCommit, OffsetFetch, TxnOffsetCommit};
+    matches!(request, OffsetCommit(_) | OffsetFetch(_) | TxnOffsetCommit(_) | EndTxn(_) | InitProducerId(_))
+}
+
+/// The offset commits of open transactions, by `transactional.id`.
+#[derive(Debug, Default)]
+pub(super) struct Groups(VecMap<Arc<str>, Vec<ExternalEvent>>);
+
+impl Groups {
+    /// Returns the events of a response to a request that [concerns offsets](concerns_offsets).
+    pub(super) fn on_response(
+        &mut self,
+        client: &Arc<str>,
+        request: &Request,
+        response: &Response,
+        topics: &TopicNames,
+    ) -> Vec<ExternalEvent> {
+        match (request, response) {
+            (Request::OffsetCommit(request), Response::OffsetCommit(response)) => {
+                let (offsets, is_member) =
+                    (committed(request, response, topics), request.generation_id_or_member_epoch >= 0);
+                return Vec::from_iter(commit(client, &request.group_id, offsets, is_member));
+            }
+            (Request::OffsetFetch(request), Response::OffsetFetch(response)) => {
+                return fetched(client, request, response, topics);
+            }
+            (Request::TxnOffsetCommit(request), Response::TxnOffsetCommit(response)) => {
+                let offsets = committed_in_transaction(request, response, topics);
+                let event = commit(client, &request.group_id, offsets, request.generation_id >= 0);
+                self.0.entry(request.transactional_id.as_str().into()).or_default().extend(event);
+            }
+            (Request::EndTxn(request), Response::EndTxn(response)) if response.error_code == 0 => {
+                let commits = self.0.remove(request.transactional_id.as_str());
+                return commits.filter(|_| request.committed).unwrap_or_default();
+            }
+            (Request::InitProducerId(request), Response::InitProducerId(response))
+                if response.error_code == 0 =>
+            {
+                request.transactional_id.iter().for_each(|id| _ = self.0.remove(id.as_str()));
+            }
+            _ => {}
+        }
+        Vec::new()
+    }
+}
+
+fn commit(
+    client: &Arc<str>,
+    group: &str,
+    offsets: Vec<(TopicPartition, Offset)>,
+    is_member: bool,
+) -> Option<ExternalEvent> {
+    let (client, group) = (client.clone(), group.into());
+    (!offsets.is_empty()).then_some(ExternalEvent::Committed { client, group, offsets, is_member })
+}
+
+fn committed(
+    request: &OffsetCommitRequest,
+    response: &OffsetCommitResponse,
+    topics: &TopicNames,
+) -> Vec<(TopicPartition, Offset)> {
+    let accepted = response.topics.iter().flat_map(|topic| {
+        let accepted = topic.partitions.iter().filter(|one| one.error_code == 0);
+        accepted.filter_map(|one| topics.partition(&topic.name, topic.topic_id, one.partition_index))
+    });
+    let accepted: VecSet<TopicPartition> = accepted.collect();
+    let requested = request.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().filter_map(|one| {
+            Some((topics.partition(&topic.name, topic.topic_id, one.partition_index)?, one.committed_offset))
+        })
+    });
+    requested.filter(|(partition, _)| accepted.contains(partition)).collect()
+}
+
+fn committed_in_transaction(
+    request: &TxnOffsetCommitRequest,
+    response: &TxnOffsetCommitResponse,
+    topics: &TopicNames,
+) -> Vec<(TopicPartition, Offset)> {
+    let accepted = response.topics.iter().flat_map(|topic| {
+        let accepted = topic.partitions.iter().filter(|one| one.error_code == 0);
+        accepted.filter_map(|one| topics.partition(&topic.name, TopicId::nil(), one.partition_index))
+    });
+    let accepted: VecSet<TopicPartition> = accepted.collect();
+    let requested = request.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().filter_map(|one| {
+            Some((topics.partition(&topic.name, TopicId::nil(), one.partition_index)?, one.committed_offset))
+        })
+    });
+    requested.filter(|(partition, _)| accepted.contains(partition)).collect()
+}
+
+/// Returns an event for each group of an OffsetFetch response. Before version 8 it has only one (KIP-709).
+fn fetched(
+    client: &Arc<str>,
+    request: &OffsetFetchRequest,
+    response: &OffsetFetchResponse,
+    topics: &TopicNames,
+) -> Vec<ExternalEvent> {
+    let known = |offset: Offset| (offset >= 0).then_some(offset);
+    let single = response.topics.iter().filter(|_| response.error_code == 0).flat_map(|topic| {
+        topic.partitions.iter().filter(|one| one.error_code == 0).filter_map(|one| {
+            let partition = topics.partition(&topic.name, TopicId::nil(), one.partition_index)?;
+            Some((partition, known(one.committed_offset)))
+        })
+    });
+    let several = response.groups.iter().filter(|group| group.error_code == 0).map(|group| {
+        let offsets = group.topics.iter().flat_map(|topic| {
+            topic.partitions.iter().filter(|one| one.error_code == 0).filter_map(|one| {
+                let partition = topics.partition(&topic.name, topic.topic_id, one.partition_index)?;
+                Some((partition, known(one.committed_offset)))
+            })
+        });
+        (group.group_id.as_str(), Vec::from_iter(offsets))
+    });
+    let all = several.chain([(request.group_id.as_str(), Vec::from_iter(single))]);
+    let event = |(group, offsets): (&str, _)| ExternalEvent::OffsetsFetched {
+        client: client.clone(),
+        group: group.into(),
+        offsets,
+    };
+    all.filter(|(_, offsets)| !offsets.is_empty()).map(event).collect()
+}

@@ -1,0 +1,50 @@
+//! Formats the events of external clients as trace lines.
+
+use broker::ids::{Offset, TopicPartition};
+use reports::render::counted;
+
+use super::TraceLevel::{self, Debug, Info};
+use crate::history::{ExternalEvent, SentBatch};
+
+/// Describes an event, and returns the lowest level that shows it.
+pub(super) fn describe(event: &ExternalEvent) -> (TraceLevel, String) {
+    match event {
+        ExternalEvent::Sent(batch) => (Debug, format!("{} sent", records(batch))),
+        ExternalEvent::Acked { batch, base_offset } => {
+            (Debug, format!("{} acknowledged at offset {base_offset}", records(batch)))
+        }
+        ExternalEvent::Failed { batch, error } => {
+            (Info, format!("{} failed: {}", records(batch), error.as_deref().unwrap_or("connection closed")))
+        }
+        ExternalEvent::Disconnected { .. } => (Debug, "a connection with acks=0 writes is closed".to_owned()),
+        ExternalEvent::Positioned { client, partition, offset } => {
+            (Info, format!("{client} fetches {partition} from offset {offset}"))
+        }
+        ExternalEvent::Fetched { client, fetched } => {
+            (Debug, format!("{client} receives offsets {:?} of {}", fetched.offsets, fetched.partition))
+        }
+        ExternalEvent::Joining { client, group, .. } => {
+            (Info, format!("{client} requests to join group {group}"))
+        }
+        ExternalEvent::OffsetsFetched { client, group, offsets } => {
+            let known = list(offsets.iter().filter_map(|(partition, offset)| Some((partition, (*offset)?))));
+            (Info, format!("{client} fetches the committed offsets of group {group}: [{known}]"))
+        }
+        ExternalEvent::Committed { client, group, offsets, .. } => {
+            let offsets = list(offsets.iter().map(|(partition, offset)| (partition, *offset)));
+            (Debug, format!("{client} commits {offsets} for group {group}"))
+        }
+        ExternalEvent::Processed { group, partition, offset } => {
+            (Debug, format!("group {group} has processed {partition}@{offset}"))
+        }
+    }
+}
+
+fn records(batch: &SentBatch) -> String {
+    let producer = &batch.producer;
+    format!("{} of {} to {}", counted(batch.record_count(), "record"), producer.client, producer.partition)
+}
+
+fn list<'a>(offsets: impl Iterator<Item = (&'a TopicPartition, Offset)>) -> String {
+    Vec::from_iter(offsets.map(|(partition, offset)| format!("{partition}@{offset}"))).join(", ")
+}

@@ -1,0 +1,306 @@
+//! The operations of the control port. Each runs between two steps of the cluster, on its thread.
+
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use broker::ids::TopicPartition;
+use hyper::StatusCode;
+use reports::Report;
+use reports::json::Document;
+use reports::render::{self, Style};
+use scenarios::Parsed;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+
+use super::{Reply, state};
+use crate::history::ExternalEvent;
+use crate::host::ExternalInput;
+use crate::run::{FaultResult, Outcome, Session};
+use crate::world::Control;
+
+/// The description of the API.
+const OPENAPI: &str = include_str!("openapi.json");
+/// How long a request waits for an admin operation, a rolling restart or a migration to complete.
+const FAULT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The default timeout of a wait, and the longest one, in milliseconds.
+const WAIT_MS: (u64, u64) = (30_000, 86_400_000);
+/// The width of diagnostics, in columns.
+const WIDTH: usize = 100;
+
+/// A function that builds the report of an outcome.
+pub type Reporter = Box<dyn Fn(&Outcome) -> Report + Send + Sync>;
+
+/// The channel on which the cluster's thread sends the result of a call.
+type Responder<T> = UnboundedSender<T>;
+
+/// The state of the control port.
+pub struct Api {
+    arrivals: Sender<ExternalInput>,
+    reporter: Reporter,
+    /// The scenario as it was served.
+    original: Parsed,
+    /// The scenario with the faults that were added since the last reset.
+    scenario: Mutex<Parsed>,
+    /// `bootstrap.servers`.
+    servers: Vec<String>,
+    is_persistent: bool,
+    /// The request that waits for a new cluster.
+    pending_reset: Mutex<Option<Responder<()>>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct HealRequest {
+    faults: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WaitRequest {
+    condition: String,
+    timeout_ms: Option<u64>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ProcessedRequest {
+    group: String,
+    records: Vec<ProcessedRecord>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ProcessedRecord {
+    topic: String,
+    partition: i32,
+    offset: u64,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn ok(body: &serde_json::Value) -> Reply {
+    Reply::json(StatusCode::OK, body)
+}
+
+fn invalid(report: &scenarios::Report) -> Reply {
+    Reply::error(StatusCode::BAD_REQUEST, report.render_plain(WIDTH))
+}
+
+/// Parses a JSON body. An empty one counts as `{}`.
+fn parse<T: DeserializeOwned>(body: &str) -> Result<T, Reply> {
+    serde_json::from_str(if body.trim().is_empty() { "{}" } else { body }).map_err(|error| {
+        Reply::error(
+            StatusCode::BAD_REQUEST,
+            format!("invalid body: {error}; GET /openapi.json describes it"),
+        )
+    })
+}
+
+impl Api {
+    /// Creates the API of a cluster. `is_persistent`: it has a data directory.
+    pub fn new(
+        scenario: Parsed,
+        reporter: Reporter,
+        servers: Vec<String>,
+        is_persistent: bool,
+        arrivals: Sender<ExternalInput>,
+    ) -> Api {
+        let (original, scenario) = (scenario.clone(), Mutex::new(scenario));
+        Api {
+            arrivals,
+            reporter,
+            original,
+            scenario,
+            servers,
+            is_persistent,
+            pending_reset: Mutex::new(None),
+        }
+    }
+
+    /// Returns a function to call when the next cluster is ready, if the last one ended for a reset.
+    pub fn take_reset(&self) -> Option<impl FnOnce() + use<>> {
+        let responder = lock(&self.pending_reset).take()?;
+        *lock(&self.scenario) = self.original.clone();
+        Some(move || _ = responder.send(()))
+    }
+
+    pub(super) async fn handle(
+        self: &Arc<Self>,
+        method: &str,
+        path: &str,
+        body: String,
+        is_toml: bool,
+    ) -> Result<Reply, Reply> {
+        let text = |content_type, body| Reply { status: StatusCode::OK, content_type, body };
+        match (method, path) {
+            ("POST", "/faults") => self.inject(if is_toml { "fault.toml" } else { "fault.json" }, body).await,
+            ("POST", "/heal") => {
+                let faults = parse::<HealRequest>(&body)?.faults.map_or(json!("all"), |ids| json!(ids));
+                self.inject("heal.json", json!({ "heal": faults }).to_string()).await
+            }
+            ("POST", "/wait") => self.wait(parse(&body)?).await,
+            ("POST", "/processed") => self.processed(parse(&body)?).await,
+            ("POST", "/reset") => self.reset().await,
+            ("GET", "/state") => self.state().await,
+            ("GET", "/verdict") => Ok(ok(&verdict(&(self.reporter)(&self.outcome().await?)))),
+            ("GET", "/report") => {
+                Ok(text("application/json", (self.reporter)(&self.outcome().await?).to_json()))
+            }
+            ("GET", "/page") => Ok(text("text/html; charset=utf-8", self.page(&self.outcome().await?))),
+            ("GET", "/openapi.json") => Ok(text("application/json", OPENAPI.to_owned())),
+            _ => Err(Reply::error(
+                StatusCode::NOT_FOUND,
+                format!("there is no operation {method} {path}; GET /openapi.json lists them"),
+            )),
+        }
+    }
+
+    /// Runs a function on the cluster's thread, and returns the first value that it sends, now or later.
+    async fn call<T: Send + 'static>(
+        &self,
+        function: impl FnOnce(&mut Session, &mut dyn Control, Responder<T>) + Send + 'static,
+    ) -> Result<T, Reply> {
+        let (responder, mut response) = unbounded_channel();
+        let call = ExternalInput::Call(Box::new(|observer, control| {
+            function(Session::of(observer), control, responder)
+        }));
+        let ended = || Reply::error(StatusCode::SERVICE_UNAVAILABLE, "the cluster was reset or has stopped");
+        self.arrivals.send(call).map_err(|_| ended())?;
+        response.recv().await.ok_or_else(ended)
+    }
+
+    /// Adds a fault. Unless it has a trigger, waits until it has been carried out.
+    async fn inject(self: &Arc<Self>, name: &'static str, text: String) -> Result<Reply, Reply> {
+        let (api, (done, mut result)) = (self.clone(), unbounded_channel());
+        let added = self.call(move |session, control, responder| {
+            _ = responder.send(api.add_fault((name, &text), session, control, done));
+        });
+        let id = added.await??;
+        match tokio::time::timeout(FAULT_TIMEOUT, result.recv()).await {
+            Ok(Some(Ok(fired))) => {
+                let (description, targets) =
+                    fired.map(|one| (one.description, one.targets)).unwrap_or_default();
+                Ok(ok(&json!({ "id": id, "done": true, "description": description, "targets": targets })))
+            }
+            Ok(Some(Err(reason))) => {
+                Err(Reply::error(StatusCode::CONFLICT, format!("fault {id} failed: {reason}")))
+            }
+            Ok(None) | Err(_) => Ok(Reply::json(StatusCode::ACCEPTED, &json!({ "id": id, "done": false }))),
+        }
+    }
+
+    /// Returns the id of the added fault. `done` gets its result unless it has a trigger.
+    fn add_fault(
+        &self,
+        (name, text): (&str, &str),
+        session: &mut Session,
+        control: &mut dyn Control,
+        done: Responder<FaultResult>,
+    ) -> Result<String, Reply> {
+        let mut parsed = lock(&self.scenario);
+        let (fault, has_trigger) = parsed.parse_fault(name, text).map_err(|report| invalid(&report))?;
+        let conflict = |message: String| Reply::error(StatusCode::CONFLICT, message);
+        if self.is_persistent && crate::serve::data_dir::needs_contents(&fault.action) {
+            return Err(conflict(
+                "with --data-dir, power losses and disk damage must be in the scenario file".into(),
+            ));
+        }
+        session.add_fault(&fault, control).map_err(|error| conflict(error.to_string()))?;
+        if !has_trigger {
+            session.await_last_fault(move |result| _ = done.send(result));
+        }
+        let id = fault.id.clone();
+        parsed.scenario.faults.push(fault);
+        Ok(id)
+    }
+
+    async fn wait(&self, request: WaitRequest) -> Result<Reply, Reply> {
+        let condition =
+            lock(&self.scenario).parse_condition(&request.condition).map_err(|report| invalid(&report))?;
+        let mut has_event = false;
+        condition.visit_events(&mut |_| has_event = true);
+        if has_event {
+            let message = "an event may pass before the wait begins: add a fault with `on` or `when` instead";
+            return Err(Reply::error(StatusCode::BAD_REQUEST, message));
+        }
+        let timeout = Duration::from_millis(request.timeout_ms.unwrap_or(WAIT_MS.0).min(WAIT_MS.1));
+        let held = self.call(move |session, control, responder| {
+            session.await_condition(condition, timeout, control, move |holds| _ = responder.send(holds));
+        });
+        match held.await? {
+            true => Ok(ok(&json!({}))),
+            false => Err(Reply::error(
+                StatusCode::CONFLICT,
+                format!("`{}` did not hold within {} ms", request.condition, timeout.as_millis()),
+            )),
+        }
+    }
+
+    async fn processed(&self, request: ProcessedRequest) -> Result<Reply, Reply> {
+        let group: Arc<str> = request.group.into();
+        let records = Vec::from_iter(request.records.into_iter().map(|record| {
+            (
+                TopicPartition::new(record.topic, record.partition),
+                record.offset.min(i64::MAX as u64 - 1) as i64,
+            )
+        }));
+        let unknown = self.call(move |session, control, responder| {
+            let unknown =
+                records.iter().map(|(name, _)| name).find(|name| session.view().partition(name).is_none());
+            if responder.send(unknown.cloned()).is_ok() && unknown.is_none() {
+                for (partition, offset) in records {
+                    session.report(
+                        ExternalEvent::Processed { group: group.clone(), partition, offset },
+                        control.now(),
+                    );
+                }
+            }
+        });
+        match unknown.await? {
+            None => Ok(ok(&json!({}))),
+            Some(partition) => {
+                Err(Reply::error(StatusCode::CONFLICT, format!("there is no partition {partition}")))
+            }
+        }
+    }
+
+    async fn reset(self: &Arc<Self>) -> Result<Reply, Reply> {
+        if self.is_persistent {
+            let message = "a reset would not empty the data directory: serve without --data-dir";
+            return Err(Reply::error(StatusCode::CONFLICT, message));
+        }
+        let api = self.clone();
+        let ready = self.call(move |_, control, responder| {
+            *lock(&api.pending_reset) = Some(responder);
+            control.end_run();
+        });
+        ready.await.map(|()| ok(&json!({})))
+    }
+
+    async fn state(&self) -> Result<Reply, Reply> {
+        let servers = self.servers.join(",");
+        let state = self.call(move |session, _, responder| _ = responder.send(state::of(session, &servers)));
+        Ok(ok(&state.await?))
+    }
+
+    async fn outcome(&self) -> Result<Outcome, Reply> {
+        self.call(|session, control, responder| _ = responder.send(session.outcome_so_far(control.now())))
+            .await
+    }
+
+    fn page(&self, outcome: &Outcome) -> String {
+        let recording = crate::page::recording(outcome).expect("an outcome so far has a trace");
+        reports::page::run(&(self.reporter)(outcome), &recording, &self.original.scenario.about, None)
+    }
+}
+
+fn verdict(report: &Report) -> serde_json::Value {
+    let (verdict, reason) = render::verdict_line(report);
+    let text = render::run(report, &Style::default());
+    json!({ "verdict": verdict, "reason": reason, "exit_code": report.exit_code, "text": text })
+}

@@ -1,0 +1,61 @@
+//! The state of a served cluster, as `GET /state` returns it.
+
+use broker::ids::{NodeId, TopicPartition};
+use broker::trace::PartitionSnapshot;
+use serde_json::{Map, Value, json};
+
+use crate::nemesis::{ClusterView, GroupState};
+use crate::run::Session;
+
+/// Returns the brokers, partitions, groups, open transactions and fired faults.
+pub(super) fn of(session: &mut Session, servers: &str) -> Value {
+    let faults = json!(session.fired_faults());
+    let (plan, view) = (session.plan(), session.view());
+    let brokers = plan.brokers().into_iter().filter_map(|host| {
+        Some((plan.node_id(host)?.0.to_string(), json!({ "state": view.state(host).name() })))
+    });
+    let partitions =
+        view.named_partitions().map(|(name, state)| (name.to_string(), partition(name, state, view)));
+    let groups = view.groups().map(|(id, state)| (id.to_string(), group(id, state, view)));
+    json!({
+        "bootstrap_servers": servers,
+        "active_controller": view.active_controller().map(|node| node.0),
+        "brokers": Map::from_iter(brokers),
+        "partitions": Map::from_iter(partitions),
+        "groups": Map::from_iter(groups),
+        "open_transactions": Vec::from_iter(view.open_transactions()),
+        "faults": faults,
+    })
+}
+
+fn partition(name: &TopicPartition, state: &PartitionSnapshot, view: &ClusterView) -> Value {
+    let ids = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(|node| node.0));
+    json!({
+        "leader": state.leader.map(|node| node.0),
+        "leader_epoch": state.leader_epoch,
+        "replicas": ids(&state.replicas),
+        "isr": ids(&state.isr),
+        "high_watermark": view.high_watermark(name, None),
+        "last_stable_offset": view.last_stable_offset(name, None),
+        "log_end_offset": view.log_end(name, None),
+    })
+}
+
+fn group(id: &str, state: &GroupState, view: &ClusterView) -> Value {
+    let members = state.members.iter().map(|(member, (_, partitions))| {
+        (member.to_string(), Value::from_iter(partitions.iter().map(ToString::to_string)))
+    });
+    let partitions = state.partitions().into_iter().map(|name| {
+        (
+            name.to_string(),
+            json!({ "committed": state.offsets.get(name), "lag": view.partition_lag(id, name) }),
+        )
+    });
+    json!({
+        "coordinator": view.coordinator(id).map(|node| node.0),
+        "epoch": state.epoch,
+        "assignment": Map::from_iter(members),
+        "partitions": Map::from_iter(partitions),
+        "lag": view.group_lag(id),
+    })
+}
