@@ -431,4 +431,24 @@ mod tests {
             assert_eq!(trace.outcome("isr-legal"), expected, "{min_isr} {is_requested}");
         }
     }
+
+    #[test]
+    fn a_value_that_is_committed_after_the_response_must_be_the_requested_one() {
+        for (min_isr, expected) in [(1, CheckResult::Held), (3, CheckResult::Violated)] {
+            let (topic, name) =
+                (scenarios::model::AlterTarget::Topic("orders".to_owned()), "min.insync.replicas");
+            let mut trace = TraceBuilder::started(config().with_change(topic, name, "1"));
+            let done = engine::history::HistoryEvent::Operated {
+                fault: CONFIGURE.into(),
+                n: 1,
+                refused: None,
+                message: None,
+            };
+            trace.fire_admin_fault(CONFIGURE).event(None, EventData::Client(done));
+            let (resource, name, value) = ("topic orders".into(), name.into(), Some(min_isr.to_string()));
+            trace.commit_metadata(broker::trace::MetadataEvent::ConfigChanged { resource, name, value });
+            trace.register_partition(|state| state.min_isr = min_isr);
+            assert_eq!(trace.outcome("isr-legal"), expected, "{min_isr}");
+        }
+    }
 }

@@ -145,22 +145,46 @@ impl Settings {
                 );
             }
             EventData::Node(Observation::MetadataCommitted {
-                record: MetadataEvent::ConfigChanged { resource, .. },
+                record: MetadataEvent::ConfigChanged { resource, name, value },
                 ..
-            }) if event.at == self.changed_at => {
+            }) => {
                 let last = in_progress().unwrap_or(self.pending.len()).checked_sub(1);
-                let Some(ConfigChange::Create { topic, values }) = last.map(|last| &mut self.pending[last])
-                else {
-                    return false;
-                };
-                if resource.strip_prefix("topic ") == Some(topic) {
-                    *values = planned.topics.get(topic).cloned().unwrap_or_default();
+                match last.map(|last| &mut self.pending[last]) {
+                    Some(ConfigChange::Create { topic, values }) if event.at == self.changed_at => {
+                        if resource.strip_prefix("topic ") == Some(topic) {
+                            *values = planned.topics.get(topic).cloned().unwrap_or_default();
+                        }
+                    }
+                    _ => match self.late_change(resource, name, value.as_deref()) {
+                        Some(change) => self.pending.push(change),
+                        None => return false,
+                    },
                 }
             }
             _ => return false,
         }
         self.changed_at = event.at;
         true
+    }
+
+    /// Returns the change that a committed value repeats, if the operator has requested it and it is committed
+    /// out of turn. A broker may apply an attempt that has timed out after the requests that followed it.
+    fn late_change(&self, resource: &str, name: &str, value: Option<&str>) -> Option<ConfigChange> {
+        let mut is_late = false;
+        self.pending.iter().rev().find_map(|change| {
+            let ConfigChange::Alter { fault, of, values, is_done } = change else { return None };
+            is_late |= is_done;
+            let target = match of {
+                AlterTarget::Topic(topic) => format!("topic {topic}"),
+                AlterTarget::Broker(broker) => format!("broker {broker}"),
+                AlterTarget::Brokers => "broker".to_owned(),
+            };
+            let own = values
+                .get(name)
+                .filter(|own| is_late && target == resource && Some(own.as_str()) == value)?;
+            let values = ConfigMap::from([(name.to_owned(), own.clone())]);
+            Some(ConfigChange::Alter { fault: fault.clone(), of: of.clone(), values, is_done: true })
+        })
     }
 
     /// Derives the possible configurations: a node has applied any prefix of the pending changes.
