@@ -294,15 +294,19 @@ const NEED_NO_FAULT: &[&str] = &[
     "museum/K07-fixed-election-timeout",
     "regressions/274-automatic-commit-passes-a-retry@planted-bug",
     "regressions/289-session-outlives-its-timeout@planted-bug",
+    "regressions/295-metadata-lacks-partitions-after-failover@planted-bug",
 ];
 
 /// The runs that ask for a verdict even if their faults do not fire (`unfired = "accepted"`).
 const ACCEPT_UNFIRED: &[&str] = &[
+    "chaos/migration",
     "deployments/stretch-two-and-a-half@three-in-sync",
     "regressions/073-the-only-controller-gets-a-new-disk",
     "regressions/140-transform-input-deleted",
     "regressions/161-offsets-topic-loses-a-marker",
     "regressions/289-session-outlives-its-timeout",
+    "regressions/293-reassignment-completes-in-several-writes",
+    "zookeeper/resent-write@new-partition",
 ];
 
 #[test]
