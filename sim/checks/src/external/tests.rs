@@ -158,6 +158,16 @@ fn a_seek_does_not_explain_fetched_records_that_were_never_processed() {
 }
 
 #[test]
+fn a_negative_offset_is_not_the_start_of_a_group() {
+    let mut trace = started();
+    trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+    commit(&mut trace, -2);
+    fetch(&mut trace, 0..3, 0..3, false);
+    commit(&mut trace, 3);
+    assert_eq!(result(trace, "group-reads-all"), (Held, 0));
+}
+
+#[test]
 fn a_response_that_omits_records_is_a_violation() {
     let mut trace = reading();
     fetch(&mut trace, 3..10, 5..10, false);

@@ -144,8 +144,10 @@ impl StepFormatter<'_> {
 /// Returns a record's name: its producer and record number, such as `p-0#17`, or `p-0.2#17` after two
 /// producer restarts.
 pub fn record_name(plan: &Plan, value: Value) -> String {
-    let writer = plan.writers().find(|(number, _)| *number == value.load());
-    let name = writer.map_or("?", |(_, host)| plan.host_name(host));
+    let Some((_, host)) = plan.writers().find(|(number, _)| *number == value.load()) else {
+        return "an unidentified record".to_owned();
+    };
+    let name = plan.host_name(host);
     match value.producer() % Value::INCARNATIONS {
         0 => format!("{name}#{}", value.n()),
         incarnation => format!("{name}.{incarnation}#{}", value.n()),

@@ -51,7 +51,8 @@ impl GroupProgress {
     }
 
     fn commit(&mut self, offset: Offset, event: impl FnOnce() -> ContributingEvent) {
-        if self.committed_offset() < Some(offset) {
+        // KafkaJS commits -2 and -1 to seek to the start and to the end.
+        if offset >= 0 && self.committed_offset() < Some(offset) {
             self.committed = Some((offset, event()));
         }
     }
@@ -80,7 +81,7 @@ impl ExternalReads {
         let describe = |description: String| ContributingEvent::event(event, description);
         match data {
             ExternalEvent::Fetched { client, fetched } => self.on_fetched(event, client, fetched, model),
-            ExternalEvent::Positioned { client, partition, offset } => {
+            ExternalEvent::Positioned { client, partition, offset: offset @ 0.. } => {
                 let Some(log) = model.log_of(partition) else { return };
                 let all = self.groups.range_mut((log, Arc::from(""))..(log + 1, Arc::from("")));
                 for (_, group) in all.filter(|(_, group)| group.readers.contains(client)) {

@@ -1,7 +1,8 @@
 //! Numbers the records of Produce requests, and matches responses with them.
 //!
 //! A record is a retry if an earlier one with the same timestamp, key and value has failed or got no response.
-//! Clients keep the timestamp when they retry, but may put the record into another batch.
+//! Most clients keep the timestamp when they retry, but may put the record into another batch. KafkaJS sets new
+//! timestamps, so its retries are recognised only if they have a sequence number.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -32,8 +33,26 @@ struct Producer {
     next_record: i64,
     /// The numbers of the records that have failed and were not sent again, by digest.
     failed: BTreeMap<[u8; 16], VecDeque<i64>>,
-    /// The last batches of an idempotent producer, each with its epoch and base sequence.
-    recent: VecDeque<((ProducerEpoch, i32), Arc<SentBatch>)>,
+    /// The last batches of an idempotent producer.
+    recent: VecDeque<RecentBatch>,
+}
+
+#[derive(Debug)]
+struct RecentBatch {
+    /// The producer epoch and the base sequence.
+    sequence: (ProducerEpoch, i32),
+    sent: Arc<SentBatch>,
+    /// The records, until they are acknowledged.
+    unacknowledged: Option<Batch>,
+}
+
+impl RecentBatch {
+    /// Returns whether a batch has the same keys and values.
+    fn has_records_of(&self, batch: &Batch) -> bool {
+        let contents = |batch: &Batch| batch.map_records(|record| digest(0, record));
+        self.sent.crc == batch.header.crc
+            || self.unacknowledged.as_ref().is_some_and(|own| contents(own) == contents(batch))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -42,9 +61,9 @@ pub(super) struct Producers {
     all: Vec<Producer>,
 }
 
-fn digest(record: &Record<'_>) -> [u8; 16] {
+fn digest(timestamp: i64, record: &Record<'_>) -> [u8; 16] {
     let mut hasher = blake3::Hasher::new();
-    hasher.update(&record.timestamp.to_be_bytes());
+    hasher.update(&timestamp.to_be_bytes());
     for part in [record.key, record.value] {
         hasher.update(&part.map_or(-1, |bytes| bytes.len() as i64).to_be_bytes());
         hasher.update(part.unwrap_or_default());
@@ -54,11 +73,15 @@ fn digest(record: &Record<'_>) -> [u8; 16] {
     digest
 }
 
+fn digests(batch: &Batch) -> Option<Vec<[u8; 16]>> {
+    batch.map_records(|record| digest(record.timestamp, record))
+}
+
 impl Producer {
     /// Returns the numbers of a batch's records, and whether any of them had failed before.
     fn number_records(&mut self, batch: &Batch) -> (Vec<Range<i64>>, bool) {
         let (first_new, count) = (self.next_record, i64::from(batch.header.record_count));
-        let digests = if self.failed.is_empty() { None } else { batch.map_records(digest) };
+        let digests = if self.failed.is_empty() { None } else { digests(batch) };
         let Some(digests) = digests else {
             self.next_record += count;
             return (Vec::from([first_new..self.next_record]), false);
@@ -88,20 +111,25 @@ impl Producer {
 
     fn send(&mut self, batch: &Batch, connection: u64) -> Arc<SentBatch> {
         let (sequence, crc) = ((batch.header.producer_epoch, batch.header.base_sequence), batch.header.crc);
-        let earlier = self.recent.iter().rfind(|(other, _)| *other == sequence).map(|(_, sent)| sent.clone());
-        if let Some(same) = earlier.as_deref().filter(|sent| sent.crc == crc) {
+        let earlier = self.recent.iter().rfind(|other| other.sequence == sequence);
+        let is_new_sequence = earlier.is_none();
+        if let Some(RecentBatch { sent: same, .. }) = earlier.filter(|other| other.has_records_of(batch)) {
             let is_retried = |number: &i64| same.records.iter().any(|run| run.contains(number));
             self.failed.values_mut().for_each(|numbers| numbers.retain(|number| !is_retried(number)));
             self.failed.retain(|_, numbers| !numbers.is_empty());
-            return Arc::new(SentBatch { connection, ..same.clone() });
+            return Arc::new(SentBatch { connection, crc, ..SentBatch::clone(same) });
         }
         let (records, is_retry) = self.number_records(batch);
-        let is_renumbered = is_retry && self.identity.is_idempotent && earlier.is_none();
+        let is_renumbered = is_retry && self.identity.is_idempotent && is_new_sequence;
         let producer = self.identity.clone();
         let sent = Arc::new(SentBatch { producer, crc, records, is_renumbered, connection });
         if self.identity.is_idempotent {
             self.recent.drain(..self.recent.len().saturating_sub(RECENT_BATCHES - 1));
-            self.recent.push_back((sequence, sent.clone()));
+            self.recent.push_back(RecentBatch {
+                sequence,
+                sent: sent.clone(),
+                unacknowledged: Some(batch.clone()),
+            });
         }
         sent
     }
@@ -169,6 +197,10 @@ impl Producers {
         let mut results: VecMap<_, _> = results.collect();
         let result_of = |batch: InFlightBatch| match results.remove(&batch.sent.producer.partition) {
             Some(one) if one.error_code == 0 => {
+                let recent = self.all[batch.sent.producer.number as usize].recent.iter_mut();
+                recent
+                    .filter(|one| one.sent.records == batch.sent.records)
+                    .for_each(|one| one.unacknowledged = None);
                 ExternalEvent::Acked { batch: batch.sent, base_offset: one.base_offset }
             }
             other => self.fail(batch, other.and_then(|one| ErrorCode::try_from_code(one.error_code))),
@@ -183,7 +215,7 @@ impl Producers {
         if !batch.header.is_transactional() {
             let producer = &mut self.all[sent.producer.number as usize];
             let numbers = sent.records.iter().cloned().flatten();
-            for (digest, number) in batch.map_records(digest).into_iter().flatten().zip(numbers) {
+            for (digest, number) in digests(&batch).into_iter().flatten().zip(numbers) {
                 producer.failed.entry(digest).or_default().push_back(number);
             }
         }

@@ -14,7 +14,15 @@ fn orders() -> TopicName {
 
 /// Sends records, given as timestamp and value, and returns their numbers.
 fn send(decoder: &mut FrameDecoder, connection: u64, records: &[(i64, &str)]) -> Vec<i64> {
-    let mut batch = BatchBuilder::new();
+    send_in(BatchBuilder::new(), decoder, connection, records)
+}
+
+fn send_in(
+    mut batch: BatchBuilder,
+    decoder: &mut FrameDecoder,
+    connection: u64,
+    records: &[(i64, &str)],
+) -> Vec<i64> {
     records
         .iter()
         .for_each(|(timestamp, value)| _ = batch.push(*timestamp, None, Some(value.as_bytes()), &[]));
@@ -55,4 +63,12 @@ fn a_retry_keeps_its_number_in_another_batch_but_not_with_another_timestamp() {
         matches!(&failed[..], [ExternalEvent::Failed { error: Some(error), .. }] if error == "REQUEST_TIMED_OUT")
     );
     assert_eq!(send(&mut decoder, 2, &[(5, "b"), (6, "b")]), [1, 3]);
+}
+
+#[test]
+fn a_retry_with_its_sequence_number_may_have_another_timestamp_but_not_another_value() {
+    let (mut decoder, first) = (FrameDecoder::default(), || BatchBuilder::new().producer(1, 0, 0));
+    assert_eq!(send_in(first(), &mut decoder, 1, &[(5, "a")]), [0]);
+    assert_eq!(send_in(first(), &mut decoder, 2, &[(6, "a")]), [0]);
+    assert_eq!(send_in(first(), &mut decoder, 3, &[(6, "b")]), [1]);
 }
