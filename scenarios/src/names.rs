@@ -106,7 +106,7 @@ mod tests {
             list.map(|(name, _)| name).collect()
         }
         let expected = "crash restart shutdown rolling_restart pause partition link reset half_open hold drop error metadata_lag fence heal elect move_leader \
-                        reassign alter admin disk clock expire_session backup_zookeeper restore_zookeeper migrate znode";
+                        reassign alter admin disk clock expire_session backup_zookeeper restore_zookeeper migrate znode expire";
         assert_eq!(names(actions()).join(" "), expected);
         assert_eq!(names(triggers()), ["at", "every", "when", "after", "on"]);
         assert_eq!(

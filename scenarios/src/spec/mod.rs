@@ -316,7 +316,9 @@ mod tests {
         let texts =
             [include_str!("../../tests/all-keys.toml"), include_str!("../../tests/all-keys-zookeeper.toml")];
         let (mut seen, mut expected) = (BTreeSet::new(), BTreeSet::new());
-        for text in texts {
+        // Only `serve` accepts this fault, and its tests use these keys.
+        let served = "fault = [{ expire = { group = 'g', client_id = 'c', transaction = 't' } }]";
+        for text in texts.into_iter().chain([served]) {
             collect(&ROOT, &crate::syntax::toml::parse(text).0, &mut seen);
         }
         all(&ROOT, &mut expected);

@@ -78,7 +78,7 @@ pub enum Command {
     Diff(diff::DiffArgs),
     /// Serve a simulated cluster to real Kafka clients.
     Serve(serve::ServeArgs),
-    /// Inject faults into a served cluster, and read its state and verdict.
+    /// Inject faults into a served cluster, and read its verdict.
     Ctl(ctl::CtlArgs),
     /// Create a scenario from the configuration of a real cluster.
     Init(init::InitArgs),
@@ -193,9 +193,10 @@ mod tests {
 
     #[test]
     fn every_visible_command_is_in_one_group() {
+        /// Only the subcommands of `dev` are listed one by one.
         fn leaves(command: &clap::Command) -> Vec<String> {
             let visible = command.get_subcommands().filter(|child| !child.is_hide_set());
-            let names = |child: &clap::Command| match child.has_subcommands() {
+            let names = |child: &clap::Command| match child.get_name() == "dev" {
                 true => leaves(child).iter().map(|leaf| format!("{} {leaf}", child.get_name())).collect(),
                 false => vec![child.get_name().to_owned()],
             };

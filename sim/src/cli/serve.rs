@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use scenarios::Parsed;
 use scenarios::load::Overrides;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
@@ -187,12 +188,21 @@ fn origin(args: &ServeArgs) -> Result<(ScenarioSource, u64), Failure> {
         return RunSelector { set, ..RunSelector::parse(scenario, &args.modifiers)? }
             .load_in(&SERVED_LANGUAGE);
     }
-    let overrides = Overrides { variant: None, set: select::parse_overrides(&set)? };
-    let parsed = SERVED_LANGUAGE.parse_with("serve.toml", DEFAULT_SCENARIO, &overrides);
-    let parsed = parsed.map_err(|report| Failure::diagnostics(vec![report]))?;
-    let origin = ScenarioSource::new(parsed, &select::directory()?);
+    let origin = ScenarioSource::new(default_scenario(&set)?, &select::directory()?);
     let seed = select::default_seed(&origin);
     Ok((origin, seed))
+}
+
+/// Returns the default scenario with overrides. Its KRaft controller, if it has one, commits without delay.
+fn default_scenario(set: &[String]) -> Result<Parsed, Failure> {
+    let parse = |set: &[String]| {
+        let overrides = Overrides { variant: None, set: select::parse_overrides(set)? };
+        let parsed = SERVED_LANGUAGE.parse_with("serve.toml", DEFAULT_SCENARIO, &overrides);
+        parsed.map_err(|report| Failure::diagnostics(vec![report]))
+    };
+    // ZooKeeper mode refuses this config.
+    let no_linger = "controller.config.controller.quorum.append.linger.ms=0".to_owned();
+    parse(&[&[no_linger], set].concat()).or_else(|_| parse(set))
 }
 
 /// Returns the overrides for `--brokers`. Auto-created topics cannot have more replicas than there are
