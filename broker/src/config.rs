@@ -10,6 +10,7 @@ mod data;
 mod delays;
 mod kind;
 mod migration;
+mod security;
 mod socket;
 mod throttle;
 
@@ -29,6 +30,7 @@ pub use data::DataVolumes;
 pub use delays::{Delay, Delays};
 pub use kind::{CONTROLLERS, ConfigKind, ConfigRow, INT, LONG, LONG_OR_NONE, LONG_POSITIVE, POSITIVE};
 pub use migration::MigrationPolicy;
+pub use security::{AuthorizerConfig, SaslConfig, SecurityConfig, is_security_config};
 pub use socket::{SocketLimits, ms_or_unlimited};
 pub use throttle::{ThrottleSide, ThrottledReplicas};
 
@@ -77,6 +79,8 @@ pub struct NodeConfig {
     pub features: VecMap<String, i16>,
     /// Broker and controller settings.
     pub broker: BrokerConfig,
+    /// How external clients are authenticated and authorized. With `None`, they may do everything.
+    pub security: Option<std::sync::Arc<SecurityConfig>>,
     /// The node's simulated processing delays.
     pub delays: Delays,
     /// The data sizes and read rates that determine how long log recovery and coordinator loading take. With
@@ -507,6 +511,10 @@ settings! {
         offsets_topic_segment_bytes: i32 = positive("offsets.topic.segment.bytes", "104857600", "bytes", POSITIVE),
         /// Maximum transaction timeout that a producer may request.
         transaction_max_timeout_ms: i32 = positive("transaction.max.timeout.ms", "900000", "ms", POSITIVE),
+        /// Backoff before a leader retries to add a partition while the previous transaction is ending.
+        add_partitions_retry_backoff: Duration = ms("add.partitions.to.txn.retry.backoff.ms", "20", "ms", POSITIVE),
+        /// How long a leader retries that before it returns CONCURRENT_TRANSACTIONS to the producer.
+        add_partitions_retry_max: Duration = ms("add.partitions.to.txn.retry.backoff.max.ms", "100", "ms", INT),
         /// How often timed-out transactions are aborted.
         transaction_abort_interval: Duration = ms("transaction.abort.timed.out.transaction.cleanup.interval.ms", "10000", "ms", POSITIVE),
         /// How long an unused transactional id is kept.

@@ -7,6 +7,7 @@
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -95,6 +96,15 @@ impl Address {
     }
 }
 
+/// What the sockets know about a client outside the simulation.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Peer {
+    /// The client's IP address.
+    pub host: IpAddr,
+    /// The distinguished name in the client's TLS certificate, if it has presented a trusted one.
+    pub certificate_subject: Option<String>,
+}
+
 /// The id of a requested sync, returned in [`Input::DiskSynced`] when the sync completes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SyncToken(pub u64);
@@ -104,6 +114,9 @@ pub struct SyncToken(pub u64);
 pub enum Input {
     /// A peer connected to `listener`.
     ConnectionAccepted { connection: ConnectionId, listener: Listener },
+    /// A client outside the simulation connected to the client listener. Only such clients are authenticated
+    /// and authorized.
+    ExternalClientAccepted { connection: ConnectionId, peer: Arc<Peer> },
     /// A connection that this node opened is established.
     ConnectionOpened { connection: ConnectionId },
     /// A connection ended or could not be opened; nothing more will come from it.

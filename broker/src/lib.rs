@@ -28,6 +28,7 @@
 //! | [`transaction`] | the transaction coordinator: fencing, transaction state, markers |
 //! | [`release`] | the differences between Kafka 4.4 and 3.9 |
 //! | [`quota`] | produce and fetch quotas |
+//! | [`security`] | SASL, ACLs, and the permissions that each API needs |
 //! | [`node`] | routes each input to a component and collects its output |
 //! | [`config`], [`defects`], [`ids`], [`time`], [`rpc`], [`mod@assert`] | shared utilities that depend on no other module |
 //!
@@ -79,6 +80,7 @@ pub mod records;
 pub mod release;
 pub mod replica;
 pub mod rpc;
+pub mod security;
 pub mod testing;
 pub mod time;
 pub mod trace;

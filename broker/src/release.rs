@@ -22,6 +22,12 @@ const ZOOKEEPER_APIS: &[(ApiKey, Option<i16>)] = &[
     (ApiKey::Fetch, Some(17)),
     (ApiKey::ListOffsets, Some(9)),
     (ApiKey::Metadata, Some(12)),
+    (ApiKey::ApiVersions, Some(4)),
+    (ApiKey::OffsetCommit, Some(9)),
+    (ApiKey::OffsetFetch, Some(9)),
+    (ApiKey::DeleteGroups, Some(2)),
+    (ApiKey::WriteTxnMarkers, Some(1)),
+    (ApiKey::DescribeLogDirs, Some(4)),
     (ApiKey::DescribeCluster, Some(1)),
     (ApiKey::AlterPartitionReassignments, Some(0)),
     (ApiKey::DescribeGroups, Some(5)),
@@ -40,6 +46,8 @@ const ZOOKEEPER_APIS: &[(ApiKey, Option<i16>)] = &[
     (ApiKey::UnregisterBroker, None),
     // Differs from Kafka: 3.9 offers it, but has no feature that it could change.
     (ApiKey::UpdateFeatures, None),
+    // Differs from Kafka: 3.9 stores SCRAM credentials in ZooKeeper.
+    (ApiKey::AlterUserScramCredentials, None),
 ];
 
 /// The configs that only one release has: a name or, if it ends with a dot, a prefix; the release; and what
@@ -53,6 +61,7 @@ const OWN_CONFIGS: &[(&str, Release, &str)] = &[
     ("unclean.leader.election.interval.ms", Release::KRaft, "unclean elections happen at once"),
     ("log.dir.failure.timeout.ms", Release::KRaft, "a failed log directory is reported through ZooKeeper"),
     ("cordoned.log.dirs", Release::KRaft, "log directories cannot be cordoned (KIP-1066)"),
+    ("add.partitions.to.txn.", Release::KRaft, "producers add partitions to their transactions themselves"),
     ("group.consumer.", Release::KRaft, "only the classic group protocol exists"),
     ("group.streams.", Release::KRaft, "only the classic group protocol exists"),
     ("zookeeper.", Release::ZooKeeper, "broker.session.timeout.ms detects failed brokers"),

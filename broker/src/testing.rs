@@ -32,6 +32,7 @@ pub fn node_config(node_id: NodeId) -> NodeConfig {
         rack: None,
         features: VecMap::new(),
         broker: BrokerConfig::default(),
+        security: None,
         delays: Default::default(),
         data: None,
         defects: DefectSet::none(),

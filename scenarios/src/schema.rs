@@ -349,7 +349,7 @@ fn insert_nested(properties: &mut Map<String, Json>, path: &str, config: &Config
 }
 
 fn config_value(config: &ConfigSpec) -> Json {
-    if config.effect == Effect::NoEffect {
+    if matches!(config.effect, Effect::NoEffect | Effect::Security) {
         return json!(true); // there are hundreds, and their values have no effect
     }
     let value = match config.kind {
@@ -368,6 +368,7 @@ fn config_value(config: &ConfigSpec) -> Json {
     };
     let effect = match config.effect {
         Effect::Served => " Has an effect in `kafkasim serve` only.",
+        Effect::Security => " A scenario cannot change it.",
         Effect::Modelled | Effect::NoEffect | Effect::OwnedByLayout(_) => "",
     };
     let text = format!("{} Kafka's default: {}.{effect}", config.doc, config.default);

@@ -218,13 +218,24 @@ mod tests {
                 }
                 let Some(known) = documented.find(section, config.name) else { continue };
                 // Assignors are given without their package.
-                if config.effect != Effect::NoEffect && config.name != "partition.assignment.strategy" {
+                if !matches!(config.effect, Effect::NoEffect | Effect::Security)
+                    && config.name != "partition.assignment.strategy"
+                {
                     assert_eq!(config.default, known.default, "{section:?} {}", config.name);
                     seen += 1;
                 }
             }
         }
         assert!(seen > 100, "{seen}");
+    }
+
+    /// The two crates cannot share the function.
+    #[test]
+    fn brokers_and_scenarios_agree_on_the_security_configs() {
+        for config in Section::ALL.into_iter().flat_map(|section| LANGUAGE.configs.of(section)) {
+            let is_refused = config.effect == Effect::Security;
+            assert_eq!(broker::config::is_security_config(config.name), is_refused, "{}", config.name);
+        }
     }
 
     #[test]

@@ -38,7 +38,7 @@ impl Program for Idle {
 impl ProgramFactory for Nodes {
     fn program(&self, plan: &Plan, host: HostId, _: &SlowRecordsSeen) -> Result<Box<dyn Program>, RunError> {
         match plan.node_id(host) {
-            Some(_) => node_program(plan, host, None),
+            Some(_) => node_program(plan, host, None, None),
             None => Ok(Box::new(Idle)),
         }
     }

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use super::{BrokerConfig, ConfigKind, TopicConfig};
+use super::{BrokerConfig, ConfigKind, SocketLimits, TopicConfig, is_security_config};
 use crate::collections::sort_by_key;
 
 /// Kafka's config types, in the order of their codes, starting at 1 (`DescribeConfigsResponse.ConfigType`).
@@ -68,6 +68,25 @@ impl ConfigDef {
     /// Returns whether the config is a password, whose value is never returned to clients.
     pub fn is_sensitive(&self) -> bool {
         self.type_name == "password"
+    }
+
+    /// Returns a description of the config for DescribeConfigs (KIP-569).
+    ///
+    /// Differs from Kafka: the text is this project's, and describes only the configs that have an effect
+    /// here.
+    pub fn documentation(&self) -> &'static str {
+        let (rows, name): (&[&[super::ConfigRow]], _) = match self.scope {
+            "topic" => (&[TopicConfig::ROWS], self.name),
+            "group" => (&[BrokerConfig::ROWS], self.synonyms().next().unwrap_or_default()),
+            _ => (&[BrokerConfig::ROWS, SocketLimits::ROWS], self.name),
+        };
+        match rows.iter().copied().flatten().find(|row| row.name == name) {
+            Some(row) => row.about.trim(),
+            None if is_security_config(name) => {
+                "A security config. Only `kafkasim serve --security` sets those."
+            }
+            None => "Setting this config of Apache Kafka has no effect in kafkasim.",
+        }
     }
 
     /// Returns Kafka's code for the config's type.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::ControllerContext;
 use super::placement::ApiError;
-use crate::config::{ConfigDef, check_configs, split_list};
+use crate::config::{ConfigDef, check_configs, is_security_config, split_list};
 use crate::metadata::{ConfigLayers, ResourceType};
 use crate::wire::ErrorCode;
 
@@ -52,6 +52,10 @@ fn check_values(
     values.iter().try_for_each(|(name, value)| match (resource, name.as_str()) {
         (ResourceType::Broker, _) if known(name).is_some_and(ConfigDef::is_read_only) => {
             Err(ApiError::new(code, format!("Cannot update these configs dynamically: [{name}]")))
+        }
+        // Differs from Kafka, which can change keystores and SASL settings of a listener while it runs.
+        (ResourceType::Broker, _) if is_security_config(name) => {
+            Err(ApiError::new(code, format!("Security configs are read only at the start: [{name}]")))
         }
         (ResourceType::Group, _) => {
             let (min, max) = (group_bound(context, name, "min"), group_bound(context, name, "max"));

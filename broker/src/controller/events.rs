@@ -63,7 +63,11 @@ pub(super) fn apply(
             Some(MetadataEvent::FeatureChanged { name: r.name.clone(), level: r.level })
         }
         MetadataRecord::ZkMigration(r) => Some(MetadataEvent::MigrationStateChanged { state: r.state }),
-        MetadataRecord::NoOp(_) => None,
+        MetadataRecord::AccessControlEntry(_)
+        | MetadataRecord::RemoveAccessControlEntry(_)
+        | MetadataRecord::UserScramCredential(_)
+        | MetadataRecord::RemoveUserScramCredential(_)
+        | MetadataRecord::NoOp(_) => None,
     }
 }
 

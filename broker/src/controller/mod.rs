@@ -23,6 +23,7 @@
 //! | `configs` | IncrementalAlterConfigs: dynamic topic and broker configs (KIP-226, KIP-339) |
 //! | `legacy_configs` | the legacy AlterConfigs API |
 //! | `client_quotas` | client quotas (KIP-546) |
+//! | `acls`, `scram` | ACLs (KIP-801) and SCRAM credentials (KIP-554) |
 //! | `features` | feature levels (KIP-584) |
 //! | `topics`, `topic_rules`, `placement` | topic creation, validation and deletion, and replica placement |
 //! | `partitions` | CreatePartitions (KIP-195) |
@@ -34,6 +35,7 @@
 //! | `not_controller` | the NOT_CONTROLLER response of each API |
 //! | `config_rules.rs` | validation of dynamic configs for each resource type |
 
+mod acls;
 pub(crate) mod alter_partition;
 mod brokers;
 mod client_quotas;
@@ -55,6 +57,7 @@ mod preferred;
 mod producer_ids;
 mod quorum_controller;
 pub(crate) mod reassignment;
+mod scram;
 mod sessions;
 mod term;
 mod topic_rules;

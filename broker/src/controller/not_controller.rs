@@ -1,27 +1,44 @@
-//! Builds the NOT_CONTROLLER response of each controller API.
+//! Builds the response that rejects a request of each controller API, usually with NOT_CONTROLLER.
 
 use super::client_quotas::response_entry;
 use super::elect_leaders::error_response;
+use crate::collections::VecSet;
+use crate::wire::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
+use crate::wire::messages::create_acls_response::AclCreationResult;
 use crate::wire::messages::create_partitions_request::CreatePartitionsTopic;
 use crate::wire::messages::create_partitions_response::CreatePartitionsTopicResult;
 use crate::wire::messages::create_topics_response::CreatableTopicResult;
+use crate::wire::messages::delete_acls_response::DeleteAclsFilterResult;
 use crate::wire::messages::delete_topics_response::DeletableTopicResult;
 use crate::wire::messages::incremental_alter_configs_request::AlterConfigsResource;
 use crate::wire::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use crate::wire::messages::{
     AddRaftVoterResponse, AllocateProducerIdsResponse, AlterClientQuotasResponse, AlterConfigsResponse,
-    AlterPartitionReassignmentsResponse, AlterPartitionResponse, AssignReplicasToDirsResponse,
-    BrokerHeartbeatResponse, BrokerRegistrationResponse, CreatePartitionsResponse, CreateTopicsResponse,
-    DeleteTopicsResponse, DescribeQuorumResponse, IncrementalAlterConfigsResponse,
-    ListPartitionReassignmentsResponse, RemoveRaftVoterResponse, UnregisterBrokerResponse,
-    UpdateFeaturesResponse, alter_configs_request, alter_configs_response,
+    AlterPartitionReassignmentsResponse, AlterPartitionResponse, AlterUserScramCredentialsResponse,
+    AssignReplicasToDirsResponse, BrokerHeartbeatResponse, BrokerRegistrationResponse, CreateAclsResponse,
+    CreatePartitionsResponse, CreateTopicsResponse, DeleteAclsResponse, DeleteTopicsResponse,
+    DescribeQuorumResponse, IncrementalAlterConfigsResponse, ListPartitionReassignmentsResponse,
+    RemoveRaftVoterResponse, UnregisterBrokerResponse, UpdateFeaturesResponse, alter_configs_request,
+    alter_configs_response,
 };
 use crate::wire::{ErrorCode, Request, Response};
 
 /// Returns the response that a standby controller sends to `request`, or `None` if it is not a controller
 /// request.
 pub(crate) fn not_controller(version: i16, request: &Request) -> Option<Response> {
-    let code = ErrorCode::NotController.code();
+    // The Raft layer handles changes of the voters, and a non-leader returns Raft's error.
+    let is_raft = matches!(request, Request::AddRaftVoter(_) | Request::RemoveRaftVoter(_));
+    rejection(
+        version,
+        request,
+        if is_raft { ErrorCode::NotLeaderOrFollower } else { ErrorCode::NotController },
+    )
+}
+
+/// Returns the response that gives `error` for everything in `request`, or `None` if it is not a controller
+/// request.
+pub(crate) fn rejection(version: i16, request: &Request, error: ErrorCode) -> Option<Response> {
+    let code = error.code();
     Some(match request {
         Request::BrokerRegistration(_) => {
             BrokerRegistrationResponse::default().with_error_code(code).with_broker_epoch(-1).into()
@@ -70,13 +87,24 @@ pub(crate) fn not_controller(version: i16, request: &Request) -> Option<Response
             let entries = r.entries.iter().map(reject).collect();
             AlterClientQuotasResponse::default().with_entries(entries).into()
         }
-        // The Raft layer handles these requests, and a non-leader returns Raft's error,
-        // NOT_LEADER_OR_FOLLOWER.
-        Request::AddRaftVoter(_) => {
-            AddRaftVoterResponse::default().with_error_code(ErrorCode::NotLeaderOrFollower.code()).into()
+        Request::AddRaftVoter(_) => AddRaftVoterResponse::default().with_error_code(code).into(),
+        Request::RemoveRaftVoter(_) => RemoveRaftVoterResponse::default().with_error_code(code).into(),
+        Request::CreateAcls(r) => {
+            let rejected = AclCreationResult::default().with_error_code(code).with_error_message(None);
+            CreateAclsResponse::default().with_results(vec![rejected; r.creations.len()]).into()
         }
-        Request::RemoveRaftVoter(_) => {
-            RemoveRaftVoterResponse::default().with_error_code(ErrorCode::NotLeaderOrFollower.code()).into()
+        Request::DeleteAcls(r) => {
+            let rejected = DeleteAclsFilterResult::default().with_error_code(code).with_error_message(None);
+            DeleteAclsResponse::default().with_filter_results(vec![rejected; r.filters.len()]).into()
+        }
+        Request::AlterUserScramCredentials(r) => {
+            let users =
+                r.deletions.iter().map(|one| &one.name).chain(r.upsertions.iter().map(|one| &one.name));
+            let rejected =
+                AlterUserScramCredentialsResult::default().with_error_code(code).with_error_message(None);
+            let results =
+                VecSet::from_iter(users).into_iter().map(|user| rejected.clone().with_user(user.clone()));
+            AlterUserScramCredentialsResponse::default().with_results(results.collect()).into()
         }
         Request::UpdateFeatures(_) => UpdateFeaturesResponse::default().with_error_code(code).into(),
         Request::AlterPartitionReassignments(_) => {
@@ -88,7 +116,7 @@ pub(crate) fn not_controller(version: i16, request: &Request) -> Option<Response
         Request::DescribeQuorum(_) => {
             DescribeQuorumResponse::default().with_error_code(code).with_error_message(None).into()
         }
-        Request::ElectLeaders(r) => error_response(version, r, ErrorCode::NotController).into(),
+        Request::ElectLeaders(r) => error_response(version, r, error).into(),
         Request::CreateTopics(r) => {
             let reject = |name: &crate::wire::messages::TopicName| {
                 let result = CreatableTopicResult::default().with_name(name.clone());

@@ -12,8 +12,8 @@ use super::producer_ids::allocate_producer_ids;
 use super::sessions::Sessions;
 use super::unclean::elect_unclean_leaders;
 use super::{
-    ControllerContext, ControllerResult, evaluate_admin_request, features, log_dirs, migration, reassignment,
-    unregister,
+    ControllerContext, ControllerResult, acls, evaluate_admin_request, features, log_dirs, migration,
+    reassignment, scram, unregister,
 };
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::defects::{Defect, DefectSet};
@@ -69,8 +69,8 @@ fn next_unclean(settings: &BrokerConfig, now: Instant) -> Instant {
 impl Term {
     /// Begins a term (one period as the active controller) on top of the committed image and writes a first
     /// batch, which establishes the log's end offset. The cluster's first term writes the initial feature
-    /// levels, and later terms write a no-op record. All broker sessions are reset (CTL-3). Fails if the node
-    /// is no longer the quorum leader.
+    /// levels and SCRAM credentials, and later terms write a no-op record. All broker sessions are reset
+    /// (CTL-3). Fails if the node is no longer the quorum leader.
     pub(super) fn begin(
         config: &NodeConfig,
         seed: u64,
@@ -82,7 +82,11 @@ impl Term {
         let mut first = if committed.features.contains_key(METADATA_VERSION) {
             vec![NoOpRecord {}.into()]
         } else {
+            let credentials = config.security.iter().flat_map(|security| &security.initial_credentials);
             features::initial_levels(&config.features)
+                .into_iter()
+                .chain(credentials.cloned().map(Into::into))
+                .collect()
         };
         first.extend(migration::activation_record(config, committed));
         let last = log.append(epoch, first.iter().map(MetadataRecord::encode).collect(), now)?;
@@ -222,6 +226,9 @@ impl Term {
             Request::UpdateFeatures(r) => features::update_features(&self.current, to.api_version, r),
             Request::AlterPartitionReassignments(r) => reassignment::alter_reassignments(self.context(), r),
             Request::ListPartitionReassignments(r) => reassignment::list_reassignments(&self.current, r),
+            Request::CreateAcls(r) => acls::create_acls(&self.current, &mut self.rng, r),
+            Request::DeleteAcls(r) => acls::delete_acls(&self.current, r),
+            Request::AlterUserScramCredentials(r) => scram::alter_credentials(&self.current, r),
             Request::AllocateProducerIds(r) => allocate_producer_ids(&self.current, r),
             _ => {
                 let context = ControllerContext {

@@ -180,9 +180,9 @@ pub(super) fn update_and_reconcile(
     context: &mut CoordinatorContext<'_>,
 ) -> Result<bool, ErrorCode> {
     let (image, now, topics_version) = (context.image, context.now, members.topics_version);
-    let known = groups.config.group_consumer_assignors.clone();
+    let (known, access) = (groups.config.group_consumer_assignors.clone(), context.access.clone());
     groups.update_consumer(coordinator_partition, id, context, |group| {
-        Ok(group.resolve_regexes(image, topics_version, now))
+        Ok(group.resolve_regexes(image, topics_version, access.as_ref(), now))
     })?;
     groups
         .update_consumer(coordinator_partition, id, context, |group| Ok(group.check_topic_metadata(image)))?;

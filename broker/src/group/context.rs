@@ -4,6 +4,7 @@
 use crate::coordinator::CoordinatorLog;
 use crate::metadata::{MetadataImage, ResourceType, TopicImage};
 use crate::rpc::Outbox;
+use crate::security::Access;
 use crate::time::{Duration, Instant};
 use crate::wire::ErrorCode;
 
@@ -20,6 +21,8 @@ pub struct CoordinatorContext<'a> {
     pub now: Instant,
     /// The buffer for outgoing responses and trace events.
     pub out: &'a mut Outbox,
+    /// The access of the client whose request is handled, if ACLs apply to it.
+    pub access: Option<Access>,
 }
 
 /// Returns the partition of [`OFFSETS_TOPIC`] for a group id: the absolute value of Java's `String.hashCode`,

@@ -36,6 +36,8 @@ const MANY_GROUPS_VERSION: i16 = 8;
 const GROUP_ERROR_VERSION: i16 = 2;
 /// The first OffsetCommit version that returns GROUP_ID_NOT_FOUND for an unknown group (KIP-848).
 const GROUP_NOT_FOUND_VERSION: i16 = 9;
+/// The first TxnOffsetCommit version that returns GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319).
+const TXN_GROUP_ERRORS_VERSION: i16 = 6;
 /// The offset that OffsetFetch returns for a partition with no committed offset.
 const NO_OFFSET: i64 = -1;
 
@@ -144,12 +146,13 @@ fn check_commit(
 ) -> Result<i32, ErrorCode> {
     let partition = groups.coordinator_partition(group, context.image)?;
     let (id, generation) = (&*request.member_id, request.generation_id_or_member_epoch);
+    let has_group_errors =
+        version >= if is_transactional { TXN_GROUP_ERRORS_VERSION } else { GROUP_NOT_FOUND_VERSION };
     let is_assigned =
         groups.consumer_group(partition, group).is_some() || groups.streams_group(partition, group).is_some();
     if !is_assigned && !groups.classic.contains_key(group) {
         if generation >= 0 {
-            let is_understood = version >= GROUP_NOT_FOUND_VERSION && !is_transactional;
-            return Err(if is_understood {
+            return Err(if has_group_errors {
                 ErrorCode::GroupIdNotFound
             } else {
                 ErrorCode::IllegalGeneration
@@ -172,7 +175,9 @@ fn check_commit(
     if is_assigned {
         let version = if is_transactional { i16::MAX } else { version };
         return match check_member_epoch(groups, partition, request, version, context) {
-            Err(ErrorCode::StaleMemberEpoch) if is_transactional => Err(ErrorCode::IllegalGeneration),
+            Err(ErrorCode::StaleMemberEpoch) if is_transactional && !has_group_errors => {
+                Err(ErrorCode::IllegalGeneration)
+            }
             checked => checked.map(|()| partition),
         };
     }

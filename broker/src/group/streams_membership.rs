@@ -17,6 +17,7 @@ use super::streams::{
     check_request,
 };
 use crate::metadata::{MetadataImage, STREAMS_VERSION};
+use crate::records::InVersion;
 use crate::rpc::ReplyTo;
 use crate::wire::streams::{
     DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology, EndpointPartitions, Status,
@@ -316,12 +317,19 @@ pub(super) fn describe_streams_groups(
                     .ok_or(ErrorCode::GroupIdNotFound)
             });
         let includes_operations = request.include_authorized_operations && found.is_ok();
+        let topology_description_status =
+            InVersion(i8::from(request.include_topology_description.0 && found.is_ok()));
         let described = match found {
             Ok(group) => describe(group, groups.streams.get(id), context.image),
             Err(error) => DescribedGroup { error_code: error.code(), ..DescribedGroup::default() },
         };
         let authorized_operations = Operations::Group.authorized(includes_operations);
-        DescribedGroup { group_id: id.clone(), authorized_operations, ..described }
+        DescribedGroup {
+            group_id: id.clone(),
+            authorized_operations,
+            topology_description_status,
+            ..described
+        }
     });
     StreamsGroupDescribeResponse { throttle_time_ms: 0, groups: groups.collect() }
 }

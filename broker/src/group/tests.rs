@@ -67,8 +67,13 @@ impl Harness {
 
     pub(super) fn call(&mut self, call: impl FnOnce(&mut GroupCoordinator, &mut CoordinatorContext<'_>)) {
         let mut out = Outbox::default();
-        let mut context =
-            CoordinatorContext { log: &mut self.log, image: &self.image, now: self.now, out: &mut out };
+        let mut context = CoordinatorContext {
+            log: &mut self.log,
+            image: &self.image,
+            now: self.now,
+            out: &mut out,
+            access: None,
+        };
         call(&mut self.coordinator, &mut context);
         self.responses.extend(out.list.into_iter().filter_map(|outgoing| match outgoing {
             Outgoing::Reply { response, .. } => Some(response),

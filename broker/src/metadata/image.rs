@@ -9,12 +9,12 @@ use super::delta::MetadataDelta;
 use super::frame::RecordError;
 use super::migration::ZkMigrationState;
 use super::record::{
-    BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, MetadataRecord, RegisterBrokerRecord,
-    ResourceType,
+    AccessControlEntryRecord, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord,
+    MetadataRecord, RegisterBrokerRecord, ResourceType, UserScramCredentialRecord,
 };
 use super::registration::{BrokerRegistration, PartitionRegistration};
 use crate::collections::VecMap;
-use crate::ids::{LeaderEpoch, NodeId, Offset, ProducerId, TopicId};
+use crate::ids::{LeaderEpoch, NodeId, Offset, ProducerId, TopicId, Uuid};
 use crate::invariant;
 
 static NO_CONFIGS: BTreeMap<String, String> = BTreeMap::new();
@@ -49,6 +49,10 @@ pub struct MetadataImage {
     pub features: VecMap<String, i16>,
     /// The client quotas. Entities without any quota are absent.
     pub client_quotas: ClientQuotas,
+    /// The ACLs by id. They are shared with the requests that were authorized by them.
+    pub acls: Arc<VecMap<Uuid, AccessControlEntryRecord>>,
+    /// The SCRAM credentials by user name and mechanism.
+    pub scram_credentials: VecMap<(String, i8), UserScramCredentialRecord>,
     /// The first id of the next producer id block.
     pub next_producer_id: ProducerId,
     /// The progress of a migration from ZooKeeper (KIP-866).
@@ -73,6 +77,8 @@ impl Default for MetadataImage {
             configs: VecMap::new(),
             features: VecMap::new(),
             client_quotas: ClientQuotas::new(),
+            acls: Arc::default(),
+            scram_credentials: VecMap::new(),
             next_producer_id: 0,
             migration: ZkMigrationState::None,
             zookeeper_controller: None,
@@ -164,6 +170,16 @@ impl MetadataImage {
                 );
                 self.next_producer_id = r.next_producer_id;
                 delta.changed_cluster = true;
+            }
+            MetadataRecord::AccessControlEntry(r) => {
+                _ = Arc::make_mut(&mut self.acls).insert(r.id, r.clone())
+            }
+            MetadataRecord::RemoveAccessControlEntry(r) => _ = Arc::make_mut(&mut self.acls).remove(&r.id),
+            MetadataRecord::UserScramCredential(r) => {
+                self.scram_credentials.insert((r.name.clone(), r.mechanism), r.clone());
+            }
+            MetadataRecord::RemoveUserScramCredential(r) => {
+                self.scram_credentials.remove(&(r.name.clone(), r.mechanism));
             }
             MetadataRecord::ZkMigration(r) => self.migration = r.state,
             MetadataRecord::NoOp(_) => {}
@@ -321,7 +337,6 @@ impl MetadataImage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::Uuid;
     use crate::metadata::{
         LeaderRecoveryState, NoOpRecord, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord,
         RemoveTopicRecord, TopicRecord,

@@ -1,5 +1,7 @@
 //! All metadata record types and their fields, in wire order.
 
+use bytes::Bytes;
+
 use super::client_quotas::{QuotaEntity, QuotaKey, QuotaLimit};
 use super::frame::{FRAME_VERSION, RecordError, metadata_records};
 use super::migration::ZkMigrationState;
@@ -128,6 +130,22 @@ metadata_records! {
         topic_id: TopicId,
     };
 
+    /// A user's SCRAM credential was created or replaced (KIP-554).
+    UserScramCredential = 11, version 0 => UserScramCredentialRecord {
+        /// The user's name.
+        name: String,
+        /// Kafka's code of the mechanism: 1 for SCRAM-SHA-256, 2 for SCRAM-SHA-512.
+        mechanism: i8,
+        /// The salt of the password.
+        salt: Bytes,
+        /// The key with which the broker verifies the client's proof (RFC 5802).
+        stored_key: Bytes,
+        /// The key with which the broker signs its last message (RFC 5802).
+        server_key: Bytes,
+        /// The number of iterations with which the password was hashed.
+        iterations: i32,
+    };
+
     /// A feature's finalized level (KIP-584).
     FeatureLevel = 12, version 0 => FeatureLevelRecord {
         /// The feature's name.
@@ -174,6 +192,32 @@ metadata_records! {
         3 => cordoned_log_dirs: Option<Vec<Uuid>>,
     };
 
+    /// An ACL was created (KIP-801).
+    AccessControlEntry = 18, version 0 => AccessControlEntryRecord {
+        /// The id by which the ACL is removed.
+        id: Uuid,
+        /// Kafka's code of the resource type.
+        resource_type: i8,
+        /// The resource's name, a prefix of it, or `*`.
+        resource_name: String,
+        /// Kafka's code of the pattern type: literal or prefixed.
+        pattern_type: i8,
+        /// The principal, such as `User:alice` or `User:*`.
+        principal: String,
+        /// The client's IP address, a CIDR range, or `*`.
+        host: String,
+        /// Kafka's code of the operation.
+        operation: i8,
+        /// Kafka's code of the permission type: allow or deny.
+        permission_type: i8,
+    };
+
+    /// An ACL was deleted.
+    RemoveAccessControlEntry = 19, version 0 => RemoveAccessControlEntryRecord {
+        /// The id of the ACL.
+        id: Uuid,
+    };
+
     /// A record with no effect, written periodically to keep the log advancing (KIP-835).
     NoOp = 20, version 0 => NoOpRecord {};
 
@@ -181,6 +225,14 @@ metadata_records! {
     ZkMigration = 21, version 0 => ZkMigrationStateRecord {
         /// The new state.
         state: ZkMigrationState,
+    };
+
+    /// A user's SCRAM credential was deleted.
+    RemoveUserScramCredential = 22, version 0 => RemoveUserScramCredentialRecord {
+        /// The user's name.
+        name: String,
+        /// Kafka's code of the mechanism.
+        mechanism: i8,
     };
 }
 
@@ -293,7 +345,6 @@ impl BrokerRegistrationChangeRecord {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bytes::Bytes;
 
     #[test]
     fn undecodable_records_have_specific_errors() {

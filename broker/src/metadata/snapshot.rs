@@ -44,7 +44,7 @@ pub(crate) fn digest<'a>(records: impl Iterator<Item = &'a Bytes>) -> u64 {
 
 impl MetadataImage {
     /// Returns the state as records, in this order: features, migration, brokers, topics with their partitions, configs,
-    /// quotas, producer ids. Source: `MetadataImage.write`.
+    /// quotas, ACLs, SCRAM credentials, producer ids. Source: `MetadataImage.write`.
     pub fn to_records(&self) -> Vec<MetadataRecord> {
         // Destructured exhaustively, so that a new field of the image cannot be left out of snapshots.
         let MetadataImage {
@@ -54,6 +54,8 @@ impl MetadataImage {
             configs,
             features,
             client_quotas,
+            acls,
+            scram_credentials,
             next_producer_id,
             migration,
             applied_offset: _,
@@ -90,6 +92,8 @@ impl MetadataImage {
                 ClientQuotaRecord { entity: entity.clone(), key: *key, value }.into()
             }));
         }
+        records.extend(acls.values().cloned().map(MetadataRecord::from));
+        records.extend(scram_credentials.values().cloned().map(MetadataRecord::from));
         if *next_producer_id > 0 {
             // The image does not store which broker got the last block, only where the next one starts.
             let (broker_id, broker_epoch) = (NodeId(-1), -1);

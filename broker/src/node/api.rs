@@ -8,6 +8,7 @@ use crate::io::Listener;
 use crate::metadata::{
     BrokerRegistration, FEATURES, KRAFT_VERSION, MetadataImage, PartitionRegistration, TopicImage,
 };
+use crate::records::Reader;
 use crate::release::Release;
 use crate::rpc::ReplyTo;
 use crate::transaction::TRANSACTION_STATE_TOPIC;
@@ -17,8 +18,8 @@ use crate::wire::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use crate::wire::messages::{
-    ApiVersionsResponse, BrokerId, DescribeClusterRequest, DescribeClusterResponse, MetadataRequest,
-    MetadataResponse, TopicName,
+    ApiVersionsRequest, ApiVersionsResponse, BrokerId, DescribeClusterRequest, DescribeClusterResponse,
+    MetadataRequest, MetadataResponse, TopicName,
 };
 use crate::wire::{self, ApiKey, ErrorCode, NO_ERROR, Operations, StrBytes};
 
@@ -38,6 +39,24 @@ pub(super) fn text(s: &str) -> StrBytes {
 
 pub(super) fn ids(nodes: &[NodeId]) -> Vec<BrokerId> {
     nodes.iter().map(|n| BrokerId(n.0)).collect()
+}
+
+/// Checks the cluster id and node id that a client expects, if it names them (KIP-1242). Fails with
+/// INVALID_REQUEST if it names only one, and with REBOOTSTRAP_REQUIRED if it has reached another node.
+pub(super) fn check_expected_node(
+    request: &ApiVersionsRequest,
+    config: &NodeConfig,
+) -> Result<(), ErrorCode> {
+    let Some(added) = request.unknown_tagged_fields.get(&wire::ADDED_FIELDS) else { return Ok(()) };
+    let mut fields = Reader::flexible(added);
+    match (fields.text(), fields.get()) {
+        (Ok(None), Ok(NO_NODE)) => Ok(()),
+        (Ok(Some(cluster)), Ok(node)) if node != NO_NODE => {
+            let is_expected = cluster == config.cluster_id && node == config.node_id.0;
+            is_expected.then_some(()).ok_or(ErrorCode::RebootstrapRequired)
+        }
+        _ => Err(ErrorCode::InvalidRequest),
+    }
 }
 
 /// Builds the ApiVersions response: the listener's APIs with their supported versions (KIP-35) and, from

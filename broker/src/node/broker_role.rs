@@ -87,7 +87,7 @@ impl BrokerRole {
             replica,
             groups: GroupCoordinator::new(config, rng.next_u64(), now),
             transactions: TransactionCoordinator::new(config, now),
-            verifications: Verifications::new(config.broker.request_timeout),
+            verifications: Verifications::new(&config.broker),
             topics: AutoTopicCreator::default(),
             metadata_cache: MetadataResponseCache::default(),
             producer_ids: ProducerIdManager::new(config.node_id, config.broker.request_timeout),
@@ -184,6 +184,7 @@ impl BrokerRole {
         }
         self.handle_group_timers(now, disk, out);
         self.handle_transaction_timers(now, disk, out);
+        self.retry_verifications(now, disk, out);
     }
 
     /// Requests a block of producer ids if a client is waiting for one.
@@ -193,6 +194,7 @@ impl BrokerRole {
 
     pub fn next_deadline(&self) -> Option<Instant> {
         let own = earliest(self.producer_ids.next_deadline(), self.loads.next_deadline());
+        let own = earliest(own, self.verifications.next_deadline());
         let coordinators = earliest(self.groups.next_deadline(), self.transactions.next_deadline());
         earliest(own, earliest(self.replica_deadline(), coordinators))
     }

@@ -85,7 +85,7 @@ impl Channels {
             Some(CompletedCall { caller: call.caller, id: call.id, from: call.to, result: Err(error) })
         };
         let api_key = call.request.api_key();
-        let (_, version) = wire::versions(api_key);
+        let version = wire::sent_version(api_key);
         self.next_correlation = self.next_correlation.wrapping_add(1) & i32::MAX;
         let correlation_id = self.next_correlation;
         let frame = match wire::encode_request(&call.request, version, correlation_id, &self.client_id) {

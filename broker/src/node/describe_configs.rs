@@ -6,7 +6,6 @@ use crate::config::{ConfigDef, NodeConfig};
 use crate::ids::topic_name_error;
 use crate::metadata::{ConfigLayers, ConfigSource, EffectiveConfig, MetadataImage, ResourceType};
 use crate::release::Release;
-use crate::wire::ErrorCode;
 use crate::wire::messages::describe_configs_request::DescribeConfigsResource;
 use crate::wire::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
@@ -15,12 +14,11 @@ use crate::wire::messages::list_config_resources_response::ConfigResource;
 use crate::wire::messages::{
     DescribeConfigsRequest, DescribeConfigsResponse, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
+use crate::wire::{ErrorCode, StrBytes};
 
 /// Builds the DescribeConfigs response with all configs of each resource, or only the requested ones. A
 /// broker resource must be this broker, or have an empty name for the cluster-wide defaults. Errors per
 /// resource: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, INVALID_REQUEST.
-///
-/// Differs from Kafka: the response contains no config documentation.
 pub(super) fn describe_configs(
     request: &DescribeConfigsRequest,
     config: &NodeConfig,
@@ -39,6 +37,10 @@ pub(super) fn describe_configs(
         let keys = requested.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
         configs.retain(|one| keys.is_none_or(|keys| keys.contains(&one.name)));
         configs.iter_mut().filter(|_| !request.include_synonyms).for_each(|one| one.synonyms.clear());
+        configs
+            .iter_mut()
+            .filter(|_| !request.include_documentation)
+            .for_each(|one| one.documentation = None);
         result.with_error_message(None).with_configs(configs)
     });
     DescribeConfigsResponse::default().with_results(results.collect())
@@ -143,7 +145,7 @@ fn entry(name: &str, known: Option<&ConfigDef>, effective: EffectiveConfig) -> D
         .with_read_only(known.is_none_or(ConfigDef::is_read_only))
         .with_config_source(effective.source() as i8)
         .with_config_type(known.map_or(0, ConfigDef::type_code))
-        .with_documentation(None)
+        .with_documentation(known.map(|known| StrBytes::from_static_str(known.documentation())))
 }
 
 /// Builds the ListConfigResources response: every topic and broker, and the groups and client metrics

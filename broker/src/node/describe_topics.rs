@@ -12,11 +12,13 @@ use crate::wire::{ErrorCode, Operations};
 /// The maximum number of partitions per page: the default of `max.request.partition.size.limit`.
 const MAX_PAGE_PARTITIONS: i32 = 2_000;
 
-/// Builds one page of the response for the requested topics (or all), in name order from the cursor. Errors
-/// per topic: those of Metadata, and INVALID_REQUEST if the cursor is not at one of the requested topics.
+/// Builds one page of the response for the requested topics (or all visible ones), in name order from the
+/// cursor. Errors per topic: those of Metadata, and INVALID_REQUEST if the cursor is not at one of the
+/// requested topics.
 pub(super) fn describe_topic_partitions(
     request: &DescribeTopicPartitionsRequest,
     image: &MetadataImage,
+    is_visible: impl Fn(&str) -> bool,
 ) -> DescribeTopicPartitionsResponse {
     let mut response = DescribeTopicPartitionsResponse::default();
     let named = |name: &str| {
@@ -29,7 +31,7 @@ pub(super) fn describe_topic_partitions(
         return response.with_topics(names.into_iter().map(refused).collect());
     }
     if names.is_empty() {
-        names.extend(image.topic_ids.keys().map(|name| &**name));
+        names.extend(image.topic_ids.keys().map(|name| &**name).filter(|name| is_visible(name)));
     }
     names.sort_unstable();
     names.dedup();

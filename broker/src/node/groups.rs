@@ -5,10 +5,8 @@ use super::coordinators::InternalLog;
 use crate::group::{CoordinatorContext, GroupCoordinator, OFFSETS_TOPIC};
 use crate::io::Disk;
 use crate::metadata::MetadataDelta;
-use crate::rpc::{Outbox, ReplyTo};
+use crate::rpc::Outbox;
 use crate::time::Instant;
-use crate::wire::Request;
-use crate::wire::streams::TopicInfo;
 
 impl BrokerRole {
     /// Runs `call` with the group coordinator and its scope (log, metadata, time, outbox).
@@ -21,7 +19,7 @@ impl BrokerRole {
     ) {
         let (topic, replica, image) = (OFFSETS_TOPIC, &mut self.replica, &self.image);
         let mut log = InternalLog { topic, replica, image, now, disk };
-        call(&mut self.groups, &mut CoordinatorContext { log: &mut log, image, now, out });
+        call(&mut self.groups, &mut CoordinatorContext { log: &mut log, image, now, out, access: None });
     }
 
     /// Notifies the group coordinator of created and deleted topics. Committed offsets of deleted topics are
@@ -44,20 +42,5 @@ impl BrokerRole {
         if self.groups.next_deadline().is_some_and(|at| at <= now) {
             self.with_groups(now, disk, out, GroupCoordinator::handle_timer);
         }
-    }
-
-    /// Passes a request to the group coordinator. See [`GroupCoordinator::handle`].
-    pub(super) fn handle_group_request(
-        &mut self,
-        to: ReplyTo,
-        request: Request,
-        client: &str,
-        now: Instant,
-        disk: &mut dyn Disk,
-        out: &mut Outbox,
-    ) -> Vec<TopicInfo> {
-        let mut missing = Vec::new();
-        self.with_groups(now, disk, out, |groups, scope| missing = groups.handle(to, request, client, scope));
-        missing
     }
 }

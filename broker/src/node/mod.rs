@@ -9,6 +9,7 @@
 //! | file | responsibility |
 //! |---|---|
 //! | `node.rs` | [`Node`]: boot, step, drain |
+//! | `screen.rs` | authenticates and authorizes a request, and translates its topic ids |
 //! | `route.rs` | dispatches a request to its handler, as listed by `apis!` in [`crate::wire`] |
 //! | `server.rs` | incoming connections: one request at a time, in order |
 //! | `channels.rs` | outgoing connections: correlation ids, timeouts |
@@ -29,7 +30,7 @@
 //! | `api.rs` | ApiVersions, Metadata, DescribeCluster |
 //! | `metadata_cache.rs` | the cache of the last Metadata response |
 //! | `describe_topics.rs`, `describe_producers.rs` | DescribeTopicPartitions, DescribeProducers |
-//! | `security.rs` | stub responses for ACLs and SCRAM users, which are not modelled |
+//! | `security.rs` | DescribeAcls, DescribeUserScramCredentials |
 //!
 //! *Invariant:* components never call each other directly. Every interaction passes through this module.
 
@@ -54,6 +55,7 @@ mod metadata_cache;
 mod node;
 mod producer_ids;
 mod route;
+mod screen;
 mod security;
 mod server;
 mod slow_appends;

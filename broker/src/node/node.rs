@@ -1,6 +1,8 @@
 //! One Kafka process.
 
 use bytes::Bytes;
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
 
 use super::broker_role::BrokerRole;
 use super::channels::{Channels, CompletedCall};
@@ -16,6 +18,7 @@ use crate::log::LogError;
 use crate::raft::RaftError;
 use crate::release::Release;
 use crate::rpc::{Caller, Outbox, Outgoing};
+use crate::security::Session;
 use crate::time::{Duration, Instant, earliest};
 
 /// Why a node cannot start.
@@ -38,6 +41,8 @@ pub struct Node {
     pub(super) broker: Option<BrokerRole>,
     pub(super) outbox: Outbox,
     pub(super) slow_appends: SlowAppends,
+    /// The source of SCRAM nonces.
+    pub(super) nonces: ChaCha8Rng,
     is_halted: bool,
     /// Whether the broker has not started yet. Until then it does not serve clients.
     is_booting: bool,
@@ -68,6 +73,8 @@ impl Node {
             }
         };
         let channels = Channels::new(format!("node-{}", config.node_id));
+        let mut nonces = ChaCha8Rng::seed_from_u64(seed);
+        nonces.set_stream(u64::MAX);
         let mut node = Node {
             is_booting: config.is_broker,
             config,
@@ -77,6 +84,7 @@ impl Node {
             broker,
             outbox,
             slow_appends: SlowAppends::default(),
+            nonces,
             is_halted: false,
         };
         node.drain(now, disk, out);
@@ -109,7 +117,14 @@ impl Node {
 
     fn handle_input(&mut self, input: Input, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         match input {
-            Input::ConnectionAccepted { connection, listener } => self.accepted(connection, listener, out),
+            Input::ConnectionAccepted { connection, listener } => {
+                self.accepted(connection, listener, None, out)
+            }
+            Input::ExternalClientAccepted { connection, peer } => {
+                let session =
+                    self.config.security.as_ref().map(|config| Session::new(&peer, config.sasl.is_some()));
+                self.accepted(connection, Listener::Client, session, out);
+            }
             Input::ConnectionOpened { connection } => self.channels.opened(connection, out),
             Input::ConnectionClosed { connection } => self.connection_closed(connection, now, disk),
             Input::FrameReceived { connection, frame } if connection.is_outgoing() => {
@@ -164,8 +179,14 @@ impl Node {
 
     /// Handles an incoming connection. A booting broker refuses clients, as its port is not open yet
     /// (KAFKA-14658). If it has an advertised address, the connection is held until it is ready instead.
-    fn accepted(&mut self, connection: ConnectionId, listener: Listener, out: &mut Effects) {
-        self.server.accepted(connection, listener);
+    fn accepted(
+        &mut self,
+        connection: ConnectionId,
+        listener: Listener,
+        session: Option<Session>,
+        out: &mut Effects,
+    ) {
+        self.server.accepted(connection, listener, session);
         match self.is_booting && listener == Listener::Client {
             true if self.config.advertised.is_some() => self.server.hold(connection),
             true => self.server.disconnect(connection, out),
@@ -187,6 +208,7 @@ impl Node {
 
     pub(super) fn dispatch_next(&mut self, next: NextRequest, now: Instant, disk: &mut dyn Disk) {
         if let NextRequest::Request { to, request } = next
+            && let Some(request) = self.screen(to, request, now)
             && let Some(request) = self.admit_request(to, request, now, disk)
         {
             self.dispatch(to, request, now, disk);
@@ -267,6 +289,7 @@ impl Node {
             Outgoing::Event(observation) => out.observe(observation),
             Outgoing::Effect(effect) => out.push(effect),
             Outgoing::Reply { to, mut response } => {
+                self.amend(to, &mut response);
                 self.throttle(to, Some(&mut response), now, out);
                 self.server.reply(to, &response, out);
                 let next = self.server.next(to.connection, out);

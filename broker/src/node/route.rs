@@ -8,29 +8,64 @@ use super::describe_producers::describe_producers;
 use super::describe_topics::describe_topic_partitions;
 use super::find_coordinator::{find_coordinator, missing_topic};
 use super::node::Node;
+use super::security::{describe_acls, describe_credentials};
 use crate::config::NodeConfig;
 use crate::io::Disk;
 use crate::rpc::{Outgoing, ReplyTo};
+use crate::security::acl::ResourceKind;
+use crate::security::{Access, refusal};
 use crate::time::Instant;
 use crate::wire::messages::TopicName;
-use crate::wire::{self, Component, Request, Response, StrBytes};
+use crate::wire::{self, ApiKey, Component, ErrorCode, Request, Response, StrBytes};
 
 impl Node {
+    /// Returns the component that handles a request, or `None` if the listener or the release does not offer
+    /// it.
+    pub(super) fn component(&self, to: ReplyTo) -> Option<Component> {
+        self.config.release().max_version(to.api_key).and(wire::handled_by(to.listener, to.api_key))
+    }
+
+    /// Returns the error of a request that needs no handler: one for ACLs in a cluster without an authorizer,
+    /// one for SASL on a connection that is not authenticating, or ApiVersions for another node.
+    fn immediate_error(&self, request: &Request) -> Option<ErrorCode> {
+        let has_authorizer = || self.config.security.as_ref().is_some_and(|one| one.authorizer.is_some());
+        match request {
+            Request::DescribeAcls(_) | Request::CreateAcls(_) | Request::DeleteAcls(_)
+                if !has_authorizer() =>
+            {
+                Some(ErrorCode::SecurityDisabled)
+            }
+            Request::SaslHandshake(_) | Request::SaslAuthenticate(_) => Some(ErrorCode::IllegalSaslState),
+            Request::ApiVersions(request) => api::check_expected_node(request, &self.config).err(),
+            _ => None,
+        }
+    }
+
     /// Dispatches a request to the component that handles it: see `apis!` in [`crate::wire`]. If the listener
     /// does not offer the API, or this node lacks the component, the connection is closed (as in Kafka's
     /// `SocketServer`).
     pub(super) fn dispatch(&mut self, to: ReplyTo, request: Request, now: Instant, disk: &mut dyn Disk) {
-        let is_offered = self.config.release().max_version(to.api_key).is_some();
+        let (component, access) = (self.component(to), self.access(to));
+        let error = component.and_then(|_| self.immediate_error(&request));
         let out = &mut self.outbox;
-        match (wire::handled_by(to.listener, to.api_key).filter(|_| is_offered), &mut self.broker) {
+        if let Some(response) = error.and_then(|error| refusal(&request, to.api_version, error)) {
+            return out.reply(to, response);
+        }
+        match (component, &mut self.broker) {
             (Some(component @ (Component::Quorum | Component::Controller | Component::ZooKeeperMode)), _) => {
                 self.with_control(now, disk, |control, cx| control.handle_request(component, to, request, cx))
             }
-            (Some(Component::Broker), Some(_)) => self.handle_broker_request(to, request, now, disk),
+            (Some(Component::Broker), Some(_)) => self.handle_broker_request(to, request, access, now, disk),
             (Some(Component::Groups), Some(broker)) => {
                 let client = self.server.client_id(to.connection);
-                let missing = broker.handle_group_request(to, request, client, now, disk, out);
-                broker.topics.create_for_streams(&missing, broker.controller, &self.config.broker, out);
+                let mut missing = Vec::new();
+                broker.with_groups(now, disk, out, |groups, scope| {
+                    scope.access = access.clone();
+                    missing = groups.handle(to, request, client, scope);
+                });
+                if missing.iter().all(|topic| permits(access.as_ref(), ApiKey::CreateTopics, &topic.name)) {
+                    broker.topics.create_for_streams(&missing, broker.controller, &self.config.broker, out);
+                }
             }
             (Some(Component::Transactions), Some(broker)) => {
                 broker.handle_transaction_request(to, request, now, disk, out);
@@ -43,7 +78,14 @@ impl Node {
         }
     }
 
-    fn handle_broker_request(&mut self, to: ReplyTo, request: Request, now: Instant, disk: &mut dyn Disk) {
+    fn handle_broker_request(
+        &mut self,
+        to: ReplyTo,
+        request: Request,
+        access: Option<Access>,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) {
         let out = &mut self.outbox;
         let Some(broker) = &mut self.broker else { return out.list.push(Outgoing::Disconnect { to }) };
         match request {
@@ -64,6 +106,9 @@ impl Node {
                 out.reply(to, api::api_versions(to, self.config.release(), Some(&broker.image)));
             }
             Request::Metadata(request) => {
+                if let Some(access) = &access {
+                    return broker.restricted_metadata(to, &request, access, &self.config, out);
+                }
                 let (image, config) = (&broker.image, &self.config.broker);
                 broker.topics.create_missing(&request, image, broker.controller, config, out);
                 broker.metadata_cache.respond(to, *request, &self.config.cluster_id, image, out);
@@ -90,12 +135,21 @@ impl Node {
                 }
                 find_coordinator(to, &request, &broker.image, out);
             }
+            Request::DescribeTopicPartitions(request) => {
+                let is_visible = |name: &str| permits(access.as_ref(), to.api_key, name);
+                out.reply(to, describe_topic_partitions(&request, &broker.image, is_visible));
+            }
             request => match describe(&request, to.api_version, broker, &self.config) {
                 Some(response) => out.reply(to, response),
                 None => out.list.push(Outgoing::Disconnect { to }),
             },
         }
     }
+}
+
+/// Returns whether a client may use an API on a topic. `access` is `None` if the client is not restricted.
+fn permits(access: Option<&Access>, api: ApiKey, topic: &str) -> bool {
+    access.is_none_or(|access| access.permits(api, ResourceKind::Topic, topic))
 }
 
 /// Builds the response to an admin request that changes no state, or returns `None` for any other request.
@@ -108,9 +162,10 @@ fn describe(request: &Request, version: i16, broker: &BrokerRole, config: &NodeC
         Request::DescribeConfigs(body) => describe_configs(body, config, image).into(),
         Request::ListConfigResources(body) => list_config_resources(body, version, image).into(),
         Request::DescribeClientQuotas(body) => describe_client_quotas(body, &image.client_quotas).into(),
-        Request::DescribeTopicPartitions(body) => describe_topic_partitions(body, image).into(),
-        Request::DescribeLogDirs(body) => broker.replica.describe_log_dirs(body).into(),
+        Request::DescribeLogDirs(body) => broker.replica.describe_log_dirs(body, version).into(),
         Request::DescribeProducers(body) => describe_producers(body, &broker.replica, image).into(),
-        other => super::security::handle_request(other)?,
+        Request::DescribeAcls(body) => describe_acls(body, image).into(),
+        Request::DescribeUserScramCredentials(body) => describe_credentials(body, image).into(),
+        _ => return None,
     })
 }

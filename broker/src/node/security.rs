@@ -1,39 +1,67 @@
-//! Responses to the ACL and SCRAM APIs for a cluster with no authorizer and no users (KIP-140, KIP-554).
+//! DescribeAcls and DescribeUserScramCredentials (KIP-140, KIP-554).
 
 use super::api::text;
-use crate::wire::messages::create_acls_response::AclCreationResult;
-use crate::wire::messages::delete_acls_response::DeleteAclsFilterResult;
-use crate::wire::messages::describe_user_scram_credentials_response::DescribeUserScramCredentialsResult;
-use crate::wire::messages::{
-    CreateAclsResponse, DeleteAclsResponse, DescribeAclsResponse, DescribeUserScramCredentialsResponse,
+use crate::collections::VecMap;
+use crate::metadata::MetadataImage;
+use crate::security::acl::acl_filter;
+use crate::wire::ErrorCode;
+use crate::wire::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
+use crate::wire::messages::describe_user_scram_credentials_response::{
+    CredentialInfo, DescribeUserScramCredentialsResult,
 };
-use crate::wire::{ErrorCode, Request, Response};
+use crate::wire::messages::{
+    DescribeAclsRequest, DescribeAclsResponse, DescribeUserScramCredentialsRequest,
+    DescribeUserScramCredentialsResponse,
+};
 
-/// Returns SECURITY_DISABLED for an ACL request, RESOURCE_NOT_FOUND for each requested SCRAM user, and `None`
-/// for any other request.
-pub(super) fn handle_request(request: &Request) -> Option<Response> {
-    let (code, message) = (ErrorCode::SecurityDisabled.code(), Some(text("This cluster has no authorizer.")));
-    Some(match request {
-        Request::DescribeAcls(_) => {
-            DescribeAclsResponse::default().with_error_code(code).with_error_message(message).into()
-        }
-        Request::CreateAcls(body) => {
-            let refused = AclCreationResult::default().with_error_code(code).with_error_message(message);
-            CreateAclsResponse::default().with_results(vec![refused; body.creations.len()]).into()
-        }
-        Request::DeleteAcls(body) => {
-            let refused = DeleteAclsFilterResult::default().with_error_code(code).with_error_message(message);
-            DeleteAclsResponse::default().with_filter_results(vec![refused; body.filters.len()]).into()
-        }
-        Request::DescribeUserScramCredentials(body) => {
-            let results = body.users.iter().flatten().map(|user| {
-                DescribeUserScramCredentialsResult::default()
-                    .with_user(user.name.clone())
-                    .with_error_code(ErrorCode::ResourceNotFound.code())
-                    .with_error_message(Some(text("This cluster has no credentials.")))
-            });
-            DescribeUserScramCredentialsResponse::default().with_results(results.collect()).into()
-        }
-        _ => return None,
-    })
+/// Builds the DescribeAcls response: the ACLs that match the filter, grouped by resource pattern.
+pub(super) fn describe_acls(request: &DescribeAclsRequest, image: &MetadataImage) -> DescribeAclsResponse {
+    let filter = acl_filter!(request);
+    let mut by_pattern: VecMap<(i8, &str, i8), Vec<AclDescription>> = VecMap::new();
+    for acl in image.acls.values().filter(|acl| filter.matches(acl)) {
+        by_pattern.entry((acl.resource_type, &acl.resource_name, acl.pattern_type)).or_default().push(
+            AclDescription::default()
+                .with_principal(text(&acl.principal))
+                .with_host(text(&acl.host))
+                .with_operation(acl.operation)
+                .with_permission_type(acl.permission_type),
+        );
+    }
+    let resources = by_pattern.into_iter().map(|((resource_type, name, pattern_type), acls)| {
+        DescribeAclsResource::default()
+            .with_resource_type(resource_type)
+            .with_resource_name(text(name))
+            .with_pattern_type(pattern_type)
+            .with_acls(acls)
+    });
+    DescribeAclsResponse::default().with_resources(resources.collect())
+}
+
+/// Builds the DescribeUserScramCredentials response for the requested users, or for all. Errors per user:
+/// RESOURCE_NOT_FOUND, DUPLICATE_RESOURCE.
+pub(super) fn describe_credentials(
+    request: &DescribeUserScramCredentialsRequest,
+    image: &MetadataImage,
+) -> DescribeUserScramCredentialsResponse {
+    let mut mentions: VecMap<&str, usize> = VecMap::new();
+    request.users.iter().flatten().for_each(|user| *mentions.entry(&user.name).or_default() += 1);
+    if mentions.is_empty() {
+        mentions = image.scram_credentials.values().map(|credential| (credential.name.as_str(), 1)).collect();
+    }
+    let results = mentions.into_iter().map(|(user, count)| {
+        let own = image.scram_credentials.values().filter(|credential| credential.name == user);
+        let infos: Vec<_> = own
+            .map(|one| {
+                CredentialInfo::default().with_mechanism(one.mechanism).with_iterations(one.iterations)
+            })
+            .collect();
+        let result = DescribeUserScramCredentialsResult::default().with_user(text(user));
+        let (error, message) = match (count, infos.is_empty()) {
+            (1, false) => return result.with_credential_infos(infos),
+            (1, true) => (ErrorCode::ResourceNotFound, "The user has no SCRAM credential."),
+            _ => (ErrorCode::DuplicateResource, "A request may name a user only once."),
+        };
+        result.with_error_code(error.code()).with_error_message(Some(text(message)))
+    });
+    DescribeUserScramCredentialsResponse::default().with_results(results.collect())
 }

@@ -8,14 +8,19 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
+use super::screen::Amendment;
 use crate::collections::VecMap;
 use crate::io::{ConnectionId, Effect, Effects, Listener};
 use crate::rpc::ReplyTo;
+use crate::security::Session;
 use crate::time::{Instant, TimerQueue};
-use crate::wire::{self, ApiKey, Request, Response, StrBytes, WireError};
+use crate::wire::messages::SaslAuthenticateRequest;
+use crate::wire::{self, ApiKey, Request, RequestHead, Response, StrBytes, WireError};
 
 /// The size in bytes of each frame's length prefix.
 const LENGTH_PREFIX: usize = 4;
+/// The version under which a SASL message without a header is handled as a SaslAuthenticate request.
+const BARE_TOKEN_VERSION: i16 = -1;
 
 #[derive(Debug)]
 struct IncomingConnection {
@@ -27,6 +32,10 @@ struct IncomingConnection {
     /// The request in progress. While it is set the channel is muted.
     in_progress: Option<ReplyTo>,
     waiting: VecDeque<Bytes>,
+    /// The session of an external client, if the cluster has security settings.
+    session: Option<Box<Session>>,
+    /// What must be done to the response of the request in progress.
+    amendment: Option<Box<Amendment>>,
 }
 
 /// What to do with the next frame of a connection.
@@ -50,12 +59,48 @@ pub struct Server {
 
 impl Server {
     /// Registers a new incoming connection.
-    pub fn accepted(&mut self, connection: ConnectionId, listener: Listener) {
+    pub(super) fn accepted(
+        &mut self,
+        connection: ConnectionId,
+        listener: Listener,
+        session: Option<Session>,
+    ) {
+        let (session, amendment) = (session.map(Box::new), None);
         let (client_id, request_bytes, in_progress, waiting) = (None, 0, None, VecDeque::new());
         self.connections.insert(
             connection,
-            IncomingConnection { listener, client_id, request_bytes, in_progress, waiting },
+            IncomingConnection {
+                listener,
+                client_id,
+                request_bytes,
+                in_progress,
+                waiting,
+                session,
+                amendment,
+            },
         );
+    }
+
+    /// Returns the session of a connection, if it has one.
+    pub(super) fn session(&mut self, connection: ConnectionId) -> Option<&mut Session> {
+        self.connections.get_mut(&connection)?.session.as_deref_mut()
+    }
+
+    /// Keeps an amendment until the request in progress ends.
+    pub(super) fn set_amendment(&mut self, connection: ConnectionId, amendment: Amendment) {
+        if let Some(accepted) = self.connections.get_mut(&connection) {
+            accepted.amendment = Some(Box::new(amendment));
+        }
+    }
+
+    /// Returns the amendment of the request in progress.
+    pub(super) fn amendment(&self, connection: ConnectionId) -> Option<&Amendment> {
+        self.connections.get(&connection)?.amendment.as_deref()
+    }
+
+    /// Removes and returns the amendment of a request, if it is in progress.
+    pub(super) fn take_amendment(&mut self, to: ReplyTo) -> Option<Box<Amendment>> {
+        self.connections.get_mut(&to.connection).filter(|one| one.in_progress == Some(to))?.amendment.take()
     }
 
     /// Returns the `client.id` of the connection's last request, or an empty string if it had none.
@@ -123,7 +168,15 @@ impl Server {
     /// are dropped.
     pub fn reply(&mut self, to: ReplyTo, response: &Response, out: &mut Effects) {
         if self.unmute(to) {
-            self.send(to, wire::encode_response(response, to.api_version, to.correlation_id), out);
+            let frame = match response {
+                Response::SaslAuthenticate(body) if to.api_version == BARE_TOKEN_VERSION => {
+                    Ok([&(body.auth_bytes.len() as u32).to_be_bytes()[..], &body.auth_bytes[..]]
+                        .concat()
+                        .into())
+                }
+                _ => wire::encode_response(response, to.api_version, to.correlation_id),
+            };
+            self.send(to, frame, out);
         }
     }
 
@@ -149,7 +202,7 @@ impl Server {
     pub fn unmute(&mut self, to: ReplyTo) -> bool {
         match self.connections.get_mut(&to.connection) {
             Some(accepted) if accepted.in_progress == Some(to) => {
-                accepted.in_progress = None;
+                (accepted.in_progress, accepted.amendment) = (None, None);
                 true
             }
             _ => false,
@@ -179,7 +232,11 @@ impl Server {
     fn decode_request(&mut self, connection: ConnectionId, frame: Bytes, out: &mut Effects) -> NextRequest {
         let Some(accepted) = self.connections.get_mut(&connection) else { return NextRequest::Nothing };
         accepted.request_bytes = frame.len().saturating_sub(LENGTH_PREFIX);
-        match wire::decode_request(frame) {
+        let decoded = match accepted.session.as_ref().is_some_and(|session| session.expects_bare_token()) {
+            true => Ok(bare_token(frame)),
+            false => wire::decode_request(frame),
+        };
+        match decoded {
             Ok((head, request)) => {
                 let to = ReplyTo {
                     connection,
@@ -208,6 +265,14 @@ impl Server {
     }
 }
 
+/// Wraps a SASL message that follows SaslHandshake v0 in a request.
+fn bare_token(frame: Bytes) -> (RequestHead, Request) {
+    let (api_key, api_version) = (ApiKey::SaslAuthenticate, BARE_TOKEN_VERSION);
+    let token = frame.slice(LENGTH_PREFIX.min(frame.len())..);
+    let request = SaslAuthenticateRequest::default().with_auth_bytes(token);
+    (RequestHead { api_key, api_version, correlation_id: 0, client_id: None }, request.into())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -222,7 +287,7 @@ mod tests {
     fn server() -> (Server, ConnectionId) {
         let mut server = Server::default();
         let connection = ConnectionId::incoming(1);
-        server.accepted(connection, Listener::Client);
+        server.accepted(connection, Listener::Client, None);
         (server, connection)
     }
 

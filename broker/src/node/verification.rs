@@ -3,16 +3,20 @@
 //!
 //! With `transaction.version` 2, the partition leader adds the partition to the transaction on the producer's
 //! behalf. For older producers it only verifies that they have added it.
+//!
+//! While the producer's previous transaction is still ending, the coordinator refuses to add a partition with
+//! CONCURRENT_TRANSACTIONS. The leader then retries for a Produce request, but not for TxnOffsetCommit.
 
 use super::broker_role::BrokerRole;
 use super::find_coordinator::coordinator_of;
 use crate::collections::VecMap;
+use crate::config::BrokerConfig;
 use crate::group::{OFFSETS_TOPIC, partition_in};
 use crate::io::{ConnectionId, Disk, Listener};
 use crate::metadata::MetadataImage;
 use crate::replica::{Verification, VerificationResults};
 use crate::rpc::{Call, CallResult, Caller, Outbox, ReplyTo};
-use crate::time::{Duration, Instant};
+use crate::time::{Duration, Instant, TimerQueue};
 use crate::transaction::TRANSACTION_STATE_TOPIC;
 use crate::wire::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -45,20 +49,57 @@ struct PendingVerification {
     /// verifying them.
     is_adding: bool,
     verifications: Vec<Verification>,
+    received_at: Instant,
+}
+
+impl HeldRequest {
+    fn transactional_id(&self) -> TransactionalId {
+        match self {
+            HeldRequest::Produce(request) => request.transactional_id.clone().unwrap_or_default(),
+            HeldRequest::Commit(request) => request.transactional_id.clone(),
+        }
+    }
 }
 
 /// The requests that are waiting for the transaction coordinator's verification.
 #[derive(Debug)]
 pub(super) struct Verifications {
     timeout: Duration,
+    retry_backoff: Duration,
+    /// The age of a request from which CONCURRENT_TRANSACTIONS is no longer retried.
+    retry_max: Duration,
     last_call: u64,
+    /// The requests by the id of their latest call.
     waiting: VecMap<u64, PendingVerification>,
+    /// When to repeat the calls that failed with CONCURRENT_TRANSACTIONS.
+    retries: TimerQueue<u64>,
 }
 
 impl Verifications {
-    /// Creates an empty set. `timeout` is the request timeout for calls to coordinators.
-    pub fn new(timeout: Duration) -> Self {
-        Verifications { timeout, last_call: 0, waiting: VecMap::new() }
+    /// Creates an empty set.
+    pub fn new(config: &BrokerConfig) -> Self {
+        Verifications {
+            timeout: config.request_timeout,
+            // A backoff of zero, which Kafka rejects, would retry forever at one instant.
+            retry_backoff: config.add_partitions_retry_backoff.max(Duration::from_millis(1)),
+            retry_max: config.add_partitions_retry_max.min(config.request_timeout),
+            last_call: 0,
+            waiting: VecMap::new(),
+            retries: TimerQueue::default(),
+        }
+    }
+
+    /// Returns when the next retry is due.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.retries.next_deadline()
+    }
+
+    /// Returns whether to try again to add the partitions. Source: `ReplicaManager.handleProduceAppend`.
+    fn is_retried(&self, waiting: &PendingVerification, results: &VerificationResults, now: Instant) -> bool {
+        waiting.is_adding
+            && matches!(waiting.request, HeldRequest::Produce(_))
+            && now < waiting.received_at + self.retry_max
+            && results.iter().any(|(_, result)| *result == Err(ErrorCode::ConcurrentTransactions))
     }
 
     /// Drops the waiting requests of a closed client connection.
@@ -70,11 +111,11 @@ impl Verifications {
     /// coordinator.
     fn send_request(
         &mut self,
-        id: &str,
         waiting: PendingVerification,
         image: &MetadataImage,
         out: &mut Outbox,
     ) -> Option<PendingVerification> {
+        let id = &waiting.request.transactional_id();
         let Some((to, ..)) = coordinator_of(id, TRANSACTION_STATE_TOPIC, image) else { return Some(waiting) };
         self.last_call += 1;
         out.call(Call {
@@ -166,15 +207,19 @@ impl BrokerRole {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
-        let id = request.transactional_id.clone().unwrap_or_default();
-        let verifications = match id.is_empty() {
+        let verifications = match request.transactional_id.as_ref().is_none_or(|id| id.is_empty()) {
             true => Vec::new(),
             false => self.replica.verifications(&request, to.api_version, &self.image),
         };
         let is_adding = to.api_version >= ADDING_PRODUCE_VERSION;
         self.verify_and_execute(
-            &id,
-            PendingVerification { to, request: HeldRequest::Produce(request), is_adding, verifications },
+            PendingVerification {
+                to,
+                request: HeldRequest::Produce(request),
+                is_adding,
+                verifications,
+                received_at: now,
+            },
             now,
             disk,
             out,
@@ -191,7 +236,6 @@ impl BrokerRole {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
-        let id = request.transactional_id.clone();
         // A request that commits no offsets opens no transaction.
         let has_any = request.topics.iter().any(|requested| {
             let known = self.image.topic_by_name(&requested.name);
@@ -210,8 +254,13 @@ impl BrokerRole {
         let verifications = verification.into_iter().collect();
         let is_adding = to.api_version >= ADDING_COMMIT_VERSION;
         self.verify_and_execute(
-            &id,
-            PendingVerification { to, request: HeldRequest::Commit(request), is_adding, verifications },
+            PendingVerification {
+                to,
+                request: HeldRequest::Commit(request),
+                is_adding,
+                verifications,
+                received_at: now,
+            },
             now,
             disk,
             out,
@@ -222,7 +271,6 @@ impl BrokerRole {
     /// responded.
     fn verify_and_execute(
         &mut self,
-        id: &str,
         waiting: PendingVerification,
         now: Instant,
         disk: &mut dyn Disk,
@@ -238,7 +286,7 @@ impl BrokerRole {
                 out,
             );
         }
-        if let Some(waiting) = self.verifications.send_request(id, waiting, &self.image, out) {
+        if let Some(waiting) = self.verifications.send_request(waiting, &self.image, out) {
             let error = Err(ErrorCode::CoordinatorNotAvailable);
             let verified =
                 waiting.verifications.iter().map(|verification| (verification.key, error)).collect();
@@ -246,7 +294,8 @@ impl BrokerRole {
         }
     }
 
-    /// Handles the result of a verification call and executes the request that waited for it.
+    /// Handles the result of a verification call and executes the request that waited for it, or schedules a
+    /// retry.
     pub fn on_verification_result(
         &mut self,
         call: u64,
@@ -255,16 +304,30 @@ impl BrokerRole {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
-        let Some(waiting) = self.verifications.waiting.remove(&call) else { return };
-        let PendingVerification { to, request, is_adding, mut verifications } = waiting;
-        if is_adding {
+        let Some(mut waiting) = self.verifications.waiting.remove(&call) else { return };
+        if waiting.is_adding {
             // The previous transaction may have ended in this partition meanwhile. Its records had an older
             // producer epoch, so they cannot be confused with these.
-            verifications.iter_mut().for_each(|verification| {
+            waiting.verifications.iter_mut().for_each(|verification| {
                 verification.guard = self.replica.guard(&verification.key, verification.producer.0)
             });
         }
-        self.execute_verified(to, request, &results_of(&verifications, result), now, disk, out);
+        let results = results_of(&waiting.verifications, result);
+        if self.verifications.is_retried(&waiting, &results, now) {
+            self.verifications.retries.schedule(call, now + self.verifications.retry_backoff);
+            self.verifications.waiting.insert(call, waiting);
+            return;
+        }
+        self.execute_verified(waiting.to, waiting.request, &results, now, disk, out);
+    }
+
+    /// Repeats the verifications whose backoff has passed.
+    pub fn retry_verifications(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
+        while let Some(call) = self.verifications.retries.pop_due(now) {
+            if let Some(waiting) = self.verifications.waiting.remove(&call) {
+                self.verify_and_execute(waiting, now, disk, out);
+            }
+        }
     }
 
     fn execute_verified(

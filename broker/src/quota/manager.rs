@@ -7,7 +7,9 @@ use crate::metadata::{ClientQuotas, Quota, QuotaEntity, QuotaKey, QuotaName};
 use crate::time::{Duration, Instant};
 use crate::trace::Observation;
 
-/// `KafkaPrincipal.ANONYMOUS`: the principal of unauthenticated clients, which all clients here are.
+/// `KafkaPrincipal.ANONYMOUS`: the principal of unauthenticated clients.
+///
+/// Differs from Kafka: quotas treat authenticated clients as this user too.
 const ANONYMOUS: &str = "ANONYMOUS";
 
 /// The user and client id that share a rate. Each is empty if the applicable quota is not scoped to it.

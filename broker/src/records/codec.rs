@@ -18,17 +18,19 @@ pub struct Malformed(pub &'static str);
 pub struct Writer {
     bytes: BytesMut,
     is_flexible: bool,
+    /// The version of the message, 0 by default. Only [`super::InVersion`] depends on it.
+    pub version: i16,
 }
 
 impl Writer {
     /// Creates a writer for the plain (non-flexible) encoding.
     pub fn plain() -> Self {
-        Writer { bytes: BytesMut::new(), is_flexible: false }
+        Writer { bytes: BytesMut::new(), is_flexible: false, version: 0 }
     }
 
     /// Creates a writer for the flexible encoding (KIP-482).
     pub fn flexible() -> Self {
-        Writer { bytes: BytesMut::new(), is_flexible: true }
+        Writer { bytes: BytesMut::new(), is_flexible: true, version: 0 }
     }
 
     /// Returns the bytes written.
@@ -105,17 +107,19 @@ pub fn tagged<F: Field + Default + PartialEq>(field: &F) -> Option<Bytes> {
 pub struct Reader<'a> {
     rest: &'a [u8],
     is_flexible: bool,
+    /// The version of the message, 0 by default. Only [`super::InVersion`] depends on it.
+    pub version: i16,
 }
 
 impl<'a> Reader<'a> {
     /// Creates a reader for the plain (non-flexible) encoding.
     pub fn plain(bytes: &'a [u8]) -> Self {
-        Reader { rest: bytes, is_flexible: false }
+        Reader { rest: bytes, is_flexible: false, version: 0 }
     }
 
     /// Creates a reader for the flexible encoding (KIP-482).
     pub fn flexible(bytes: &'a [u8]) -> Self {
-        Reader { rest: bytes, is_flexible: true }
+        Reader { rest: bytes, is_flexible: true, version: 0 }
     }
 
     /// Reads one field.

@@ -228,3 +228,19 @@ impl<A: Field, B: Field> Field for (A, B) {
         Ok(pair)
     }
 }
+
+/// A field that exists only in one version of a message. In other versions it has its type's default.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct InVersion<const VERSION: i16, F>(pub F);
+
+impl<const VERSION: i16, F: Field + Default> Field for InVersion<VERSION, F> {
+    fn write(&self, out: &mut Writer) {
+        if out.version == VERSION {
+            out.put(&self.0);
+        }
+    }
+
+    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(InVersion(if from.version == VERSION { from.get()? } else { F::default() }))
+    }
+}

@@ -24,7 +24,7 @@ mod keyed;
 mod record;
 
 pub use codec::{Malformed, Reader, Writer};
-pub use field::{Field, Struct};
+pub use field::{Field, InVersion, Struct};
 pub use keyed::{Keyed, decode, encode, read_value, write_value};
 
 pub(crate) use codec::tagged;

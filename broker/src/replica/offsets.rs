@@ -30,6 +30,9 @@ mod special {
     pub const EARLIEST_LOCAL: i64 = -4;
     /// The last record in remote storage (KIP-1005). Without tiered storage there is none.
     pub const LATEST_TIERED: i64 = -5;
+    /// The first record that awaits its upload to remote storage (KIP-1023). Without tiered storage there is
+    /// none.
+    pub const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
     /// Returns the first ListOffsets version that supports this timestamp value.
     pub fn first_version(timestamp: i64) -> i16 {
@@ -38,6 +41,7 @@ mod special {
             MAX_TIMESTAMP => 7,
             EARLIEST_LOCAL => 8,
             LATEST_TIERED => 9,
+            EARLIEST_PENDING_UPLOAD => 11,
             _ => i16::MAX,
         }
     }
@@ -185,7 +189,7 @@ fn find_offset(
             let start = log.log_start_offset();
             return Ok((-1, start, epoch_of(start)));
         }
-        special::LATEST_TIERED => return Ok(NOT_FOUND),
+        special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD => return Ok(NOT_FOUND),
         special::MAX_TIMESTAMP => log.max_timestamp(disk),
         timestamp => log.offset_for_timestamp(timestamp, disk),
     };

@@ -69,44 +69,46 @@ impl<M: Message + HeaderVersion + Decodable + Encodable> Body for M {
 /// # Errors
 ///
 /// `Malformed` if the bytes are invalid.
-pub(super) fn take_table<F: Field>(body: &mut BoundedBytes) -> Result<F, WireError> {
+pub(super) fn take_table<F: Field>(body: &mut BoundedBytes, version: i16) -> Result<F, WireError> {
     let mut from = Reader::flexible(body.chunk());
+    from.version = version;
     let message = from.get().map_err(|error| WireError::Malformed(error.to_string()))?;
     body.advance(body.remaining() - from.remaining());
     Ok(message)
 }
 
 /// Encodes a message declared with `record!`, in the flexible encoding.
-pub(super) fn put_table(message: &impl Field, out: &mut Vec<u8>) {
+pub(super) fn put_table(message: &impl Field, out: &mut Vec<u8>, version: i16) {
     let mut bytes = Writer::flexible();
+    bytes.version = version;
     bytes.put(message);
     out.extend_from_slice(&bytes.finish());
 }
 
-/// Declares two `record!` structs as the request and response of the API with this key, in one
-/// flexible version.
+/// Declares two `record!` structs as the request and response of the API with this key, in a range of
+/// flexible versions.
 macro_rules! api_of_tables {
-    ($key:literal version $version:literal: $request:ident => $response:ident) => {
+    ($key:literal versions $min:literal to $max:literal: $request:ident => $response:ident) => {
         impl $crate::wire::body::HasApiKey for $request {
             const KEY: i16 = $key;
         }
-        api_of_tables!($request version $version after header 2);
-        api_of_tables!($response version $version after header 1);
+        api_of_tables!($request versions $min to $max after header 2);
+        api_of_tables!($response versions $min to $max after header 1);
     };
-    ($message:ident version $version:literal after header $header:literal) => {
+    ($message:ident versions $min:literal to $max:literal after header $header:literal) => {
         impl $crate::wire::body::Body for $message {
-            const SUPPORTED_VERSIONS: (i16, i16) = ($version, $version);
+            const SUPPORTED_VERSIONS: (i16, i16) = ($min, $max);
 
             fn header(_: i16) -> i16 {
                 $header
             }
 
-            fn take(body: &mut $crate::wire::bounded::BoundedBytes, _: i16) -> Result<Self, $crate::wire::WireError> {
-                $crate::wire::body::take_table(body)
+            fn take(body: &mut $crate::wire::bounded::BoundedBytes, version: i16) -> Result<Self, $crate::wire::WireError> {
+                $crate::wire::body::take_table(body, version)
             }
 
-            fn put(&self, out: &mut Vec<u8>, _: i16) -> Result<(), $crate::wire::WireError> {
-                $crate::wire::body::put_table(self, out);
+            fn put(&self, out: &mut Vec<u8>, version: i16) -> Result<(), $crate::wire::WireError> {
+                $crate::wire::body::put_table(self, out, version);
                 Ok(())
             }
 

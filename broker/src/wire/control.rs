@@ -8,10 +8,10 @@ use super::body::api_of_tables;
 use crate::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, TopicId};
 use crate::records::record;
 
-api_of_tables!(4 version 7: LeaderAndIsrRequest => LeaderAndIsrResponse);
-api_of_tables!(5 version 4: StopReplicaRequest => StopReplicaResponse);
-api_of_tables!(6 version 8: UpdateMetadataRequest => UpdateMetadataResponse);
-api_of_tables!(7 version 3: ControlledShutdownRequest => ControlledShutdownResponse);
+api_of_tables!(4 versions 7 to 7: LeaderAndIsrRequest => LeaderAndIsrResponse);
+api_of_tables!(5 versions 4 to 4: StopReplicaRequest => StopReplicaResponse);
+api_of_tables!(6 versions 8 to 8: UpdateMetadataRequest => UpdateMetadataResponse);
+api_of_tables!(7 versions 3 to 3: ControlledShutdownRequest => ControlledShutdownResponse);
 
 /// The leader of a partition whose topic is being deleted.
 pub const LEADER_DURING_DELETE: NodeId = NodeId(-2);

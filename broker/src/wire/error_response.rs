@@ -136,7 +136,9 @@ fn offset_commit(request: &OffsetCommitRequest, code: i16) -> OffsetCommitRespon
 }
 
 fn offset_fetch(request: &OffsetFetchRequest, error: ErrorCode) -> OffsetFetchResponse {
-    use ErrorCode::{TopicAuthorizationFailed, UnknownTopicOrPartition, UnstableOffsetCommit};
+    use ErrorCode::{
+        TopicAuthorizationFailed, UnknownTopicId, UnknownTopicOrPartition, UnstableOffsetCommit,
+    };
     use offset_fetch_response::*;
     // Before version 8, a request has a single group.
     if request.groups.is_empty() {
@@ -146,7 +148,10 @@ fn offset_fetch(request: &OffsetFetchRequest, error: ErrorCode) -> OffsetFetchRe
         OffsetFetchResponsePartitions::default().with_error_code(error.code()).with_committed_offset(-1);
     OffsetFetchResponse::default().with_groups(each(&request.groups, |group| {
         let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id.clone());
-        if !matches!(error, TopicAuthorizationFailed | UnknownTopicOrPartition | UnstableOffsetCommit) {
+        if !matches!(
+            error,
+            TopicAuthorizationFailed | UnknownTopicId | UnknownTopicOrPartition | UnstableOffsetCommit
+        ) {
             return response.with_error_code(error.code());
         }
         response.with_topics(each(group.topics.as_deref().unwrap_or_default(), |topic| {

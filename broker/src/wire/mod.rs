@@ -12,6 +12,7 @@
 //! | `versioned.rs` | embedded messages: the consumer protocol's subscriptions and assignments |
 //! | [`streams`] | the messages of streams groups, which that crate lacks |
 //! | [`control`] | the controller's requests in ZooKeeper mode, which that crate lacks too |
+//! | `newer.rs`, `topic_ids.rs` | the versions of Kafka 4.4 that that crate lacks |
 //! | `body.rs` | a common interface for encoding and decoding all messages |
 //! | `bounded.rs` | protection against large allocations from false lengths |
 //! | `apis!` | the table of APIs: their messages, listeners and handling components |
@@ -23,8 +24,10 @@ mod bounded;
 pub mod control;
 mod error_response;
 mod frame;
+mod newer;
 mod operations;
 pub mod streams;
+mod topic_ids;
 mod versioned;
 
 pub use error_response::{REJECTABLE, error_response};
@@ -35,7 +38,11 @@ pub use frame::{
 pub use kafka_protocol::error::ResponseError as ErrorCode;
 pub use kafka_protocol::messages;
 pub use kafka_protocol::protocol::StrBytes;
+pub use newer::ADDED_FIELDS;
 pub use operations::Operations;
+pub use topic_ids::{
+    has_topic_ids, rename_request_topics, rename_response_topics, topic_id_field, topic_id_of,
+};
 pub use versioned::{decode_versioned, encode_versioned};
 
 use crate::io::Listener;
@@ -58,6 +65,20 @@ pub const NO_ERROR: i16 = 0;
 /// this version.
 pub fn size_of(message: &impl Encodable, version: i16) -> usize {
     message.compute_size(version).unwrap_or(0)
+}
+
+/// Returns the lowest and the highest supported version of an API.
+pub fn versions(api_key: ApiKey) -> (i16, i16) {
+    let (min, max) = versions_of_structs(api_key);
+    (min, newer::newer_version(api_key).map_or(max, |newer| newer.version))
+}
+
+/// Returns the version of an API that simulated clients and brokers send: the highest one of Kafka 4.1.
+pub fn sent_version(api_key: ApiKey) -> i16 {
+    match api_key {
+        ApiKey::StreamsGroupHeartbeat | ApiKey::StreamsGroupDescribe => 0,
+        _ => versions_of_structs(api_key).1,
+    }
 }
 
 /// The component of a node that handles a request.
@@ -130,8 +151,8 @@ macro_rules! apis {
             }
         }
 
-        /// Returns the lowest and the highest supported version of an API.
-        pub fn versions(api_key: ApiKey) -> (i16, i16) {
+        /// Returns the lowest and the highest version that the structs of an API can encode.
+        fn versions_of_structs(api_key: ApiKey) -> (i16, i16) {
             let (request, response) = match api_key {
                 $(ApiKey::$name => (<$request as Body>::SUPPORTED_VERSIONS, <$response as Body>::SUPPORTED_VERSIONS)),+
             };
@@ -225,9 +246,12 @@ apis! {
     DescribeTopicPartitions: DescribeTopicPartitionsRequest => DescribeTopicPartitionsResponse, [Client => Broker];
     ListConfigResources: ListConfigResourcesRequest => ListConfigResourcesResponse, [Client => Broker];
     DescribeAcls: DescribeAclsRequest => DescribeAclsResponse, [Client => Broker];
-    CreateAcls: CreateAclsRequest => CreateAclsResponse, [Client => Broker];
-    DeleteAcls: DeleteAclsRequest => DeleteAclsResponse, [Client => Broker];
+    CreateAcls: CreateAclsRequest => CreateAclsResponse, [Client => Relay, Controller => Controller];
+    DeleteAcls: DeleteAclsRequest => DeleteAclsResponse, [Client => Relay, Controller => Controller];
     DescribeUserScramCredentials: DescribeUserScramCredentialsRequest => DescribeUserScramCredentialsResponse, [Client => Broker];
+    AlterUserScramCredentials: AlterUserScramCredentialsRequest => AlterUserScramCredentialsResponse, [Client => Relay, Controller => Controller];
+    SaslHandshake: SaslHandshakeRequest => SaslHandshakeResponse, [Client => Broker];
+    SaslAuthenticate: SaslAuthenticateRequest => SaslAuthenticateResponse, [Client => Broker];
     LeaderAndIsr: LeaderAndIsrRequest => LeaderAndIsrResponse, [Controller => ZooKeeperMode];
     StopReplica: StopReplicaRequest => StopReplicaResponse, [Controller => ZooKeeperMode];
     UpdateMetadata: UpdateMetadataRequest => UpdateMetadataResponse, [Controller => ZooKeeperMode];

@@ -1,4 +1,5 @@
-//! Authorized operations (KIP-430). There is no authorizer, so every client may perform all operations.
+//! Authorized operations (KIP-430). Handlers report all of them, and the authorizer removes those that a
+//! client may not perform.
 
 /// A resource type for which authorized operations are reported.
 #[derive(Debug, Clone, Copy)]

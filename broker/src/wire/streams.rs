@@ -1,14 +1,20 @@
-//! The messages of streams groups (KIP-1071), in version 0. The group coordinator also writes these structs
-//! to its log.
+//! The messages of streams groups (KIP-1071), in versions 0 and 1. The group coordinator also writes these
+//! structs to its log.
 
 use std::sync::Arc;
 
 use super::body::api_of_tables;
 use crate::collections::VecSet;
-use crate::records::record;
+use crate::records::{InVersion, record};
 
-api_of_tables!(88 version 0: StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse);
-api_of_tables!(89 version 0: StreamsGroupDescribeRequest => StreamsGroupDescribeResponse);
+api_of_tables!(88 versions 0 to 1: StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse);
+api_of_tables!(89 versions 0 to 1: StreamsGroupDescribeRequest => StreamsGroupDescribeResponse);
+
+/// The default of Kafka's `acceptable.recovery.lag`, in records, which the coordinator reports to members.
+const ACCEPTABLE_RECOVERY_LAG: i64 = 10_000;
+/// The marker of a struct that is null. No topology descriptions are stored, as in Kafka without a plugin for
+/// them (KIP-1331).
+const NULL_STRUCT: i8 = -1;
 
 /// A task id: a subtopology id and a partition index.
 pub type Task = (Arc<str>, i32);
@@ -78,9 +84,11 @@ record! {
         member_epoch: i32,
         /// The interval at which the member should send heartbeats.
         heartbeat_interval_ms: i32,
-        [acceptable_recovery_lag_legacy: i32 = |_| 0],
+        [acceptable_recovery_lag_legacy: InVersion<0, i32> = |_| InVersion(0)],
         /// The interval at which the member should report its task offsets.
         task_offset_interval_ms: i32,
+        [acceptable_recovery_lag: InVersion<1, i64> =
+            |response| InVersion(if response.error_code == 0 { ACCEPTABLE_RECOVERY_LAG } else { -1 })],
         /// The conditions that keep the group from running.
         status: Option<Vec<Status>>,
         /// The active tasks assigned to the member.
@@ -89,6 +97,7 @@ record! {
         standby_tasks: Option<Tasks>,
         /// The warm-up tasks assigned to the member.
         warmup_tasks: Option<Tasks>,
+        [topology_description_required: InVersion<1, bool> = |_| InVersion(false)],
         /// The epoch of `partitions_by_user_endpoint`, bumped when that changes.
         endpoint_information_epoch: i32,
         /// The partitions served by each interactive query endpoint.
@@ -254,6 +263,8 @@ record! {
         group_ids: Vec<Arc<str>>,
         /// Whether to include the client's authorized operations on each group.
         include_authorized_operations: bool,
+        /// Whether to include the description of the topology's processors (KIP-1331).
+        include_topology_description: InVersion<1, bool>,
     }
 }
 
@@ -290,6 +301,12 @@ record! {
         members: Vec<DescribedMember>,
         /// The bit field of authorized operations. See [`super::Operations`].
         authorized_operations: i32,
+        [topology_description: InVersion<1, i8> = |_| InVersion(NULL_STRUCT)],
+        /// Why the topology's processors are not described: 0 if that was not requested, 1 if none are
+        /// stored.
+        topology_description_status: InVersion<1, i8>,
+        [assignor_name: InVersion<1, Option<Arc<str>>> =
+            |group| InVersion((group.error_code == 0).then(|| "sticky".into()))],
     }
 }
 

@@ -171,7 +171,13 @@ impl QuorumPeer {
                 }
             }
             (Input::ShutdownRequested, _) => self.halt(ctx, ExitReason::ControlledShutdown),
-            (Input::ConnectionOpened { .. } | Input::TimerDue | Input::Expire(_), _) => {}
+            (
+                Input::ConnectionOpened { .. }
+                | Input::ExternalClientAccepted { .. }
+                | Input::TimerDue
+                | Input::Expire(_),
+                _,
+            ) => {}
         }
         Ok(())
     }

@@ -96,9 +96,29 @@ pub enum Effect {
     Served,
     /// The config is accepted, with a warning that it has no effect.
     NoEffect,
+    /// A scenario can set the config only to its default, because a simulation would not enforce it. It
+    /// concerns encryption, authentication or authorization.
+    Security,
     /// A scenario cannot set the config, because another key determines it, as `[cluster] racks` does
     /// `broker.rack`. Holds that key.
     OwnedByLayout(&'static str),
+}
+
+/// Returns whether a config of a broker or client concerns encryption, authentication or authorization.
+pub fn is_security_config(name: &str) -> bool {
+    const WORDS: [&str; 10] = [
+        "acl",
+        "authentication",
+        "authorizer",
+        "delegation",
+        "principal",
+        "reauth",
+        "sasl",
+        "security",
+        "ssl",
+        "super",
+    ];
+    name.split('.').any(|word| WORDS.contains(&word))
 }
 
 /// The nodes that use a server config. Kafka accepts every name in every `server.properties`, and silently
@@ -141,9 +161,12 @@ impl Configs {
         let (documented, modelled): (Vec<_>, Vec<_>) =
             known.into_iter().partition(|(_, config)| config.effect == Effect::NoEffect);
         // Later entries are more specific and override earlier ones.
-        for (section, config) in
+        for (section, mut config) in
             documented.into_iter().chain(own::LANGUAGE_CONFIGS.iter().copied()).chain(modelled)
         {
+            if is_security_config(config.name) {
+                config.effect = Effect::Security;
+            }
             all.entry(section).or_default().insert(config.name, config);
         }
         let of = |section| all.get(&section).cloned().unwrap_or_default();

@@ -16,10 +16,12 @@ pub type ConfigMap = BTreeMap<String, String>;
 pub(crate) const NODES_MAX: u32 = 1_000;
 
 table! {
-    /// The number of nodes in each role. Brokers are numbered from 0.
+    /// The number of nodes in each role. Brokers are numbered from `first_broker_id`.
     CLUSTER "[cluster]" => struct Cluster or Default {
         /// Number of brokers.
         brokers: Value<u32> = int_draw(1, NODES_MAX) as IntDraw, "3", Value::Fixed(3);
+        /// The id of the first broker; the others have the following ids.
+        first_broker_id: u32 = small_int(0, NODES_MAX) as Int, "0", 0;
         /// Where the metadata is kept: in a KRaft quorum (Kafka 4.4), or in ZooKeeper (Kafka 3.9).
         coordination: Coordination = one_of(COORDINATIONS) as Word(COORDINATIONS), "kraft", Coordination::Kraft;
         /// Number of ZooKeeper servers, with `coordination = "zookeeper"`.
@@ -90,7 +92,7 @@ const MODES: &[&str] = &["combined", "isolated"];
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
-    /// Controller `i` shares the node of broker `i`: they crash together.
+    /// The `i`-th controller shares the node of the `i`-th broker: they crash together.
     Combined,
     /// Controllers run on dedicated nodes.
     Isolated,

@@ -13,6 +13,8 @@ use crate::syntax::tree::{Node, Table};
 
 /// The maximum number of partitions of a topic.
 const PARTITIONS_MAX: u32 = 10_000;
+/// The highest broker id: `first_broker_id`, `brokers` and `standby` are at most [`NODES_MAX`] each.
+const ID_MAX: u32 = 3 * NODES_MAX - 1;
 
 impl Walk<'_> {
     pub(crate) fn racks(&mut self, node: &Node) -> Option<BTreeMap<String, Vec<u32>>> {
@@ -36,7 +38,7 @@ impl Walk<'_> {
         let mut racks = BTreeMap::new();
         for entry in &table.entries {
             for item in entry.node.as_array().unwrap_or_default() {
-                if let Some(id) = self.small_int(item, 0, NODES_MAX) {
+                if let Some(id) = self.small_int(item, 0, ID_MAX) {
                     refer(self, id, item);
                 }
             }
@@ -82,7 +84,7 @@ impl Walk<'_> {
     pub(crate) fn broker_ids(&mut self, node: &Node) -> Option<Vec<u32>> {
         let mut brokers = Vec::new();
         for item in self.list(node, "`brokers` is a list of broker ids").unwrap_or_default() {
-            if let Some(id) = self.small_int(item, 0, NODES_MAX) {
+            if let Some(id) = self.small_int(item, 0, ID_MAX) {
                 self.refer_broker(id, item);
                 brokers.push(id);
             }
@@ -175,7 +177,7 @@ impl Walk<'_> {
             let items = self.list(row, "a partition's replicas are a list of broker ids")?;
             let mut ids = Vec::new();
             for item in items {
-                let id = self.small_int(item, 0, NODES_MAX)?;
+                let id = self.small_int(item, 0, ID_MAX)?;
                 self.refer_broker(id, item);
                 if ids.contains(&id) {
                     self.bad_value(item.span, format!("broker {id} is listed twice for this partition"));

@@ -2,7 +2,7 @@
 //! joined again, checked against the catalogue, and their values canonicalized.
 
 use super::{Fields, Walk};
-use crate::catalogue::{ConfigKind, Effect, Section};
+use crate::catalogue::{ConfigKind, Effect, Section, is_security_config};
 use crate::diagnostic::Diagnostic;
 use crate::model::{ConfigMap, Span};
 use crate::syntax::tree::{Node, Table, Val};
@@ -156,7 +156,24 @@ impl Walk<'_> {
         Span::new(start + spaces, span.end)
     }
 
+    /// Reports a security config that does not have its default value, and returns whether it is one. The
+    /// message omits the value, which may be a secret.
+    pub(super) fn refuses_security(&mut self, section: Section, name: &str, span: Span, node: &Node) -> bool {
+        let is_default = |default: &str| default.eq_ignore_ascii_case(&node.to_text());
+        if !is_security_config(name) || self.language.configs.default(section, name).is_some_and(is_default) {
+            return false;
+        }
+        let message = format!("`{name}` is a security config, which a scenario cannot enforce");
+        let help = "remove it: simulated clients and nodes trust each other. To secure a cluster for real \
+                    clients, use `kafkasim serve --security FILE`";
+        self.report(Diagnostic::error("scn::security_config", message).at(span, "").help(help));
+        true
+    }
+
     fn config_value(&mut self, section: Section, name: &str, span: Span, node: &Node) -> Option<String> {
+        if self.refuses_security(section, name, span, node) {
+            return None;
+        }
         let Some(spec) = self.language.configs.find(section, name) else {
             let message = format!("unknown {} config `{name}`", section.name());
             let finding = Diagnostic::error("scn::unknown_config", message).at(span, "");
@@ -164,7 +181,7 @@ impl Walk<'_> {
             return None;
         };
         match spec.effect {
-            Effect::Modelled | Effect::Served | Effect::NoEffect => {}
+            Effect::Modelled | Effect::Served | Effect::NoEffect | Effect::Security => {}
             Effect::OwnedByLayout(key) => {
                 let message = format!("`{name}` is determined by the scenario's cluster layout");
                 self.report(

@@ -19,6 +19,9 @@ impl Walk<'_> {
         let written = self.config_entries(node)?;
         let (mut translated, mut ignored, mut all) = (Vec::new(), Vec::new(), ConfigMap::new());
         for (name, span, node) in &written {
+            if self.refuses_security(section, name, *span, node) {
+                continue;
+            }
             let (java, mut node) = (java_name(name), (*node).clone());
             match java_value(name, &node.to_text()) {
                 Ok(_) if matches!(node.value, Val::Array(_) | Val::Table(_)) => {}

@@ -114,7 +114,8 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let zookeepers = cluster.zookeeper_count().map(upper_bound);
     let provisioned = scenario.migration_controller_count().map(upper_bound);
     let controllers = provisioned.or(zookeepers).unwrap_or(controllers + upper_bound(&cluster.observers));
-    let brokers = upper_bound(&cluster.brokers) + upper_bound(&cluster.standby);
+    let first = cluster.first_broker_id;
+    let brokers = first..first + upper_bound(&cluster.brokers) + upper_bound(&cluster.standby);
     let created = scenario.stream_topics.keys().filter(|name| scenario.topic(name).is_none());
     let topics: Vec<&str> =
         scenario.topics.iter().map(|topic| &topic.name).chain(created).map(String::as_str).collect();
@@ -170,10 +171,10 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
                     }
                 }
             },
-            Reference::Broker(id) if *id >= brokers => {
+            Reference::Broker(id) if !brokers.contains(id) => {
                 let message = format!(
-                    "there is no broker {id}: brokers are numbered from 0 to {}",
-                    brokers.saturating_sub(1)
+                    "there is no broker {id}: brokers are numbered from {first} to {}",
+                    brokers.end.saturating_sub(1)
                 );
                 walk.report(Diagnostic::error("scn::unknown_node", message).at(span, ""));
             }

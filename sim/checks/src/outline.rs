@@ -368,7 +368,7 @@ fn crowded_topics(plan: &Plan) -> VecSet<String> {
     let (has_rack_fault, brokers) = (has_rack_fault(plan), plan.brokers());
     let racks = || plan.racks.values().filter(|rack| rack.iter().any(|host| brokers.contains(host)));
     let is_crowded = |ids: &Vec<u32>| {
-        let hosts = || ids.iter().filter_map(|id| brokers.get(*id as usize));
+        let hosts = || ids.iter().filter_map(|id| plan.broker(*id));
         ids.len() <= racks().count()
             && racks().any(|rack| hosts().filter(|host| rack.contains(host)).count() > 1)
     };

@@ -41,28 +41,51 @@ def _running(command, **streams):
             process.kill()
 
 
+def properties(config):
+    return "".join(f"{name}={value}\n" for name, value in config.items())
+
+
+def _free_ports():
+    with contextlib.ExitStack() as stack:
+        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
+
+
+@contextlib.contextmanager
+def _node(jars, node, quorum, config):
+    with tempfile.TemporaryDirectory() as home:
+        file = Path(home, "server.properties")
+        own = {"node.id": node, "log.dirs": f"{home}/logs", "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"0@127.0.0.1:{quorum}"}
+        file.write_text(properties(CONFIG | own | config))
+        subprocess.run([*java(jars), "kafka.tools.StorageTool", "format", "-t", "oracle", "-c", file], check=True, capture_output=True)
+        with _running([*java(jars), "kafka.Kafka", file]):
+            yield
+
+
 @contextlib.contextmanager
 def kafka(jars):
     """The port of broker 0."""
+    *ports, quorum = _free_ports()
     with contextlib.ExitStack() as stack:
-        *ports, quorum = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
-    with tempfile.TemporaryDirectory() as home, contextlib.ExitStack() as stack:
         for node, (roles, more) in enumerate([("broker,controller", f",CONTROLLER://127.0.0.1:{quorum}"), ("broker", "")]):
-            config = CONFIG | {
-                "process.roles": roles, "node.id": node, "log.dirs": f"{home}/{node}", "listeners": f"PLAINTEXT://127.0.0.1:{ports[node]}{more}",
-                "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"0@127.0.0.1:{quorum}",
-            }
-            file = Path(home, f"{node}.properties")
-            file.write_text("".join(f"{name}={value}\n" for name, value in config.items()))
-            subprocess.run([*java(jars), "kafka.tools.StorageTool", "format", "-t", "oracle", "-c", file], check=True, capture_output=True)
-            stack.enter_context(_running([*java(jars), "kafka.Kafka", file]))
+            config = {"process.roles": roles, "listeners": f"PLAINTEXT://127.0.0.1:{ports[node]}{more}"}
+            stack.enter_context(_node(jars, node, quorum, config))
         yield ports[0]
 
 
 @contextlib.contextmanager
-def ours(kafkasim):
+def secured_kafka(jars, security):
+    """The client port of a single node with these security configs, whose listeners have the names of ours."""
+    ports = dict(zip(["CLIENT", "REPLICATION", "CONTROLLER"], _free_ports()))
+    listeners = ",".join(f"{name}://127.0.0.1:{port}" for name, port in ports.items())
+    config = {"process.roles": "broker,controller", "listeners": listeners, "inter.broker.listener.name": "REPLICATION"}
+    with _node(jars, 0, ports["CONTROLLER"], config | security | {"connection.failed.authentication.delay.ms": 0}):
+        yield ports["CLIENT"]
+
+
+@contextlib.contextmanager
+def ours(kafkasim, brokers="--brokers=2", *options):
     """The port of broker 0."""
     config = [f"--set=broker.config.{name}={value}" for name, value in CONFIG.items()]
-    command = [kafkasim, "serve", "--brokers=2", "--set=cluster.mode=combined", "--port=0", *config]
+    command = [kafkasim, "serve", brokers, "--set=cluster.mode=combined", "--port=0", *options, *config]
     with _running(command, stdout=subprocess.PIPE) as server:
         yield int(server.stdout.readline().split(",")[0].rsplit(":", 1)[1])

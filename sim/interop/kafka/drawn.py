@@ -25,7 +25,7 @@ def _about_logs(draw):
     draw.pools |= dict(
         acks=[-1, 1, 1, 2], current_leader_epoch=[-1, 0, 1, 2, 3], leader_epoch=[0, -1, 1, 2, 3], isolation_level=[1, 0, 0],
         fetch_offset=[0, 1, 3, 4, 99, -1], partition_max_bytes=[1 << 20, 1], max_bytes=[1 << 20, 1], offset=[1, 0, 3, -1, -2, 99],
-        timestamp=[-1, -2, -2, -3, -4, -5, 0, 1 << 60], last_fetched_epoch=[-1, -1, -1, 0, 2, 5],
+        timestamp=[-1, -2, -2, -3, -4, -5, -6, 0, 1 << 60], last_fetched_epoch=[-1, -1, -1, 0, 2, 5],
     ) | {"Fetch.forgotten_topics_data": [[]]}
 
 
@@ -141,7 +141,7 @@ def streams_group(pair, random):
             draw.ask(api)
             continue
         said = draw.pick(epochs)
-        answer = pair.ask(api, 0, **draw.pick([owned, owned, {}, dict.fromkeys(kinds, []), dict(active_tasks=[])]), **dict(
+        answer = pair.ask(api, pair.conversations % 2, **draw.pick([owned, owned, {}, dict.fromkeys(kinds, []), dict(active_tasks=[])]), **dict(
             group_id=draw.group, member_id=member, member_epoch=said, instance_id="i" if member == "c" and len(topology["subtopologies"]) > 1 else None,
             topology=draw.pick([topology] * 4 + [None, topology | dict(epoch=0), topology | dict(epoch=2)] if said == 0 else [None] * 9 + [topology]),
             process_id=member, rebalance_timeout_ms=draw.pick([LONG_MS, LONG_MS, -1]), rack_id=draw.pick([None] * 5 + ["r", ""]),
@@ -187,7 +187,7 @@ def topics(pair, random):
         "DescribeTopicPartitions.cursor": [None, *(dict(topic_name=name, partition_index=index) for name in names[:2] for index in (0, 1, 9, -1))],
     }
     pair.ask("Produce", 9, **writing(draw.topic, batch()))
-    pair.ask("DescribeLogDirs", random.choice([1, 2, 3, 4]), topics=[dict(topic=name, partitions=[0, 1, 9]) for name in names])
+    pair.ask("DescribeLogDirs", random.choice([1, 2, 3, 4, 5]), topics=[dict(topic=name, partitions=[0, 1, 9]) for name in names])
     pair.ask("AlterReplicaLogDirs", 2, dirs=[dict(path="/nowhere", topics=[dict(name=draw.topic, partitions=[0, 9])])])
     changes = "CreateTopics CreateTopics DeleteTopics CreatePartitions AlterPartitionReassignments"
     for api in _apis(draw, f"{changes} Metadata DescribeTopicPartitions ElectLeaders ListPartitionReassignments FindCoordinator DescribeCluster"):
@@ -222,7 +222,7 @@ def configs(pair, random):
     settings = SETTINGS[kind]
     draw.pools |= dict(
         resource_type=[kind], resource_name=["0", "0", "5", "x"] if kind == 4 else [*draw.pools["topicName"], ""], resource_types=[kind, 8, 3],
-        name=[lambda _: random.choice(list(settings))], config_operation=[0, 1, 2, 3], include_documentation=[False],
+        name=[lambda _: random.choice(list(settings))], config_operation=[0, 1, 2, 3],
         value=[lambda before: draw.pick(settings[before["name"]])] * 5 + [None], configuration_keys=[list(settings), None],
     )
     for api in _apis(draw, "IncrementalAlterConfigs IncrementalAlterConfigs AlterConfigs DescribeConfigs DescribeConfigs ListConfigResources"):

@@ -25,13 +25,14 @@ QUIET_S = (0.03, 0.3, 2)
 """A conversation that differs is retried with longer waits: Kafka does some things a moment after it has answered."""
 
 
-def connect(jars, ports):
+def connect(jars, ports, log_in=lambda pair: None):
     end = time.monotonic() + TIMEOUT_S
     while not _listens(ports[0]):
         assert time.monotonic() < end, "Kafka has not started"
         time.sleep(0.1)
     table = [Row(*line.split("\t")) for line in TABLE.read_text().splitlines() if not line.startswith("#")]
     pair = Pair(Codec(next(jars.glob("kafka-clients-*.jar"))), ports, table)
+    log_in(pair)
     real, ours = ({api["api_key"]: range(api["min_version"], api["max_version"] + 1) for api in answer["api_keys"]} for answer in pair.both("ApiVersions", 0, {}))
     pair.versions = {key: [one for one in ours[key] if one in real.get(key, ()) and (key, one) >= (0, 3)] for key in ours}
     return pair

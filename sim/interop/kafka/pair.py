@@ -14,13 +14,13 @@ IDENTITIES = {"topic_id", "member_id", "leader", "producer_id", "session_id"}
 """Each cluster makes up its own. Conversations use Kafka's, and ours is told what stands for them."""
 
 OWN = IDENTITIES | {
-    "cluster_id", "controller_id", "port", "log_dir", "client_host", "batch_index_error_message", "finalized_features_epoch",
+    "cluster_id", "controller_id", "port", "log_dir", "client_host", "batch_index_error_message", "finalized_features_epoch", "documentation",
     "timestamp", "last_timestamp", "log_append_time_ms", "transaction_start_time_ms",
 }
 """It counts whether there is one."""
 
 NAMES = ("name", "topic", "resource_name", "group_id", "transactional_id", "key", "entity_name")
-KEYS = (*NAMES, "entity_type", "resource_type", "api_key", "partition_index", "partition", "index", "node_id", "broker_id", "subtopology_id", "status_code")
+KEYS = (*NAMES, "entity_type", "resource_type", "api_key", "partition_index", "partition", "index", "node_id", "broker_id", "subtopology_id", "status_code", "user")
 ORDERED = {"synonyms", "replica_nodes", "isr_nodes", "replicas"}
 MAY_WAIT = {"JoinGroup", "SyncGroup"}
 HUNG_UP, WAITS = "hangs up", "waits"

@@ -6,9 +6,11 @@ from steps import LONG_MS, create, listing, until_transaction, writing
 
 
 def versions(pair, _):
-    for version in range(5):
+    for version in range(6):
         pair.ask("ApiVersions", version, client_software_name="oracle", client_software_version="1")
     pair.ask("ApiVersions", 3, "without a name")
+    for expected in (dict(cluster_id="another", node_id=0), dict(cluster_id="another"), dict(node_id=0)):
+        pair.ask("ApiVersions", 5, client_software_name="oracle", client_software_version="1", **expected)
 
 
 def ends_of_transactions(pair, _):

@@ -135,7 +135,7 @@ impl From<ServeError> for Failure {
     fn from(error: ServeError) -> Failure {
         let exit = match error {
             ServeError::Write(error) => return error.into(),
-            ServeError::InvalidAddress(_) => Exit::Usage,
+            ServeError::InvalidAddress(_) | ServeError::Security(_) => Exit::Usage,
             ServeError::Socket(_) | ServeError::DataDir { .. } => Exit::Io,
             ServeError::Plan(_) | ServeError::Config(_) => Exit::ScenarioInvalid,
         };

@@ -332,6 +332,7 @@ impl Row for ConfigRow {
             Effect::Modelled => "modelled".to_owned(),
             Effect::Served => "serve only".to_owned(),
             Effect::NoEffect => "no effect".to_owned(),
+            Effect::Security => "see serve --security".to_owned(),
             Effect::OwnedByLayout(key) => format!("see {key}"),
         };
         let default = self.config.default;

@@ -68,6 +68,7 @@ mod reruns;
 mod run;
 mod schema;
 mod screen;
+mod security;
 mod select;
 mod serve;
 mod show;

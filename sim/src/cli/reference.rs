@@ -147,18 +147,24 @@ fn configs() -> String {
                 Effect::Modelled => config.doc.to_owned(),
                 Effect::Served => format!("Only in `kafkasim serve`. {}", config.doc),
                 Effect::OwnedByLayout(key) => format!("Set by the scenario's `{key}` instead."),
-                Effect::NoEffect => return None,
+                Effect::NoEffect | Effect::Security => return None,
             };
             let unit = if config.unit == "none" { "" } else { config.unit };
             Some([code(config.name), code(config.default), unit.to_owned(), description])
         });
         page += &format!("\n## `{section}`\n\n{}", table(["name", "default", "unit", "description"], rows));
-        let ignored: Vec<String> = configs()
-            .filter(|config| config.effect == Effect::NoEffect)
-            .map(|config| code(config.name))
-            .collect();
-        if !ignored.is_empty() {
-            page += &format!("\nAccepted, but without effect in the simulator:\n{}.\n", ignored.join(",\n"));
+        for (effect, heading) in [
+            (Effect::NoEffect, "Accepted, but without effect in the simulator"),
+            (
+                Effect::Security,
+                "[Security configs](../guides/security.md), which can only have their default",
+            ),
+        ] {
+            let names: Vec<String> =
+                configs().filter(|config| config.effect == effect).map(|config| code(config.name)).collect();
+            if !names.is_empty() {
+                page += &format!("\n{heading}:\n{}.\n", names.join(",\n"));
+            }
         }
     }
     page

@@ -12,6 +12,7 @@ use tracing_subscriber::prelude::*;
 use super::args::{Modifiers, PageArgs, RUN_NAME};
 use super::batch::verify_consistency;
 use super::screen::Screen;
+use super::security::SecurityArgs;
 use super::select::RunSelector;
 use super::{Exit, Failure, page, select};
 use crate::language::SERVED_LANGUAGE;
@@ -19,7 +20,7 @@ use crate::plan::Plan;
 use crate::report::{ScenarioSource, report};
 use crate::run::Outcome;
 use crate::serve::control::{self, ControlOptions};
-use crate::serve::{Cluster, DEFAULT_SCENARIO, ServeOptions, remove_latency};
+use crate::serve::{Cluster, DEFAULT_SCENARIO, Security, ServeOptions, remove_latency};
 
 const HELP: &str = "\
 Prints bootstrap.servers when the brokers and the declared topics are ready; the times of faults count from then. \
@@ -47,10 +48,13 @@ pub struct ServeArgs {
     /// Number of brokers.
     #[arg(long, value_name = "N")]
     brokers: Option<u32>,
+    /// The id of the first broker; the others have the following ids [default: 0].
+    #[arg(long, value_name = "ID")]
+    first_broker_id: Option<u32>,
     /// The port of the first broker; the others use the following ports. 0 selects free ports.
     #[arg(long, value_name = "PORT", default_value_t = 9092)]
     port: u16,
-    /// The address to listen on. There is no authentication or authorization.
+    /// The address to listen on. Without --security, any client that reaches it may do everything.
     #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
     bind: String,
     /// The host name that brokers advertise to clients [default: the address of --bind].
@@ -79,6 +83,8 @@ pub struct ServeArgs {
     #[arg(long, alias = "report", value_name = "DIR")]
     out: Option<PathBuf>,
     #[command(flatten)]
+    security: SecurityArgs,
+    #[command(flatten)]
     page: PageArgs,
 }
 
@@ -96,7 +102,8 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
     start_logging();
     page::validate_output("--html", args.page.html.as_deref())?;
     let (origin, seed) = origin(args)?;
-    let mut cluster = Cluster::open(plan(args, &origin, seed)?, serve_options(args))?;
+    let security = args.security.load()?;
+    let mut cluster = Cluster::open(plan(args, &origin, seed)?, serve_options(args, security.as_ref()))?;
     let mut addresses = format!("bootstrap.servers={}\n", cluster.servers().join(","));
     if let Some(address) = args.control {
         let (options, source) = (ControlOptions { address, token: args.token.clone() }, origin.clone());
@@ -105,7 +112,7 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
         addresses.push_str(&format!("control.url=http://{address}\n"));
     }
     if let Some(bound) = cluster.bound() {
-        print_exposure(bound);
+        print_exposure(bound, security.as_ref());
     }
     install_stoppers(args, &cluster);
     let (brokers, mut printed) = (reports::render::counted(cluster.servers().len() as u64, "broker"), Ok(()));
@@ -157,7 +164,7 @@ fn control_address(text: &str) -> Result<SocketAddr, &'static str> {
         .map_err(|_| "expected a port or IP:PORT; put the scenario before --control")
 }
 
-fn serve_options(args: &ServeArgs) -> ServeOptions<'_> {
+fn serve_options<'a>(args: &'a ServeArgs, security: Option<&'a Security>) -> ServeOptions<'a> {
     let &ServeArgs { ref bind, port, ref advertise, advertise_port, ref data_dir, .. } = args;
     ServeOptions {
         bind,
@@ -165,6 +172,7 @@ fn serve_options(args: &ServeArgs) -> ServeOptions<'_> {
         advertise: advertise.as_deref(),
         advertise_port,
         data_dir: data_dir.as_deref(),
+        security,
     }
 }
 
@@ -182,6 +190,7 @@ fn origin(args: &ServeArgs) -> Result<(ScenarioSource, u64), Failure> {
         .brokers
         .into_iter()
         .flat_map(broker_count_overrides)
+        .chain(args.first_broker_id.map(|id| format!("cluster.first_broker_id={id}")))
         .chain(args.modifiers.set.iter().cloned())
         .collect();
     if let Some(scenario) = &args.scenario {
@@ -226,11 +235,11 @@ fn plan(args: &ServeArgs, origin: &ScenarioSource, seed: u64) -> Result<Plan, Fa
     Ok(plan.with_external_clients())
 }
 
-/// Prints which hosts can connect, because there is no authentication.
-fn print_exposure(bound: IpAddr) {
+/// Prints which hosts can connect, and warns if they need not authenticate.
+fn print_exposure(bound: IpAddr, security: Option<&Security>) {
     if bound.is_loopback() {
         eprintln!("kafkasim: accepting local connections only; use --bind to accept remote ones");
-    } else {
+    } else if !security.is_some_and(|security| security.authenticates) {
         eprintln!("kafkasim: warning: listening on {bound} without authentication");
     }
 }

@@ -16,6 +16,12 @@ pub fn unsupported_features(plan: &Plan) -> Vec<String> {
             "group members that start later need a simulated cluster: remove them from the scenario".into(),
         );
     }
+    if plan.first_broker_id() != 0 {
+        all.push(
+            "first_broker_id needs a simulated cluster: broker(0) is the real broker with the lowest id"
+                .into(),
+        );
+    }
     if !plan.data.is_default() {
         all.push("[data] needs a simulated cluster: leave it out".into());
     }

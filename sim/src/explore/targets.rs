@@ -173,7 +173,7 @@ pub(super) fn host_target(plan: &Plan, host: HostId) -> Option<Target> {
     let index = |all: Vec<HostId>| Some(all.iter().position(|one| *one == host)? as u32);
     let controller = || index(plan.controllers()).map(Target::Controller);
     let zookeeper = || index(plan.zookeepers()).map(Target::Zookeeper);
-    index(plan.brokers()).map(Target::Broker).or_else(controller).or_else(zookeeper).or_else(client)
+    plan.broker_id(host).map(Target::Broker).or_else(controller).or_else(zookeeper).or_else(client)
 }
 
 /// Returns the brokers that are in service, excluding standby brokers.

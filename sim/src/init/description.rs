@@ -20,20 +20,9 @@ pub(super) const MIN_ISR: &str = "min.insync.replicas";
 pub(super) const RISKY: [&str; 4] =
     [MIN_ISR, "unclean.leader.election", "default.replication.factor", "offsets.topic.replication.factor"];
 
-/// Parts of the names of configs for security, monitoring and throughput. A scenario omits these unless they
+/// Parts of the names of configs for monitoring and throughput. A scenario omits these unless they
 /// are modelled.
-const IRRELEVANT: [&str; 10] = [
-    "ssl.",
-    "sasl.",
-    "security.",
-    "token.",
-    "metric",
-    "socket.",
-    "buffer.",
-    ".threads",
-    "compression.",
-    "share.",
-];
+const IRRELEVANT: [&str; 6] = ["metric", "socket.", "buffer.", ".threads", "compression.", "share."];
 
 const INVALID: &str = "with a value that is not understood";
 

@@ -28,6 +28,7 @@ pub use cluster::from_cluster;
 pub use description::ClusterDescription;
 pub use error::{FileError, ImportError};
 pub use files::from_files;
+pub use formats::properties::parse as parse_properties;
 pub use nodes::assume_nodes;
 pub use variants::{FaultVariant, fault_variants};
 pub use write::scenario;

@@ -27,8 +27,7 @@ pub(super) fn without_rack(plan: &Plan, hosts: &[HostId]) -> usize {
 pub(super) fn most_replicas_in_one_rack(plan: &Plan, topic: &PlannedTopic) -> usize {
     let mut brokers = plan.brokers();
     if let Some(assignment) = &topic.assignment {
-        let hosts =
-            |ids: &[u32]| Vec::from_iter(ids.iter().filter_map(|id| brokers.get(*id as usize).copied()));
+        let hosts = |ids: &[u32]| Vec::from_iter(ids.iter().filter_map(|id| plan.broker(*id)));
         return assignment.iter().map(|ids| most_in_one_rack(plan, &hosts(ids))).max().unwrap_or(0);
     }
     // The controller takes one broker from each rack in turn (KIP-36). Brokers without a rack count as one.

@@ -272,7 +272,8 @@ impl<'a> Editor<'a> {
             return self.set(&format!("{table}.replication_factor"), count);
         };
         for replicas in &mut assignment {
-            let others: Vec<u32> = (0..count as u32).filter(|id| !replicas.contains(id)).collect();
+            let others: Vec<u32> =
+                (self.plan.first_broker_id()..).take(count).filter(|id| !replicas.contains(id)).collect();
             replicas.extend(others);
             replicas.truncate(count);
         }
@@ -281,7 +282,9 @@ impl<'a> Editor<'a> {
 
     /// Places the replicas of all declared topics on the remaining brokers.
     fn reassign(&mut self, removed: &[u32]) {
-        let remaining = (0..self.plan.initial_broker_count() as u32).filter(|id| !removed.contains(id));
+        let remaining = (self.plan.first_broker_id()..)
+            .take(self.plan.initial_broker_count())
+            .filter(|id| !removed.contains(id));
         for topic in &self.plan.topics {
             let Some((table, _)) = self.topic(&topic.name) else { continue };
             let count = remaining.clone().count().min(topic.replication_factor as usize);

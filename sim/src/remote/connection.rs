@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use broker::io::Address;
 use broker::wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use broker::wire::{ApiKey, Request, Response, decode_response, encode_request, versions};
+use broker::wire::{ApiKey, Request, Response, decode_response, encode_request, sent_version, versions};
 use bytes::Bytes;
 
 use super::{VersionConverter, text};
@@ -101,7 +101,7 @@ impl BrokerConnection {
     pub fn version(&self, api: ApiKey, wanted: i16) -> Result<i16, RemoteError> {
         let theirs = self.api_versions.api_keys.iter().find(|one| one.api_key == api as i16);
         let both = theirs.map(|theirs| {
-            let (min, max) = versions(api);
+            let (min, max) = (versions(api).0, sent_version(api));
             min.max(theirs.min_version)..=max.min(theirs.max_version).min(wanted)
         });
         both.and_then(Iterator::max).ok_or(RemoteError::Unsupported(api))

@@ -132,7 +132,7 @@ mod tests {
     use broker::wire::messages::fetch_request::{FetchPartition, FetchTopic};
     use broker::wire::messages::fetch_response::FetchableTopicResponse;
     use broker::wire::messages::{FetchRequest, FetchResponse, FindCoordinatorRequest};
-    use broker::wire::{decode_request, decode_response, encode_request, encode_response, versions};
+    use broker::wire::{decode_request, decode_response, encode_request, encode_response, sent_version};
 
     use super::*;
     use crate::remote::text;
@@ -145,7 +145,7 @@ mod tests {
         let subject = converter.down_convert(&mut request, version);
         converter.up_convert(&mut response, version, subject);
         let (api, sent) = (request.api_key(), encode_request(&request, version, 0, &text("c")).unwrap());
-        let newest = versions(api).1;
+        let newest = sent_version(api);
         (
             decode_request(sent).unwrap().1,
             decode_response(api, newest, encode_response(&response, newest, 0).unwrap()).unwrap().1,

@@ -84,7 +84,7 @@ impl ProgramFactory for KafkaPrograms {
                 None => Ok(Box::new(subscribe(plan, member, seen))),
             };
         }
-        node_program(plan, host, None)
+        node_program(plan, host, None, None)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::config::NodeConfig;
+use broker::config::{NodeConfig, SecurityConfig};
 use broker::ids::NodeId;
 use broker::io::{Address, Disk, Input, Listener};
 use broker::metadata::KRAFT_VERSION;
@@ -63,7 +63,7 @@ fn voters(plan: &Plan) -> VecMap<NodeId, Address> {
 }
 
 /// Creates the program of the Kafka node or ZooKeeper server on a host. `advertised` overrides the address
-/// that a node gives to clients.
+/// that a node gives to clients, and `security` applies to external clients.
 ///
 /// # Errors
 ///
@@ -72,6 +72,7 @@ pub fn node_program(
     plan: &Plan,
     host: HostId,
     advertised: Option<Address>,
+    security: Option<Arc<SecurityConfig>>,
 ) -> Result<Box<dyn Program>, RunError> {
     let Some(planned) = plan.hosts.get(host.0 as usize) else { return Err(RunError::NotANode(host.0)) };
     if let HostKind::ZooKeeper { id } = planned.kind {
@@ -80,7 +81,8 @@ pub fn node_program(
     let HostKind::Node { node_id, is_broker, is_controller } = planned.kind else {
         return Err(RunError::NotANode(host.0));
     };
-    let broker = planned.config.typed().clone();
+    let mut broker = planned.config.typed().clone();
+    broker.given.extend(security.iter().flat_map(|security| security.described.clone()));
     let scenarios::model::Data {
         unflushed,
         offsets_partition,
@@ -114,6 +116,7 @@ pub fn node_program(
             rack: planned.rack.clone(),
             features: plan.features.clone().into_iter().chain(static_quorum).collect(),
             broker,
+            security,
             delays: Timing::of(plan.machine).node,
             data,
             defects: plan.defect_set(),

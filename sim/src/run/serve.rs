@@ -2,8 +2,10 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 
+use broker::config::SecurityConfig;
 use broker::io::Address;
 use broker::time::START_UNIX_MS;
 
@@ -25,6 +27,8 @@ use crate::world::{Boot, Observer, Program, StartError};
 pub struct ExternalIo<'a> {
     /// The address that each broker advertises to clients.
     pub advertised: BTreeMap<HostId, Address>,
+    /// How the nodes authenticate and authorize external clients, if they do.
+    pub security: Option<Arc<SecurityConfig>>,
     /// The disks that persist beyond the process. All other disks are in memory.
     pub disks: Vec<PersistentDisk>,
     /// The channel on which client connections, requests and disk completions arrive.
@@ -51,7 +55,7 @@ pub fn serve(
 ) -> Result<Outcome, RunError> {
     let trace_until = external.has_trace.then_some(u64::MAX);
     let options = RunOptions { trace_until, ..RunOptions::default() };
-    let factory = ServedPrograms { advertised: &external.advertised };
+    let factory = ServedPrograms { advertised: &external.advertised, security: external.security.clone() };
     let mut spec = world_spec(plan, &factory, options.wall_watchdog)?;
     spec.seed = external.entropy;
     for host in &mut spec.hosts {
@@ -86,6 +90,7 @@ pub fn serve(
 /// A program factory whose nodes advertise external addresses.
 struct ServedPrograms<'a> {
     advertised: &'a BTreeMap<HostId, Address>,
+    security: Option<Arc<SecurityConfig>>,
 }
 
 /// A placeholder program for the hosts that stand for external clients.
@@ -104,9 +109,9 @@ impl ProgramFactory for ServedPrograms<'_> {
         host: HostId,
         seen: &SlowRecordsSeen,
     ) -> Result<Box<dyn Program>, RunError> {
-        match self.advertised.get(&host) {
+        match plan.node_id(host) {
             _ if plan.external_hosts.contains(&host) => Ok(Box::new(NoProgram)),
-            Some(address) => node_program(plan, host, Some(address.clone())),
+            Some(_) => node_program(plan, host, self.advertised.get(&host).cloned(), self.security.clone()),
             None => KafkaPrograms.program(plan, host, seen),
         }
     }

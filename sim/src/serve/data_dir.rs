@@ -26,6 +26,11 @@ pub struct DataDir {
 }
 
 impl DataDir {
+    /// Returns whether a cluster has used the directory before.
+    pub fn is_formatted(root: &Path) -> bool {
+        root.join(CLUSTER).exists()
+    }
+
     /// Locks the directory for this plan's cluster, and creates it if necessary.
     ///
     /// # Errors

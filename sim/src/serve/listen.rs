@@ -32,7 +32,8 @@ pub fn listen(plan: &Plan, options: ServeOptions<'_>) -> Result<(Vec<Endpoint>, 
         let address = Address::new(options.advertise.unwrap_or(options.bind), port);
         let limits = SocketLimits::from_map(&plan.hosts[host.0 as usize].config);
         let limits = limits.map_err(ServeError::Config)?;
-        endpoints.push(Endpoint { listener, address, limits });
+        let tls = options.security.and_then(|security| security.tls.clone());
+        endpoints.push(Endpoint { listener, address, limits, tls });
     }
     Ok((endpoints, first))
 }

@@ -8,6 +8,7 @@
 //! | `listen.rs` | binds a port for each broker |
 //! | `sockets.rs` | client connections over real sockets |
 //! | `control/` | the control port |
+//! | `security.rs`, `tls.rs` | the settings of TLS, SASL and the authorizer |
 //! | `data_dir.rs` | the directory in which a cluster persists its data |
 //! | `files.rs` | a disk backed by real files |
 //! | `cluster.toml` | the default cluster, if no scenario is given |
@@ -16,7 +17,9 @@ pub mod control;
 mod data_dir;
 mod files;
 mod listen;
+mod security;
 mod sockets;
+mod tls;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -39,6 +42,7 @@ use crate::run::{ExternalIo, Outcome, serve};
 use crate::seed::Seed;
 use control::{Api, ControlOptions, Reporter};
 use data_dir::DataDir;
+pub use security::{Security, SecurityError};
 
 /// The default scenario, used if none is given.
 pub const DEFAULT_SCENARIO: &str = include_str!("cluster.toml");
@@ -56,6 +60,8 @@ pub struct ServeOptions<'a> {
     pub advertise_port: Option<u16>,
     /// The directory in which brokers persist their data.
     pub data_dir: Option<&'a Path>,
+    /// How clients are authenticated and authorized. With `None`, they may do everything.
+    pub security: Option<&'a Security>,
 }
 
 /// The reason a cluster cannot be served.
@@ -83,6 +89,9 @@ pub enum ServeError {
     /// The plan has a host whose program cannot be created.
     #[error("{0}")]
     Plan(crate::run::RunError),
+    /// A security setting cannot be enforced.
+    #[error(transparent)]
+    Security(#[from] SecurityError),
     /// A socket limit in the configs of a broker is invalid.
     #[error(transparent)]
     Config(broker::config::ConfigError),
@@ -99,6 +108,7 @@ pub struct Cluster {
     plan: Plan,
     advertised: BTreeMap<HostId, Address>,
     bound: Option<IpAddr>,
+    security: Option<Security>,
     disks: Vec<PersistentDisk>,
     arrivals: Sender<ExternalInput>,
     inbox: Receiver<ExternalInput>,
@@ -110,6 +120,10 @@ pub struct Cluster {
 impl Cluster {
     /// Binds the ports and locks the data directory. The plan must be [a served one](Plan::with_external_clients).
     pub fn open(plan: Plan, options: ServeOptions<'_>) -> Result<Cluster, ServeError> {
+        let security = options.security.cloned();
+        if let Some(security) = &security {
+            security.check(&plan, options.data_dir.is_some_and(DataDir::is_formatted))?;
+        }
         let (arrivals, inbox) = channel();
         let data = options.data_dir.map(|root| DataDir::open(root, &plan)).transpose()?;
         let disks = data.iter().map(|data| data.disks(&plan, &arrivals)).collect::<Result<Vec<_>, _>>()?;
@@ -122,7 +136,7 @@ impl Cluster {
         let sockets = sockets::open(endpoints, &arrivals)
             .map_err(|error| ServeError::Socket(format!("failed to serve: {error}")))?;
         let disks = disks.into_iter().flatten().collect();
-        Ok(Cluster { plan, advertised, bound, disks, arrivals, inbox, api: None, sockets, data })
+        Ok(Cluster { plan, advertised, bound, security, disks, arrivals, inbox, api: None, sockets, data })
     }
 
     /// Opens the control port for the scenario of the plan, and returns its address. The cluster then keeps all
@@ -175,6 +189,7 @@ impl Cluster {
         let endpoints = ExternalIo {
             advertised: self.advertised.clone(),
             disks: std::mem::take(&mut self.disks),
+            security: self.security.as_ref().map(|security| security.nodes.clone()),
             arrivals: &self.inbox,
             unix_ms: unix_ms(),
             entropy: Seed(OsRng.next_u64()),

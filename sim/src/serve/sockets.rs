@@ -15,15 +15,16 @@ use std::time::Duration;
 
 use broker::collections::VecMap;
 use broker::config::SocketLimits;
-use broker::io::Address;
+use broker::io::{Address, Peer};
 use broker::wire::{Request, decode_request};
 use bytes::{Buf, Bytes, BytesMut};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{self, UnboundedReceiver, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
 
 use crate::host::ExternalInput;
 
@@ -38,12 +39,15 @@ pub struct Endpoint {
     pub address: Address,
     /// The limits on connections and requests.
     pub limits: SocketLimits,
+    /// The TLS settings, if the listener uses TLS.
+    pub tls: Option<Arc<ServerConfig>>,
 }
 
 /// The state that a broker's connections share.
 struct Broker {
     address: Address,
     limits: SocketLimits,
+    tls: Option<TlsAcceptor>,
     /// The memory pool for requests in progress (`queued.max.request.bytes`); `None` if unlimited.
     memory: Option<Arc<Semaphore>>,
     /// The number of connections accepted so far by all brokers.
@@ -63,12 +67,12 @@ pub fn open(endpoints: Vec<Endpoint>, arrivals: &Sender<ExternalInput>) -> io::R
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let _here = runtime.enter();
     let clients = Arc::new(AtomicU64::new(0));
-    for Endpoint { listener, address, limits } in endpoints {
+    for Endpoint { listener, address, limits, tls } in endpoints {
         listener.set_nonblocking(true)?;
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let memory = limits.queued_request_bytes_max.map(|bytes| Arc::new(Semaphore::new(bytes as usize)));
-        let (clients, arrivals) = (clients.clone(), arrivals.clone());
-        runtime.spawn(accept(listener, Arc::new(Broker { address, limits, memory, clients, arrivals })));
+        let (clients, arrivals, tls) = (clients.clone(), arrivals.clone(), tls.map(TlsAcceptor::from));
+        runtime.spawn(accept(listener, Arc::new(Broker { address, limits, tls, memory, clients, arrivals })));
     }
     Ok(runtime)
 }
@@ -90,22 +94,43 @@ async fn accept(listener: tokio::net::TcpListener, broker: Arc<Broker>) {
         let Ok(own) = own.clone().try_acquire_owned() else { continue };
         let broker = broker.clone();
         tokio::spawn(async move {
-            serve_connection(stream, &broker).await;
+            if let Err(error) = serve_connection(stream, from.ip().to_canonical(), &broker).await {
+                tracing::info!(%error, %from, "failed to set up a client's connection");
+            }
             drop((permit, own));
         });
     }
 }
 
-async fn serve_connection(mut stream: TcpStream, broker: &Broker) {
+/// Serves a connection until it ends. Fails if it cannot be set up, as when the TLS handshake fails.
+async fn serve_connection(mut stream: TcpStream, host: IpAddr, broker: &Broker) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    let Some(acceptor) = &broker.tls else {
+        let (reader, writer) = stream.split();
+        exchange_frames(reader, writer, Peer { host, certificate_subject: None }, broker).await;
+        return Ok(());
+    };
+    let stream = with_idle_timeout(broker.limits.idle_max, || false, acceptor.accept(stream)).await?;
+    let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+    let subject = certificate.map(|der| super::tls::subject(der).ok_or(io::ErrorKind::InvalidData));
+    let peer = Peer { host, certificate_subject: subject.transpose()? };
+    let (reader, writer) = tokio::io::split(stream);
+    exchange_frames(reader, writer, peer, broker).await;
+    Ok(())
+}
+
+async fn exchange_frames(
+    reader: impl AsyncRead + Unpin,
+    writer: impl AsyncWrite + Unpin,
+    peer: Peer,
+    broker: &Broker,
+) {
     let client = broker.clients.fetch_add(1, Ordering::Relaxed);
     let (respond, responses) = unbounded_channel();
     let (to, respond) = (broker.address.clone(), Box::new(move |frame| _ = respond.send(frame)));
-    if stream.set_nodelay(true).is_err()
-        || broker.arrivals.send(ExternalInput::Connected { client, to, respond }).is_err()
-    {
+    if broker.arrivals.send(ExternalInput::Connected { client, to, peer: Arc::new(peer), respond }).is_err() {
         return;
     }
-    let (reader, writer) = stream.split();
     let (slots, in_flight) = mpsc::channel(1);
     let requests = RequestReader { reader, received: BytesMut::new(), broker, slots };
     // The connection ends when either direction ends.
@@ -117,15 +142,15 @@ async fn serve_connection(mut stream: TcpStream, broker: &Broker) {
 }
 
 /// The reading half of a client connection.
-struct RequestReader<'a> {
-    reader: ReadHalf<'a>,
+struct RequestReader<'a, R> {
+    reader: R,
     received: BytesMut,
     broker: &'a Broker,
     /// A channel with one slot, held by the request in progress.
     slots: mpsc::Sender<Memory>,
 }
 
-impl RequestReader<'_> {
+impl<R: AsyncRead + Unpin> RequestReader<'_, R> {
     /// Passes each request to the simulation once the previous one has its response.
     async fn forward(mut self, client: u64) -> io::Result<()> {
         loop {
@@ -187,7 +212,7 @@ fn expects_response(frame: &Bytes) -> bool {
 
 /// Writes responses to the client as fast as it reads them.
 async fn write_responses(
-    mut writer: WriteHalf<'_>,
+    mut writer: impl AsyncWrite + Unpin,
     mut responses: UnboundedReceiver<Option<Bytes>>,
     mut in_flight: mpsc::Receiver<Memory>,
     idle_max: Option<Duration>,
@@ -196,9 +221,11 @@ async fn write_responses(
         while frame.has_remaining() {
             with_idle_timeout(idle_max, || false, writer.write_buf(&mut frame)).await?;
         }
+        // TLS buffers what the socket does not take at once.
+        with_idle_timeout(idle_max, || false, writer.flush()).await?;
         drop(in_flight.recv().await);
     }
-    Ok(())
+    with_idle_timeout(idle_max, || false, writer.shutdown()).await
 }
 
 /// Waits for the client for at most `connections.max.idle.ms`. Time in which the client waits for a response
@@ -246,7 +273,7 @@ mod tests {
             let endpoint = |_| {
                 let listener = TcpListener::bind("127.0.0.1:0").unwrap();
                 let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
-                Endpoint { listener, address, limits: SocketLimits::from_map(&limits).unwrap() }
+                Endpoint { listener, address, limits: SocketLimits::from_map(&limits).unwrap(), tls: None }
             };
             let endpoints: Vec<Endpoint> = (0..2).map(endpoint).collect();
             let ports = endpoints.iter().map(|endpoint| endpoint.address.port).collect();

@@ -5,6 +5,7 @@ mod control;
 mod disks;
 mod external;
 mod limits;
+mod security;
 
 use std::net::TcpListener;
 
@@ -65,6 +66,25 @@ fn retention_by_size_and_time_works_while_clients_produce() {
         let ended = served.stop();
         assert_eq!(ended.code, Some(0), "{}", ended.out);
     }
+}
+
+#[test]
+fn broker_ids_can_start_at_any_number() {
+    let served = Served::with(&["--first-broker-id", "7"]);
+    let mut replicas =
+        topic(&mut served.connect(), &name("orders")).topics[0].partitions[0].replica_nodes.clone();
+    replicas.sort();
+    assert_eq!(replicas, [7, 8, 9]);
+    let run = |target: &str| {
+        let fault = format!("fault=[{{ at = \"1s\", crash = \"{target}\", for = \"1s\" }}]");
+        crate::support::kafkasim(
+            &root(),
+            &["run", "quickstart", "--set", "cluster.first_broker_id=7", "--set", &fault],
+        )
+    };
+    let (known, unknown) = (run("broker(9)"), run("broker(0)"));
+    assert_eq!(known.code, Some(0), "{}{}", known.out, known.err);
+    assert!(unknown.err.contains("brokers are numbered from 7 to 9"), "{}", unknown.err);
 }
 
 #[test]

@@ -26,7 +26,10 @@ use super::record::{ConsumerRecord, GroupEpoch, ResolvedRegex, TargetEpoch};
 use crate::collections::VecMap;
 use crate::ids::{Offset, TopicId};
 use crate::metadata::{MetadataImage, digest};
+use crate::security::Access;
+use crate::security::acl::ResourceKind;
 use crate::time::{Duration, Instant};
+use crate::wire::ApiKey;
 use crate::wire::messages::ConsumerGroupHeartbeatRequest;
 use crate::wire::{ErrorCode, StrBytes};
 
@@ -39,6 +42,9 @@ pub const JOIN_EPOCH: i32 = 0;
 /// The minimum interval between two resolutions of a regular expression
 /// (`REGEX_BATCH_REFRESH_MIN_INTERVAL_MS`).
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(10);
+/// How often regular expressions are resolved again because ACLs may have changed: the default of
+/// `group.consumer.regex.refresh.interval.ms`.
+const ACL_REFRESH_INTERVAL: Duration = Duration::from_secs(600);
 
 /// A decoded heartbeat from a member that joins or stays in the group.
 #[derive(Debug)]
@@ -246,20 +252,27 @@ impl ConsumerGroup {
     }
 
     /// Returns the records that resolve new regular expressions, and refresh those resolved before
-    /// `topics_version`: the metadata offset at which a topic was last created or deleted.
+    /// `topics_version`: the metadata offset at which a topic was last created or deleted. With `access`,
+    /// only topics that the member may describe match, and results are also refreshed every ten minutes.
     ///
-    /// Differs from Kafka: resolution is synchronous, not on another thread. It is not repeated every
-    /// `group.consumer.regex.refresh.interval.ms`, because ACLs never change here.
+    /// Differs from Kafka: resolution is synchronous, not on another thread.
     pub fn resolve_regexes(
         &self,
         image: &MetadataImage,
         topics_version: Offset,
+        access: Option<&Access>,
         now: Instant,
     ) -> Vec<ConsumerRecord> {
         let now_ms = now.as_unix_ms();
         let is_due = |regex: &ResolvedRegex| {
-            let is_old = now_ms - regex.timestamp_ms > RESOLVE_INTERVAL.as_millis() as i64;
-            regex.version < topics_version && is_old
+            let is_older = |age: Duration| now_ms - regex.timestamp_ms > age.as_millis() as i64;
+            regex.version < topics_version && is_older(RESOLVE_INTERVAL)
+                || access.is_some() && is_older(ACL_REFRESH_INTERVAL)
+        };
+        let is_visible = |topic: &str| {
+            access.is_none_or(|access| {
+                access.permits(ApiKey::ConsumerGroupHeartbeat, ResourceKind::Topic, topic)
+            })
         };
         let mut records = Vec::new();
         let mut has_changed = false;
@@ -268,7 +281,12 @@ impl ConsumerGroup {
             let Some(regex) = known.is_none_or(is_due).then(|| compile(pattern).ok()).flatten() else {
                 continue;
             };
-            let topics = image.topic_ids.keys().filter(|topic| regex.is_match(topic)).cloned().collect();
+            let topics = image
+                .topic_ids
+                .keys()
+                .filter(|topic| regex.is_match(topic) && is_visible(topic))
+                .cloned()
+                .collect();
             has_changed |= known.is_none_or(|known| known.topics != topics);
             let value = ResolvedRegex { topics, version: image.applied_offset, timestamp_ms: now_ms };
             records.push(ConsumerRecord::Regex { regex: pattern.clone(), value: Some(value) });

@@ -173,7 +173,7 @@ impl Harness {
         let version = match request.api_key() {
             ApiKey::AddPartitionsToTxn => 3,
             ApiKey::EndTxn => 4,
-            other => wire::versions(other).1,
+            other => wire::sent_version(other),
         };
         self.send(version, request);
         self.replicate();

@@ -2,7 +2,7 @@
 //! offsets.
 
 use bytes::Bytes;
-use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::ids::{NodeId, TopicId};
 use kafkasim_broker::io::Listener;
 use kafkasim_broker::testing::text;
 use kafkasim_broker::time::Duration;
@@ -18,7 +18,7 @@ use kafkasim_broker::wire::messages::offset_fetch_request::{
 };
 use kafkasim_broker::wire::messages::*;
 use kafkasim_broker::wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
-use kafkasim_broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
+use kafkasim_broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response, topic_id_field};
 
 use super::samples::{Fixture, TOPIC, topic_name};
 use super::versions::error_of;
@@ -149,16 +149,16 @@ fn coordinator(fixture: &mut Fixture) -> NodeId {
 fn committed_offsets_are_returned_in_every_version() {
     let mut fixture = Fixture::new();
     let node = coordinator(&mut fixture);
-    for version in 2..=9 {
+    for version in 2..=10 {
         let offset = i64::from(version) * 10;
-        let Some(Response::OffsetCommit(done)) =
-            fixture.call(node, Listener::Client, &commit(offset).into(), version)
+        let request = fixture.in_version(commit(offset).into(), version);
+        let Some(Response::OffsetCommit(done)) = fixture.call(node, Listener::Client, &request, version)
         else {
             panic!("OffsetCommit v{version}")
         };
         assert_eq!(done.topics[0].partitions[0].error_code, NO_ERROR, "v{version}");
-        for fetch_version in 1..=9 {
-            let request = fetch(fetch_version).into();
+        for fetch_version in 1..=10 {
+            let request = fixture.in_version(fetch(fetch_version).into(), fetch_version);
             let Some(Response::OffsetFetch(reported)) =
                 fixture.call(node, Listener::Client, &request, fetch_version)
             else {
@@ -177,6 +177,28 @@ fn committed_offsets_are_returned_in_every_version() {
             assert_eq!((found, note.as_deref()), (offset, Some("so far")), "v{fetch_version}");
         }
     }
+}
+
+#[test]
+fn an_unknown_topic_id_fails_alone_and_all_offsets_are_listed_by_id() {
+    let mut fixture = Fixture::new();
+    let node = coordinator(&mut fixture);
+    let (known, unknown) = (topic_id_field(fixture.topic_id), topic_id_field(TopicId::from_u128(7)));
+    let mut request = commit(5);
+    request.topics = [&known, &unknown].map(|id| request.topics[0].clone().with_name(id.clone())).into();
+    let Some(Response::OffsetCommit(done)) = fixture.call(node, Listener::Client, &request.into(), 10) else {
+        panic!("no response")
+    };
+    let results =
+        Vec::from_iter(done.topics.iter().map(|topic| (&topic.name, topic.partitions[0].error_code)));
+    assert_eq!(results, [(&known, NO_ERROR), (&unknown, ErrorCode::UnknownTopicId.code())]);
+    let mut request = fetch(10);
+    request.groups[0].topics = None;
+    let Some(Response::OffsetFetch(all)) = fixture.call(node, Listener::Client, &request.into(), 10) else {
+        panic!("no response")
+    };
+    let [topic] = &all.groups[0].topics[..] else { panic!("expected one topic: {all:?}") };
+    assert_eq!((&topic.name, topic.partitions[0].committed_offset), (&known, 5));
 }
 
 #[test]

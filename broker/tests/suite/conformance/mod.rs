@@ -9,11 +9,13 @@
 //! | `quotas.rs` | clients over their quota are throttled and lose nothing (QUO-1) |
 //! | `groups.rs` | consumer groups and their offsets in every version |
 //! | `transactions.rs` | a transaction in every version |
+//! | `sasl.rs`, `acls.rs` | every API refuses unauthenticated and unauthorized clients |
 //! | `bad_batches.rs` | every kind of invalid produced batch, and its error |
 //! | `idempotence.rs` | duplicates, gaps and old epochs, also after a failover and a restart (IDM-1..4) |
 //!
 //! *Invariant:* the tests use only frames over connections, and never inspect a node's state.
 
+mod acls;
 mod bad_batches;
 mod configs;
 mod groups;
@@ -25,5 +27,6 @@ mod mutations;
 mod quotas;
 mod records_deleted;
 mod samples;
+mod sasl;
 mod transactions;
 mod versions;

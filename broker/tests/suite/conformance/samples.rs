@@ -34,7 +34,11 @@ pub fn topic_name(s: &str) -> TopicName {
 
 impl Fixture {
     pub fn new() -> Fixture {
-        let mut cluster = Cluster::new(3, 3);
+        Fixture::of(Cluster::new(3, 3))
+    }
+
+    /// Creates the topic in a new cluster of three nodes.
+    pub fn of(mut cluster: Cluster) -> Fixture {
         cluster.run_for(Duration::from_secs(10));
         cluster.call(NodeId(0), create_topic(TOPIC, 3, 2)).expect("the topic is created");
         cluster.run_for(Duration::from_secs(1));
@@ -81,6 +85,14 @@ impl Fixture {
             wire::decode_response(request.api_key(), version, reply).expect("readable in its version");
         assert_eq!(correlation_id, 7);
         Some(response)
+    }
+
+    /// Replaces the topic names of an offset request with the id of [`TOPIC`], if this version needs that.
+    pub fn in_version(&self, mut request: Request, version: i16) -> Request {
+        if wire::has_topic_ids(request.api_key(), version) {
+            wire::rename_request_topics(&mut request, &mut |_| Some(wire::topic_id_field(self.topic_id)));
+        }
+        request
     }
 
     /// Produces to [`TOPIC`] at its leader and returns the error code and base offset.
@@ -206,6 +218,9 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
             CreateAcls,
             DeleteAcls,
             DescribeUserScramCredentials,
+            AlterUserScramCredentials,
+            SaslHandshake,
+            SaslAuthenticate,
             FindCoordinator,
         ],
         Listener::Replication => {
@@ -238,6 +253,9 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
             ElectLeaders,
             AddRaftVoter,
             RemoveRaftVoter,
+            CreateAcls,
+            DeleteAcls,
+            AlterUserScramCredentials,
             ApiVersions,
         ],
     }
@@ -295,14 +313,16 @@ pub fn sample(fixture: &Fixture, listener: Listener, api_key: ApiKey, version: i
         | ApiKey::ConsumerGroupDescribe
         | ApiKey::StreamsGroupHeartbeat
         | ApiKey::StreamsGroupDescribe
-        | ApiKey::FindCoordinator => super::groups::sample(api_key, version),
+        | ApiKey::FindCoordinator => fixture.in_version(super::groups::sample(api_key, version), version),
         ApiKey::AddPartitionsToTxn
         | ApiKey::AddOffsetsToTxn
         | ApiKey::EndTxn
         | ApiKey::TxnOffsetCommit
         | ApiKey::WriteTxnMarkers
         | ApiKey::DescribeTransactions
-        | ApiKey::ListTransactions => super::transactions::sample(api_key, version),
+        | ApiKey::ListTransactions => {
+            fixture.in_version(super::transactions::sample(api_key, version), version)
+        }
         ApiKey::AssignReplicasToDirs => AssignReplicasToDirsRequest::default()
             .with_broker_id(BrokerId(1))
             .with_broker_epoch(STALE_BROKER_EPOCH)
@@ -328,6 +348,11 @@ pub fn sample(fixture: &Fixture, listener: Listener, api_key: ApiKey, version: i
         ApiKey::CreateAcls => CreateAclsRequest::default().with_creations(vec![Default::default()]).into(),
         ApiKey::DeleteAcls => DeleteAclsRequest::default().with_filters(vec![Default::default()]).into(),
         ApiKey::DescribeUserScramCredentials => DescribeUserScramCredentialsRequest::default().into(),
+        ApiKey::AlterUserScramCredentials => {
+            AlterUserScramCredentialsRequest::default().with_deletions(vec![Default::default()]).into()
+        }
+        ApiKey::SaslHandshake => SaslHandshakeRequest::default().with_mechanism(text("PLAIN")).into(),
+        ApiKey::SaslAuthenticate => SaslAuthenticateRequest::default().into(),
         ApiKey::DescribeClientQuotas => DescribeClientQuotasRequest::default().into(),
         ApiKey::AlterClientQuotas => {
             alter_client_quota(&[("client-id", Some("client-1"))], &[("producer_byte_rate", 1e9)])

@@ -1,6 +1,7 @@
 //! Transaction requests: one transaction from InitProducerId to its outcome in every version, and late
 //! writes.
 
+use kafkasim_broker::config::BrokerConfig;
 use kafkasim_broker::ids::{NodeId, TopicId};
 use kafkasim_broker::io::Listener;
 use kafkasim_broker::log::BatchBuilder;
@@ -18,6 +19,7 @@ use kafkasim_broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
 use super::samples::{Fixture, TOPIC, produce_request, topic_name};
 use super::versions::error_of;
+use crate::harness::net::Cluster;
 
 /// The first AddPartitionsToTxn version that is sent by partition leaders.
 const LEADERS_VERSION: i16 = 4;
@@ -122,8 +124,17 @@ fn begun(call: &mut dyn FnMut(Request) -> Response, name: &str) -> ProducerId {
 }
 
 /// Builds a transactional Produce request with one record.
-fn produce(name: &str, producer: ProducerId, sequence: i32, version: i16) -> Request {
-    let mut batch = BatchBuilder::new().producer(producer.0, 0, sequence).transactional();
+pub fn produce(name: &str, producer: ProducerId, sequence: i32, version: i16) -> Request {
+    produce_in_epoch(name, (producer, 0), sequence, version)
+}
+
+fn produce_in_epoch(
+    name: &str,
+    (producer, epoch): (ProducerId, i16),
+    sequence: i32,
+    version: i16,
+) -> Request {
+    let mut batch = BatchBuilder::new().producer(producer.0, epoch, sequence).transactional();
     batch.push(0, None, Some(b"value"), &[]);
     let Request::Produce(request) = produce_request(TopicId::default(), version, -1, batch.build()) else {
         panic!("a produce")
@@ -154,6 +165,29 @@ fn a_write_after_the_transaction_ended_is_rejected() {
         assert_eq!(error_of(&call(node, end(&name, producer, 0), 4)), NO_ERROR);
         let late = call(leader, produce(&name, producer, 2, version), version);
         assert_eq!(error_of(&late), refusal.code(), "it is over");
+    }
+}
+
+#[test]
+fn the_leader_retries_while_the_previous_transaction_is_ending() {
+    for (retry_max_ms, expected) in [(0, ErrorCode::ConcurrentTransactions.code()), (100, NO_ERROR)] {
+        let add_partitions_retry_max = Duration::from_millis(retry_max_ms);
+        let config = BrokerConfig { add_partitions_retry_max, ..BrokerConfig::default() };
+        let mut fixture = Fixture::of(Cluster::configured(3, 3, &config));
+        let (node, leader) = (coordinator(&mut fixture, "t"), fixture.leader);
+        let mut call = |node, request: Request, version| {
+            fixture.cluster.run_for(Duration::from_millis(if request.api_key() == ApiKey::Produce {
+                0
+            } else {
+                50
+            }));
+            fixture.call(node, Listener::Client, &request, version).expect("a response")
+        };
+        let producer = begun(&mut |request| call(node, request, 5), "t");
+        assert_eq!(error_of(&call(leader, produce("t", producer, 0, 12), 12)), NO_ERROR);
+        assert_eq!(error_of(&call(node, end("t", producer, 0), 5)), NO_ERROR);
+        let next = call(leader, produce_in_epoch("t", (producer, 1), 0, 12), 12);
+        assert_eq!(error_of(&next), expected, "with retries for {retry_max_ms} ms");
     }
 }
 

@@ -74,6 +74,7 @@ pub fn error_of(response: &Response) -> i16 {
         Response::ConsumerGroupDescribe(r) => r.groups[0].error_code,
         Response::StreamsGroupHeartbeat(r) => r.error_code,
         Response::StreamsGroupDescribe(r) => r.groups[0].error_code,
+        Response::AddPartitionsToTxn(r) if r.error_code != 0 => r.error_code,
         Response::AddPartitionsToTxn(r) => {
             let by_leader = r.results_by_transaction.first().map(|result| &result.topic_results);
             let topics = by_leader.unwrap_or(&r.results_by_topic_v3_and_below);
@@ -84,14 +85,17 @@ pub fn error_of(response: &Response) -> i16 {
         Response::EndTxn(r) => r.error_code,
         Response::WriteTxnMarkers(r) => r.markers[0].topics[0].partitions[0].error_code,
         Response::DescribeTransactions(r) => r.transaction_states[0].error_code,
-        Response::DescribeLogDirs(r) => r.results[0].error_code,
+        Response::DescribeLogDirs(r) => r.results.first().map_or(r.error_code, |dir| dir.error_code),
         Response::DescribeProducers(r) => r.topics[0].partitions[0].error_code,
-        Response::DescribeTopicPartitions(r) => r.topics[0].error_code,
+        Response::DescribeTopicPartitions(r) => r.topics.first().map_or(0, |topic| topic.error_code),
         Response::ListConfigResources(r) => r.error_code,
         Response::DescribeAcls(r) => r.error_code,
         Response::CreateAcls(r) => r.results[0].error_code,
         Response::DeleteAcls(r) => r.filter_results[0].error_code,
         Response::DescribeUserScramCredentials(r) => r.error_code,
+        Response::AlterUserScramCredentials(r) => r.results[0].error_code,
+        Response::SaslHandshake(r) => r.error_code,
+        Response::SaslAuthenticate(r) => r.error_code,
         Response::ListTransactions(r) => r.error_code,
     }
 }
@@ -105,6 +109,8 @@ fn expected(listener: Listener, api_key: ApiKey, version: i16) -> Option<ErrorCo
         ApiKey::Fetch if listener == Listener::Controller && version < 12 => Some(ErrorCode::InvalidRequest),
         ApiKey::Fetch if listener == Listener::Controller => Some(ErrorCode::FencedLeaderEpoch),
         ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls => Some(ErrorCode::SecurityDisabled),
+        ApiKey::AlterUserScramCredentials => Some(ErrorCode::UnacceptableCredential),
+        ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => Some(ErrorCode::IllegalSaslState),
         ApiKey::CreatePartitions => Some(ErrorCode::InvalidPartitions),
         ApiKey::UnregisterBroker => Some(ErrorCode::BrokerIdNotRegistered),
         ApiKey::AlterPartitionReassignments => Some(ErrorCode::NoReassignmentInProgress),
@@ -206,6 +212,46 @@ fn api_versions_lists_exactly_the_apis_of_the_listener() {
             });
             assert_eq!(listed, ours.collect(), "{listener:?}");
         }
+    }
+}
+
+#[test]
+fn api_versions_refuses_a_client_that_expects_another_node() {
+    use ErrorCode::{InvalidRequest, RebootstrapRequired};
+    let mut fixture = Fixture::new();
+    for (cluster, node, error) in [
+        (Some(CLUSTER_ID), 0, None),
+        (Some(CLUSTER_ID), 1, Some(RebootstrapRequired)),
+        (Some("another"), 0, Some(RebootstrapRequired)),
+        (Some(CLUSTER_ID), -1, Some(InvalidRequest)),
+        (None, 0, Some(InvalidRequest)),
+    ] {
+        let mut fields = kafkasim_broker::records::Writer::flexible();
+        fields.text(cluster);
+        fields.put(&NodeId(node));
+        let request =
+            ApiVersionsRequest::default().with_unknown_tagged_field(wire::ADDED_FIELDS, fields.finish());
+        let response = fixture.call(NodeId(0), Listener::Client, &request.into(), 5).expect("a response");
+        assert_eq!(ErrorCode::try_from_code(error_of(&response)), error, "{cluster:?}, node {node}");
+    }
+}
+
+#[test]
+fn configs_have_documentation_on_request() {
+    let mut fixture = Fixture::new();
+    for is_requested in [false, true] {
+        let Request::DescribeConfigs(request) = describe_configs(TOPIC_RESOURCE, TOPIC) else { panic!() };
+        let request = request.with_include_documentation(is_requested).into();
+        let Some(Response::DescribeConfigs(response)) = fixture.cluster.call(NodeId(0), request) else {
+            panic!()
+        };
+        let configs = &response.results[0].configs;
+        assert!(configs.iter().all(|config| config.documentation.is_some() == is_requested));
+        let retention = configs.iter().find(|config| config.name.as_str() == "retention.ms").unwrap();
+        assert_eq!(
+            retention.documentation.as_deref(),
+            is_requested.then_some("How long records are retained.")
+        );
     }
 }
 

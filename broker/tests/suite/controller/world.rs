@@ -101,6 +101,7 @@ impl SharedLog {
             MetadataRecord::UnregisterBroker(r) => format!("UnregisterBroker {}", r.broker_id),
             MetadataRecord::ZkMigration(r) => format!("ZkMigration {}", r.state),
             MetadataRecord::NoOp(_) => "NoOp".into(),
+            security => format!("{security:?}"),
         }
     }
 }

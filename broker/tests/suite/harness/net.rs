@@ -1,11 +1,12 @@
 //! A minimal network of whole nodes, with fixed latency, in-order delivery, and disks that sync immediately.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use kafkasim_broker::config::{BrokerConfig, NodeConfig};
+use kafkasim_broker::config::{BrokerConfig, NodeConfig, SecurityConfig};
 use kafkasim_broker::ids::{METADATA_TOPIC, NodeId, TopicId};
-use kafkasim_broker::io::{Address, ConnectionId, Disk, Effect, Effects, ExitReason, Input, Listener};
+use kafkasim_broker::io::{Address, ConnectionId, Disk, Effect, Effects, ExitReason, Input, Listener, Peer};
 use kafkasim_broker::log::{BatchBuilder, batches, list_partitions};
 use kafkasim_broker::node::Node;
 use kafkasim_broker::testing::quorum_config;
@@ -45,6 +46,7 @@ pub struct Cluster {
     active: Option<NodeId>,
     halted: Vec<NodeId>,
     settings: BrokerConfig,
+    security: Option<Arc<SecurityConfig>>,
     voters: Vec<NodeId>,
     /// The metadata digests that nodes reported, by offset.
     pub digests: BTreeMap<i64, BTreeSet<u64>>,
@@ -60,6 +62,16 @@ impl Cluster {
 
     /// Creates a cluster in combined mode with the given broker config.
     pub fn configured(brokers: i32, controllers: i32, settings: &BrokerConfig) -> Cluster {
+        Cluster::secured(brokers, controllers, settings, None)
+    }
+
+    /// Like [`Cluster::configured`], with security settings for the clients of [`Cluster::dial_external`].
+    pub fn secured(
+        brokers: i32,
+        controllers: i32,
+        settings: &BrokerConfig,
+        security: Option<SecurityConfig>,
+    ) -> Cluster {
         let mut cluster = Cluster {
             machines: BTreeMap::new(),
             now: Instant(0),
@@ -74,6 +86,7 @@ impl Cluster {
             active: None,
             halted: Vec::new(),
             settings: settings.clone(),
+            security: security.map(Arc::new),
             voters: (0..controllers).map(NodeId).collect(),
             digests: BTreeMap::new(),
             loaded: Vec::new(),
@@ -87,8 +100,12 @@ impl Cluster {
     /// Adds a broker to the cluster and returns its id.
     pub fn add_broker(&mut self) -> NodeId {
         let id = NodeId(self.machines.len() as i32);
-        let config =
-            NodeConfig { is_broker: true, broker: self.settings.clone(), ..quorum_config(id, &self.voters) };
+        let config = NodeConfig {
+            is_broker: true,
+            broker: self.settings.clone(),
+            security: self.security.clone(),
+            ..quorum_config(id, &self.voters)
+        };
         self.machines.insert(id, Machine::new(config));
         self.restart(id);
         id
@@ -213,7 +230,7 @@ impl Cluster {
     fn apply_effects(&mut self, from: NodeId, out: Effects) {
         for effect in out.list {
             match effect {
-                Effect::Connect { connection, to } => self.connect((from, connection), &to),
+                Effect::Connect { connection, to } => self.connect((from, connection), &to, None),
                 Effect::Close { connection } => {
                     if let Some(other) = self.peers.remove(&(from, connection)) {
                         self.peers.remove(&other);
@@ -255,7 +272,7 @@ impl Cluster {
         }
     }
 
-    fn connect(&mut self, from: End, to: &Address) {
+    fn connect(&mut self, from: End, to: &Address, external: Option<Peer>) {
         let peer = self
             .machines
             .iter()
@@ -269,7 +286,11 @@ impl Cluster {
         let connection = ConnectionId::incoming(self.next_incoming);
         self.peers.insert(from, (peer, connection));
         self.peers.insert((peer, connection), from);
-        self.post(peer, LATENCY, Input::ConnectionAccepted { connection, listener });
+        let accepted = match external {
+            Some(client) => Input::ExternalClientAccepted { connection, peer: Arc::new(client) },
+            None => Input::ConnectionAccepted { connection, listener },
+        };
+        self.post(peer, LATENCY, accepted);
         self.post(from.0, LATENCY * 2, Input::ConnectionOpened { connection: from.1 });
     }
 
@@ -278,7 +299,7 @@ impl Cluster {
     pub fn call(&mut self, broker: NodeId, request: Request) -> Option<Response> {
         let connection = self.dial(broker, Listener::Client);
         let api_key = request.api_key();
-        let (_, version) = wire::versions(api_key);
+        let version = wire::sent_version(api_key);
         let frame = wire::encode_request(&request, version, 1, &StrBytes::from_static_str("test")).ok()?;
         self.send(connection, frame);
         let response = self.receive(connection, Duration::from_secs(40))?;
@@ -287,10 +308,23 @@ impl Cluster {
 
     /// Opens a client connection.
     pub fn dial(&mut self, node: NodeId, listener: Listener) -> ConnectionId {
+        self.dial_as(node, listener, None)
+    }
+
+    /// Opens the connection of an external client with the address 10.0.0.7.
+    pub fn dial_external(&mut self, node: NodeId) -> ConnectionId {
+        self.dial_as(
+            node,
+            Listener::Client,
+            Some(Peer { host: [10, 0, 0, 7].into(), certificate_subject: None }),
+        )
+    }
+
+    fn dial_as(&mut self, node: NodeId, listener: Listener, external: Option<Peer>) -> ConnectionId {
         self.next_client_connection += 1;
         let connection = ConnectionId::outgoing(self.next_client_connection);
         let host = self.machines[&node].config.host.clone();
-        self.connect((CLIENT, connection), &Address::new(host, listener.port()));
+        self.connect((CLIENT, connection), &Address::new(host, listener.port()), external);
         connection
     }
 

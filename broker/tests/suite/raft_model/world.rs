@@ -340,7 +340,7 @@ impl World {
 }
 
 fn version(api_key: ApiKey) -> i16 {
-    wire::versions(api_key).1
+    wire::sent_version(api_key)
 }
 
 fn over_the_wire(request: Request) -> Request {

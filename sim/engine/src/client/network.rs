@@ -6,8 +6,8 @@
 //!
 //! After a response with a throttle time, no request goes to that node until the time has passed (KIP-219).
 //!
-//! Differs from Kafka: no ApiVersions handshake. Every request uses the newest version that
-//! [`broker::wire::versions`] knows, which all brokers of a run support.
+//! Differs from Kafka: no ApiVersions handshake. Every request uses its
+//! [`broker::wire::sent_version`], which all brokers of a run support.
 
 use std::collections::VecDeque;
 
@@ -15,7 +15,7 @@ use broker::collections::VecMap;
 use broker::ids::NodeId;
 use broker::io::{Address, ConnectionId, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
-use broker::wire::{ApiKey, Request, Response, StrBytes, decode_response, encode_request, versions};
+use broker::wire::{ApiKey, Request, Response, StrBytes, decode_response, encode_request, sent_version};
 use bytes::Bytes;
 use rand::Rng;
 
@@ -148,7 +148,7 @@ pub const LEADERS_ADD_VERSION: i16 = 2;
 /// Returns the API version for a request: the newest, except that transactional requests use the last version
 /// of their `transaction.version`.
 fn version_of(request: &Request, transaction_version: i16) -> i16 {
-    let (_, newest) = versions(request.api_key());
+    let newest = sent_version(request.api_key());
     match request {
         _ if transaction_version >= LEADERS_ADD_VERSION => newest,
         Request::Produce(produce) if produce.transactional_id.is_some() => 11,
@@ -334,6 +334,7 @@ impl<T> Network<T> {
             }
             Input::TimerDue => self.time_out(now, out, &mut events),
             Input::ConnectionAccepted { .. }
+            | Input::ExternalClientAccepted { .. }
             | Input::DiskSynced { .. }
             | Input::ShutdownRequested
             | Input::Expire(_) => {}

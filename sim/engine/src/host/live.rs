@@ -2,11 +2,12 @@
 //! clock, and external clients connect through hosts that run no program.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use broker::collections::{VecMap, VecSet};
-use broker::io::{Address, ConnectionId, DiskError, Effect, Input, SyncToken};
+use broker::io::{Address, ConnectionId, DiskError, Effect, Input, Peer, SyncToken};
 use broker::time::Instant;
 use bytes::Bytes;
 
@@ -31,7 +32,7 @@ const METADATA_DELAY_US: u64 = 20_000;
 /// An input from outside the simulation.
 pub enum ExternalInput {
     /// A client connected and wants to reach this address. `client` is a new, unique id.
-    Connected { client: u64, to: Address, respond: ResponseCallback },
+    Connected { client: u64, to: Address, peer: Arc<Peer>, respond: ResponseCallback },
     /// A complete frame, including its length prefix. `taken` is dropped once the world has received it.
     Frame { client: u64, frame: Bytes, taken: Option<Box<dyn Send>> },
     /// The client has closed its connection.
@@ -308,8 +309,8 @@ impl<'a> Live<'a> {
             ExternalInput::Stop => self.sim.core.end(EndReason::Ended),
             early if let Some(deferred) = &mut self.deferred => deferred.push(early),
             ExternalInput::Call(call) => observe(&mut self.sim, call),
-            ExternalInput::Connected { client, to, respond } => {
-                self.connect(ConnectionId::outgoing(client), &to, respond)
+            ExternalInput::Connected { client, to, peer, respond } => {
+                self.connect(ConnectionId::outgoing(client), &to, peer, respond)
             }
             ExternalInput::Frame { client, frame, taken } => {
                 self.send(ConnectionId::outgoing(client), frame);
@@ -324,9 +325,9 @@ impl<'a> Live<'a> {
         }
     }
 
-    fn connect(&mut self, id: ConnectionId, to: &Address, respond: ResponseCallback) {
+    fn connect(&mut self, id: ConnectionId, to: &Address, peer: Arc<Peer>, respond: ResponseCallback) {
         let (outside, (net, mut ctx)) = (self.external[0].0, self.sim.core.net());
-        match net.connect(&mut ctx, outside, id, to) {
+        match net.connect_for(&mut ctx, outside, id, to, Some(peer)) {
             Ok(()) => {
                 net.add_external(id, outside);
                 self.clients.insert(id, respond);

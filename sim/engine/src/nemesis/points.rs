@@ -217,7 +217,7 @@ pub fn target_of(host: HostId, plan: &Plan) -> Option<Target> {
     let index = |hosts: Vec<HostId>| Some(hosts.iter().position(|one| *one == host)? as u32);
     let controller = || index(plan.controller_targets()).map(Target::Controller);
     let zookeeper = || index(plan.zookeepers()).map(Target::Zookeeper);
-    index(plan.brokers()).map(Target::Broker).or_else(controller).or_else(zookeeper)
+    plan.broker_id(host).map(Target::Broker).or_else(controller).or_else(zookeeper)
 }
 
 /// An event together with the state at the time it occurred.

@@ -10,12 +10,15 @@ impl Plan {
         producers.chain(consumers).filter_map(|(host, list)| Some((host, list.as_deref()?)))
     }
 
+    fn listed_broker(&self, number: usize) -> Option<HostId> {
+        self.broker(u32::try_from(number).ok()?)
+    }
+
     /// Returns the brokers in a client's `bootstrap.servers`: all of them, unless it sets that config.
     pub fn bootstrap_brokers(&self, client: HostId) -> Vec<HostId> {
-        let brokers = self.brokers();
         match self.bootstrap_lists().find(|(host, _)| *host == client) {
-            Some((_, list)) => list.iter().filter_map(|number| brokers.get(*number).copied()).collect(),
-            None => brokers,
+            Some((_, list)) => list.iter().filter_map(|number| self.listed_broker(*number)).collect(),
+            None => self.brokers(),
         }
     }
 
@@ -27,13 +30,14 @@ impl Plan {
 
     /// Checks that `bootstrap.servers` names only brokers of the cluster.
     pub(super) fn check_bootstrap_servers(&self) -> Result<(), PlanError> {
-        let count = self.brokers().len();
+        let first = self.first_broker_id() as usize;
+        let last = (first + self.brokers().len()).saturating_sub(1);
         for (host, list) in self.bootstrap_lists() {
-            if let Some(number) = list.iter().find(|number| **number >= count) {
+            if let Some(number) = list.iter().find(|number| self.listed_broker(**number).is_none()) {
+                let (end, id) = if *number < first { ("first", first) } else { ("last", last) };
                 let reason = format!(
-                    "bootstrap.servers names broker-{number}, but the last broker is broker-{}: list brokers of the \
-                     scenario, or raise [cluster] brokers",
-                    count.saturating_sub(1)
+                    "bootstrap.servers names broker-{number}, but the {end} broker is broker-{id}: list \
+                     brokers of the scenario, or raise [cluster] brokers"
                 );
                 return Err(PlanError::Client { name: self.host_name(host).to_owned(), reason });
             }

@@ -294,13 +294,13 @@ fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
     }
     let standby = sample_value(&cluster.standby, &mut seed.stream("plan/cluster/standby"));
     let mut hosts = Vec::new();
-    for id in 0..brokers + standby {
-        let is_controller = mode == Mode::Combined && id < controllers;
+    for index in 0..brokers + standby {
+        let is_controller = mode == Mode::Combined && index < controllers;
         let mut config = scenario.broker_config.clone();
         if is_controller {
             config.extend(scenario.controller_config.clone());
         }
-        hosts.push(broker_host(scenario, id, is_controller, config)?);
+        hosts.push(broker_host(scenario, index, is_controller, config)?);
     }
     let observers = sample_value(&cluster.observers, &mut seed.stream("plan/cluster/observers"));
     let dedicated = if mode == Mode::Isolated { 0 } else { controllers }..controllers + observers;
@@ -326,13 +326,14 @@ pub(super) fn controller_host(k: u32, config: ConfigMap) -> Result<PlannedHost, 
     Ok(PlannedHost { config: parse_configs(&name, config)?, name, kind, rack: None })
 }
 
-/// Returns the host of a broker, whose own overrides apply on top of `config`.
+/// Returns the host of the broker at this index, whose own overrides apply on top of `config`.
 pub(super) fn broker_host(
     scenario: &Scenario,
-    id: u32,
+    index: u32,
     is_controller: bool,
     mut config: ConfigMap,
 ) -> Result<PlannedHost, PlanError> {
+    let id = scenario.cluster.first_broker_id + index;
     for own in scenario.broker_overrides.iter().filter(|own| own.brokers.contains(&id)) {
         config.extend(own.config.clone());
     }
@@ -373,11 +374,12 @@ pub(super) fn parse_configs<T: FromConfigMap>(
 }
 
 fn topics(scenario: &Scenario, brokers: u32, seed: Seed) -> Result<Vec<PlannedTopic>, PlanError> {
-    scenario.topics.iter().map(|topic| planned_topic(topic, brokers, seed)).collect()
+    let first = scenario.cluster.first_broker_id;
+    scenario.topics.iter().map(|topic| planned_topic(topic, first..first + brokers, seed)).collect()
 }
 
-fn planned_topic(topic: &Topic, brokers: u32, seed: Seed) -> Result<PlannedTopic, PlanError> {
-    let name = &topic.name;
+fn planned_topic(topic: &Topic, ids: std::ops::Range<u32>, seed: Seed) -> Result<PlannedTopic, PlanError> {
+    let (name, brokers) = (&topic.name, ids.len() as u32);
     let stream = |what: &str| seed.stream(&format!("plan/topic/{name}/{what}"));
     let planned = PlannedTopic {
         name: name.clone(),
@@ -390,7 +392,7 @@ fn planned_topic(topic: &Topic, brokers: u32, seed: Seed) -> Result<PlannedTopic
     if wanted == 0 || wanted > brokers {
         return Err(PlanError::ReplicationFactor { topic: name.clone(), wanted, brokers });
     }
-    if let Some(&broker) = topic.assignment.iter().flatten().flatten().find(|id| **id >= brokers) {
+    if let Some(&broker) = topic.assignment.iter().flatten().flatten().find(|id| !ids.contains(*id)) {
         return Err(PlanError::Assignment { topic: name.clone(), broker });
     }
     TopicConfig::from_map(&topic.config)

@@ -203,7 +203,7 @@ fn node_targets(plan: &Plan) -> Vec<Target> {
     let lone = places.filter(|(_, host)| !brokers.contains(host));
     let lone: Vec<Target> = lone.map(|(place, _)| Target::Controller(place as u32)).collect();
     let servers = (0..plan.zookeepers().len() as u32).filter(|_| plan.migrates()).map(Target::Zookeeper);
-    (0..brokers.len() as u32).map(Target::Broker).chain(lone).chain(servers).collect()
+    (plan.first_broker_id()..).take(brokers.len()).map(Target::Broker).chain(lone).chain(servers).collect()
 }
 
 fn two_of(nodes: &[Target], rng: &mut ChaCha8Rng) -> Option<(Target, Target)> {

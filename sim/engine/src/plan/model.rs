@@ -381,6 +381,24 @@ impl Plan {
         self.hosts().filter(|(_, host)| is_broker(host)).map(|(id, _)| id).collect()
     }
 
+    /// Returns the host of the broker with this id.
+    pub fn broker(&self, id: u32) -> Option<HostId> {
+        self.brokers().into_iter().find(|host| self.broker_id(*host) == Some(id))
+    }
+
+    /// Returns the id of the broker on a host, if it runs one.
+    pub fn broker_id(&self, host: HostId) -> Option<u32> {
+        match self.hosts.get(host.0 as usize)?.kind {
+            HostKind::Node { node_id, is_broker: true, .. } => u32::try_from(node_id.0).ok(),
+            _ => None,
+        }
+    }
+
+    /// Returns the lowest broker id. The other brokers have the following ids.
+    pub fn first_broker_id(&self) -> u32 {
+        self.hosts().find_map(|(host, _)| self.broker_id(host)).unwrap_or(0)
+    }
+
     /// Returns the number of brokers that the cluster starts with.
     pub fn initial_broker_count(&self) -> usize {
         self.brokers().iter().filter(|broker| !self.standby.contains(broker)).count()

@@ -25,6 +25,7 @@ pub(crate) fn scenario() -> Scenario {
         cluster: Cluster {
             machine: scenarios::model::MachineProfile::Instant,
             brokers: Value::Fixed(3),
+            first_broker_id: 0,
             coordination: Coordination::Kraft,
             zookeepers: None,
             controllers: None,

@@ -1,6 +1,5 @@
 //! The hosts of a cluster in ZooKeeper mode, and the lookups that depend on the mode.
 
-use broker::ids::NodeId;
 use broker::release::Release;
 use broker::time::Duration;
 use scenarios::model::{ConfigMap, Mode, Scenario, Target};
@@ -22,7 +21,7 @@ pub(super) fn nodes(scenario: &Scenario, brokers: u32, servers: u32, seed: Seed)
     let mut config: ConfigMap = defaults.map(|(name, value)| (name.to_string(), value.to_string())).collect();
     config.extend(scenario.broker_config.clone());
     config.extend(scenario.controller_config.clone());
-    let hosts = (0..brokers + standby).map(|id| broker_host(scenario, id, false, config.clone()));
+    let hosts = (0..brokers + standby).map(|index| broker_host(scenario, index, false, config.clone()));
     let mut hosts = hosts.collect::<Result<Vec<_>, _>>()?;
     hosts.extend((0..servers).map(|id| PlannedHost {
         name: format!("zookeeper-{id}"),
@@ -48,9 +47,10 @@ impl Plan {
         {
             return;
         }
-        let numbered = [self.zookeepers(), self.controllers()].map(|hosts| hosts.into_iter().zip(0..));
+        let numbered = [self.zookeepers(), self.controllers()]
+            .map(|hosts| hosts.into_iter().zip(self.first_broker_id()..));
         for (server, id) in numbered.into_iter().flatten() {
-            let rack = self.node(NodeId(id)).and_then(|broker| self.hosts[broker.0 as usize].rack.clone());
+            let rack = self.broker(id).and_then(|broker| self.hosts[broker.0 as usize].rack.clone());
             if let Some(rack) = rack.filter(|_| !self.racks.values().any(|hosts| hosts.contains(&server))) {
                 self.racks.entry(rack).or_default().push(server);
             }

@@ -40,6 +40,7 @@ impl Hash for HashedInput<'_> {
             Input::DiskSynced { token, result } => (6_u8, token, result.is_ok()).hash(state),
             Input::ShutdownRequested => 7_u8.hash(state),
             Input::Expire(expiry) => (8_u8, expiry).hash(state),
+            Input::ExternalClientAccepted { connection, peer } => (9_u8, connection, peer).hash(state),
         }
     }
 }

@@ -31,6 +31,7 @@ impl Program for NodeProgram {
         let config = NodeConfig {
             delays: Default::default(),
             data: None,
+            security: None,
             node_id: NodeId(self.0),
             cluster_id: "test".to_string(),
             is_broker: true,

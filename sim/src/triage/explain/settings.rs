@@ -157,7 +157,7 @@ impl ConfigChanges {
         }
         if let Some(mut assignment) = topic.assignment.clone() {
             for brokers in &mut assignment {
-                brokers.extend((0..replicas).find(|broker| !brokers.contains(broker)));
+                brokers.extend((plan.first_broker_id()..).find(|broker| !brokers.contains(broker)));
             }
             self.add(&description, format!("{table}.assignment"), format!("{assignment:?}"));
         } else {

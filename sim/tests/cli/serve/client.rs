@@ -152,7 +152,7 @@ pub fn name(text: &'static str) -> TopicName {
 
 /// Sends a request and returns the response, or `None` if the connection closes.
 pub fn try_send_request(
-    stream: &mut TcpStream,
+    stream: &mut (impl Read + Write),
     request: impl Into<Request>,
     version: i16,
 ) -> Option<Response> {
@@ -162,7 +162,7 @@ pub fn try_send_request(
 /// Like [`try_send_request`], with this `client.id`.
 pub fn try_send_as(
     client_id: &'static str,
-    stream: &mut TcpStream,
+    stream: &mut (impl Read + Write),
     request: Request,
     version: i16,
 ) -> Option<Response> {

@@ -74,16 +74,17 @@ impl Member {
         Member { stream, id, generation }
     }
 
-    /// Commits an offset of `orders/0`, and returns the error code.
+    /// Commits an offset of `orders/0` by topic id, and returns the error code.
     fn commit(&mut self, offset: i64) -> i16 {
         let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset);
-        let topic =
-            OffsetCommitRequestTopic::default().with_name(name("orders")).with_partitions(vec![partition]);
+        let id = super::client::topic(&mut self.stream, &name("orders")).topics[0].topic_id;
+        let topic = OffsetCommitRequestTopic::default().with_name(broker::wire::topic_id_field(id));
+        let topic = topic.with_partitions(vec![partition]);
         let commit = OffsetCommitRequest::default().with_group_id(GROUP).with_topics(vec![topic]);
         let commit =
             commit.with_member_id(self.id.clone()).with_generation_id_or_member_epoch(self.generation);
         let commit = commit.with_group_instance_id(Some("one".into()));
-        let Response::OffsetCommit(response) = send_request(&mut self.stream, commit, 7) else { panic!() };
+        let Response::OffsetCommit(response) = send_request(&mut self.stream, commit, 10) else { panic!() };
         response.topics[0].partitions[0].error_code
     }
 }

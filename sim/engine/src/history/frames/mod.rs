@@ -19,7 +19,7 @@ use broker::collections::VecMap;
 use broker::ids::{LogId, Offset, TopicId, TopicPartition};
 use broker::io::ConnectionId;
 use broker::wire::messages::TopicName;
-use broker::wire::{ApiKey, Request, Response, decode_request, decode_response};
+use broker::wire::{self, ApiKey, Request, Response, StrBytes, decode_request, decode_response};
 use bytes::Bytes;
 
 use super::ExternalEvent;
@@ -34,6 +34,11 @@ impl TopicNames {
     fn partition(&self, name: &TopicName, id: TopicId, index: i32) -> Option<TopicPartition> {
         let topic = if name.is_empty() { self.0.get(&id)?.clone() } else { Arc::from(name.as_str()) };
         Some(TopicPartition::new(topic, index))
+    }
+
+    /// Returns the name of the topic whose id a `name` field holds: see [`wire::has_topic_ids`].
+    fn name_in(&self, field: &TopicName) -> Option<TopicName> {
+        Some(TopicName(StrBytes::from_string(self.0.get(&wire::topic_id_of(field)?)?.to_string())))
     }
 }
 
@@ -137,7 +142,11 @@ impl FrameDecoder {
                     fetch::records(&response, is_read_committed, &connection.fetch_offsets, &self.topics);
                 all.into_iter().map(|fetched| self.positions.on_records(&client, fetched)).collect()
             }
-            (Awaited::Offsets(request), Ok((_, response))) => {
+            (Awaited::Offsets(mut request), Ok((_, mut response))) => {
+                if wire::has_topic_ids(api.0, api.1) {
+                    wire::rename_request_topics(&mut request, &mut |field| self.topics.name_in(field));
+                    wire::rename_response_topics(&mut response, &mut |field| self.topics.name_in(field));
+                }
                 let events = self.groups.on_response(&client, &request, &response, &self.topics);
                 events.iter().for_each(|event| self.positions.forget_if_assigned(event));
                 events

@@ -1,8 +1,9 @@
 //! One connection: two ends, two flows.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
-use broker::io::{ConnectionId, Listener};
+use broker::io::{ConnectionId, Listener, Peer};
 use bytes::Bytes;
 
 use super::idle::Idle;
@@ -89,6 +90,8 @@ pub(super) struct Connection {
     pub(super) class: TrafficClass,
     /// The target listener; `None` if no listener has this port.
     pub(super) listener: Option<Listener>,
+    /// The client outside the simulation for which the connection was opened, if any.
+    pub(super) external: Option<Arc<Peer>>,
     /// The two ends: opener, then acceptor.
     pub(super) ends: [End; 2],
     /// The incarnation of the opener's process.

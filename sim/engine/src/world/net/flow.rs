@@ -131,8 +131,12 @@ impl SimNet {
         self.accepted[host as usize] += 1;
         connection.ends[1].id = id;
         connection.ends[1].state = EndState::Open;
+        let input = match connection.external.clone() {
+            Some(peer) => Input::ExternalClientAccepted { connection: id, peer },
+            None => Input::ConnectionAccepted { connection: id, listener },
+        };
         self.remember_port(host, id, slot);
-        ctx.hosts[host as usize].enqueue(Input::ConnectionAccepted { connection: id, listener });
+        ctx.hosts[host as usize].enqueue(input);
     }
 
     /// Handles a segment that reaches a running machine whose end of the connection is closed.

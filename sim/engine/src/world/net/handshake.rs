@@ -1,6 +1,8 @@
 //! Connection setup: a round trip, a refusal, or no response until `socket.connection.setup.timeout.ms`.
 
-use broker::io::{Address, ConnectionId, Input, Listener};
+use std::sync::Arc;
+
+use broker::io::{Address, ConnectionId, Input, Listener, Peer};
 
 use super::connection::{Connection, End, EndState, Flow, Phase, Segment, class_of};
 use super::sim_net::{NetContext, RTO_MIN_US, SimNet};
@@ -24,6 +26,18 @@ impl SimNet {
         id: ConnectionId,
         to: &Address,
     ) -> Result<(), String> {
+        self.connect_for(ctx, host, id, to, None)
+    }
+
+    /// Like [`SimNet::connect`], but on behalf of a client outside the simulation if `external` is given.
+    pub(crate) fn connect_for(
+        &mut self,
+        ctx: &mut NetContext<'_>,
+        host: u32,
+        id: ConnectionId,
+        to: &Address,
+        external: Option<Arc<Peer>>,
+    ) -> Result<(), String> {
         if !id.is_outgoing() || self.find(host, id).is_some() {
             return Err(format!("asked for connection {id}, which is not free or not its own to open"));
         }
@@ -39,6 +53,7 @@ impl SimNet {
             phase: Phase::Connecting,
             class,
             listener,
+            external,
             ends: [
                 End { host, id, state: EndState::Open },
                 End { host: target.unwrap_or(host), id: ConnectionId::incoming(0), state: EndState::Closed },
