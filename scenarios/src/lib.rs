@@ -56,3 +56,4 @@ mod walk;
 pub use diagnostic::{Diagnostic, Report, Severity};
 pub use language::{CheckName, ConfigRule, DefectName, Language, Partitions, RuleError, SqlReader};
 pub use load::{LoadError, Overrides, Parsed};
+pub use walk::librdkafka_refusal;

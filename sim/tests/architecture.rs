@@ -156,8 +156,10 @@ fn every_package_that_is_declared_is_used() {
         "reports",
         "sim",
         "sim/anomaly",
+        "sim/application",
         "sim/checks",
         "sim/engine",
+        "sim/rdkafka",
         "sim/streams",
     ] {
         let mut sources = Vec::new();

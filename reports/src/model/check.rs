@@ -304,7 +304,7 @@ pub struct Panic {
     pub message: String,
     /// `file:line` in the sources, relative to the workspace.
     pub location: Option<String>,
-    /// Whether a failed `invariant!` raised the panic. Any other panic is an internal error.
+    /// Whether a failed `invariant!` or an `[[application]]` raised the panic. Any other panic is an internal error.
     pub asserted: bool,
 }
 

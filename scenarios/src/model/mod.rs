@@ -10,6 +10,7 @@
 //! | `value.rs` | time, spans, probabilities, values sampled once per run, distributions sampled repeatedly |
 //! | `cluster.rs` | brokers, controllers, configs, topics, network, disk |
 //! | `client.rs` | producers, consumers, and applications that are both |
+//! | `application.rs` | applications whose code a Rust test supplies |
 //! | `target.rs` | the targets of a fault: `leader(orders/0)`, `brokers - $victim` |
 //! | `condition.rs` | conditions that a fault or phase waits for: `isr_size(orders/0) == 2` |
 //! | `fault.rs` | scripted faults: one trigger and one action |
@@ -26,6 +27,7 @@
 //! | `goal.rs` | check levels, the expected verdict, variants, sweeps |
 
 mod action;
+mod application;
 mod chaos;
 mod client;
 mod cluster;
@@ -47,6 +49,7 @@ mod value;
 pub use action::{
     CrashMode, Direction, Expire, FaultAction, Halves, Heal, LinkScope, Links, PartitionShape, RollingMode,
 };
+pub use application::Application;
 pub use chaos::{
     Chaos, ChaosClock, ChaosCrash, ChaosDisk, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause,
     ChaosShape, ClockMode, LinkEffect, MaxDown, Swarm, Weighted,
@@ -80,6 +83,7 @@ pub use value::{Distribution, Micros, Milli, Ppm, Span, Value};
 /// The table declarations and keyword lists that the schema and other tables' readers use.
 pub(crate) mod tables {
     pub(crate) use super::action::{ACTIONS, DIRECTIONS, LINK, LINKS, PARTITION};
+    pub(crate) use super::application::APPLICATION;
     pub(crate) use super::chaos::{CHAOS, SHAPES, SWARM};
     pub(crate) use super::client::{CONSUMER, GROUP, PRODUCER, TRANSFORM};
     pub(crate) use super::cluster::{BROKER, Broker, CLUSTER, CONTROLLER, DISK, NETWORK, NODES_MAX};
@@ -146,6 +150,10 @@ pub struct Scenario {
     /// groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub streams: Vec<Stream>,
+    /// The applications whose code a test supplies (`[[application]]`), in file order. Names are unique among all
+    /// clients.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub applications: Vec<Application>,
     /// Every topic that the stream applications use, declared or not, with its largest possible initial
     /// partition count.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

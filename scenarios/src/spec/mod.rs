@@ -23,7 +23,7 @@ pub(crate) use topic::TOPIC;
 use crate::catalogue::Section;
 use crate::model::FaultAction;
 use crate::model::tables::{
-    BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
+    APPLICATION, BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
     RESTART_POLICY, STREAM, SWARM, SWEEP, TRANSFORM, VARIANT,
 };
 use crate::syntax::tree::Node;
@@ -237,6 +237,7 @@ pub(crate) static ROOT: TableSpec = TableSpec {
             "Applications that read and write in transactions.",
         ),
         optional("stream", Kind::Tables(&STREAM.spec), "[]", "Kafka Streams applications."),
+        optional("application", Kind::Tables(&APPLICATION.spec), "[]", "Your own Rust applications."),
         optional("phase", Kind::Tables(&PHASE), "start, run, settle", "Phases, in order."),
         optional(
             "fault",

@@ -65,6 +65,12 @@ impl Walk<'_> {
     }
 }
 
+/// Returns why librdkafka refuses to start a client with these configs, which have Java's names, if it does.
+pub fn librdkafka_refusal(config: &ConfigMap, section: Section) -> Option<String> {
+    let (name, _, requirement) = rules(config, section).into_iter().find(|(_, is_broken, _)| *is_broken)?;
+    Some(format!("`{name}` {requirement}"))
+}
+
 /// Returns the constraints that librdkafka checks on a client's configs at startup. Source:
 /// `sim/interop/librdkafka/starts.tsv`.
 fn rules(config: &ConfigMap, section: Section) -> Vec<Rule> {

@@ -374,6 +374,7 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
     let may_crash = chaos.crash.is_some() && !allows_none_down(&scenario.swarm.max_down);
     let is_damage = |action: &FaultAction| matches!(action, FaultAction::Disk(disk) if disk.mode.is_damage());
     match goal {
+        "acked_records" | "consumed_records" if !scenario.applications.is_empty() => true,
         "crashes" | "power_losses" | "wipes" if chaos.disk.is_some() || scripted(&is_damage) => true,
         "crashes" => {
             let crashes = |action: &FaultAction| match action {

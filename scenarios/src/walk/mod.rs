@@ -62,6 +62,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+pub use librdkafka::librdkafka_refusal;
 pub(crate) use root::walk;
 
 use crate::Language;

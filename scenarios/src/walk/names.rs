@@ -56,7 +56,10 @@ fn unique_clients(walk: &mut Walk<'_>, scenario: &Scenario) {
     let groups = scenario.groups.iter().map(|group| (group.name(), group.span));
     let transforms = scenario.transforms.iter().map(|transform| (transform.name.as_str(), transform.span));
     let streams = scenario.streams.iter().map(|stream| (stream.name.as_str(), stream.span));
-    for (name, span) in producers.chain(consumers).chain(groups).chain(transforms).chain(streams) {
+    let applications = scenario.applications.iter().map(|one| (one.name.as_str(), one.span));
+    for (name, span) in
+        producers.chain(consumers).chain(groups).chain(transforms).chain(streams).chain(applications)
+    {
         let span = walk.first_line(span);
         match seen.get(name) {
             Some(first) => {
@@ -129,7 +132,7 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let without_brokers = cluster.controller_racks.keys().filter(|name| !cluster.racks.contains_key(*name));
     let racks: Vec<&str> = cluster.racks.keys().chain(without_brokers).map(String::as_str).collect();
     let bindings: Vec<&str> = scenario.faults.iter().filter_map(|fault| fault.action.binding()).collect();
-    let clients = client_names(scenario);
+    let (clients, has_applications) = (client_names(scenario), !scenario.applications.is_empty());
     let mut seen = Vec::new();
     for (reference, span) in std::mem::take(&mut walk.references) {
         // A parameter or a random range can record the same reference twice.
@@ -145,6 +148,12 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             | Reference::Group(_)
             | Reference::TransactionalId(_)
                 if walk.language.has_external_clients => {}
+            // The code of an application chooses its ids.
+            Reference::ClientId(_) | Reference::Group(_) | Reference::TransactionalId(_)
+                if has_applications => {}
+            Reference::Partition(partition)
+                if has_applications
+                    && [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC].contains(&&*partition.topic) => {}
             Reference::Topic(topic) if !topics.contains(&topic.as_str()) => {
                 walk.unknown_word("scn::unknown_topic", "topic", topic, &topics, span);
             }
@@ -223,8 +232,9 @@ pub(super) fn expiry(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
     let FaultAction::Expire(expire) = &fault.action else { return };
     let is_simulated = scenario.group_ids().any(|id| Some(id) == expire.group.as_deref())
         || expire.transaction.as_ref().is_some_and(|id| has_transactional_id(scenario, id));
-    if is_simulated || !walk.language.has_external_clients {
-        let message = "`expire` applies only to your own application, such as a client of `serve`";
+    if is_simulated || !walk.language.has_external_clients && scenario.applications.is_empty() {
+        let message =
+            "`expire` applies only to your own application: a client of `serve`, or an [[application]]";
         let finding = Diagnostic::error("scn::bad_value", message).at(fault.action_span, "");
         walk.report(finding.help("to let a timeout of a simulated client pass, `pause` it"));
     }
@@ -271,6 +281,7 @@ pub(super) fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
             scenario.consumers.iter().map(|consumer| (consumer.name.as_str(), upper_bound(&consumer.count))),
         )
         .chain(scenario.groups.iter().map(|group| (group.name(), upper_bound(&group.members))))
+        .chain(scenario.applications.iter().map(|one| (one.name.as_str(), upper_bound(&one.instances))))
         .chain(scenario.streams.iter().map(|stream| (stream.name.as_str(), upper_bound(&stream.instances))))
         .chain(
             scenario

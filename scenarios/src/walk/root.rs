@@ -3,8 +3,8 @@
 use super::{Walk, coordination, length, lint, names, params};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{
-    BROKER, Broker, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
-    RESTART_POLICY, SWARM, SWEEP, TRANSFORM, VARIANT,
+    APPLICATION, BROKER, Broker, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK,
+    PRODUCER, RESTART_POLICY, SWARM, SWEEP, TRANSFORM, VARIANT,
 };
 use crate::model::{Micros, Scenario, Swarm};
 use crate::spec;
@@ -73,6 +73,10 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         groups,
         transforms,
         streams,
+        applications: fields
+            .node("application")
+            .and_then(|node| walk.tables(node, &APPLICATION))
+            .unwrap_or_default(),
         stream_topics,
         phases: walk.complete_phases(phases),
         faults,

@@ -1,5 +1,6 @@
 //! The list of commands, their groups, and the top-level help.
 
+use std::ffi::OsString;
 use std::fmt::Write;
 
 use clap::builder::StyledStr;
@@ -120,9 +121,11 @@ pub enum DevCommand {
 }
 
 impl Cli {
-    /// Parses the arguments of this process.
-    pub(super) fn from_process() -> Result<Cli, clap::Error> {
-        Cli::from_arg_matches(&definition().try_get_matches()?)
+    /// Parses a command line.
+    pub(super) fn from_words(
+        words: impl IntoIterator<Item: Into<OsString> + Clone>,
+    ) -> Result<Cli, clap::Error> {
+        Cli::from_arg_matches(&definition().try_get_matches_from(words)?)
     }
 }
 

@@ -80,6 +80,7 @@ mod suite;
 mod sweep;
 mod until;
 
+use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 
@@ -92,7 +93,7 @@ use screen::Screen;
 
 /// Parses the command line, executes the command and returns the exit code.
 pub fn main() -> ExitCode {
-    let exit = catch_unwind(AssertUnwindSafe(start)).unwrap_or_else(|_| {
+    let exit = catch_unwind(AssertUnwindSafe(|| execute(std::env::args_os()))).unwrap_or_else(|_| {
         let arguments: Vec<String> = std::env::args().skip(1).collect();
         eprintln!(
             "kafkasim: internal error. This is a bug in kafkasim; please report it with the message above and \
@@ -104,8 +105,9 @@ pub fn main() -> ExitCode {
     ExitCode::from(exit.code())
 }
 
-fn start() -> Exit {
-    let cli = match Cli::from_process() {
+/// Executes a command line, whose first word is the name of the program.
+pub fn execute(words: impl IntoIterator<Item: Into<OsString> + Clone>) -> Exit {
+    let cli = match Cli::from_words(words) {
         Ok(cli) => cli,
         Err(error) => {
             // The exit code still reports the error if the message cannot be printed.

@@ -13,6 +13,7 @@ use super::{Exit, Failure, built_in};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::report::ScenarioSource;
+use crate::run::RunSetup;
 use crate::seed::Seed;
 
 /// The directory in which scenario names are looked up, on disk and among the built-in scenarios.
@@ -160,7 +161,24 @@ fn parse_in(language: &'static Language, path: &Path, overrides: &Overrides) -> 
 
 /// Parses the scenario at `path` as [`parse`] does, and records where it came from.
 pub fn load(path: &Path, overrides: &Overrides) -> Result<ScenarioSource, Failure> {
-    Ok(ScenarioSource::new(parse(path, overrides)?, &directory()?))
+    let parsed = parse(path, overrides)?;
+    require_code(&parsed)?;
+    Ok(ScenarioSource::new(parsed, &directory()?))
+}
+
+/// Fails if the scenario has an `[[application]]` whose code is not in this program.
+pub fn require_code(parsed: &Parsed) -> Result<(), Failure> {
+    let (factory, file) = (RunSetup::kafka().factory, &parsed.file_name);
+    let Some(table) = parsed.scenario.applications.iter().find(|one| !factory.has_application(&one.name))
+    else {
+        return Ok(());
+    };
+    let message = format!(
+        "{file}: the code of the [[application]] `{}` is not in this program. Give the command to the Rust test \
+         that has it: KAFKASIM_COMMAND='ARGUMENTS' cargo sim TEST (see docs/guides/rust-applications.md)",
+        table.name
+    );
+    Err(Failure::new(Exit::ScenarioInvalid, message))
 }
 
 /// Returns the working directory, to which the paths in reports are relative.

@@ -225,6 +225,7 @@ fn origins(args: &SuiteArgs, screen: &Screen) -> Result<Vec<Arc<ScenarioSource>>
             Err(scenarios::LoadError::Invalid(report)) => errors.push(report),
             Err(error) => return Err(error.into()),
             Ok(parsed) => {
+                select::require_code(&parsed)?;
                 let place = parsed.file_name.clone();
                 if let Some(other) = names.insert(parsed.scenario.name.clone(), place.clone()) {
                     let name = &parsed.scenario.name;

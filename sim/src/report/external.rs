@@ -37,6 +37,7 @@ pub(super) fn describe(event: &ExternalEvent) -> (TraceLevel, String) {
         ExternalEvent::Processed { group, partition, offset } => {
             (Debug, format!("group {group} has processed {partition}@{offset}"))
         }
+        ExternalEvent::Finished => (Info, "the application has finished".to_owned()),
     }
 }
 

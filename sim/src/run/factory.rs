@@ -1,5 +1,6 @@
 //! Creates the program that runs on each host of a plan.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
@@ -49,6 +50,16 @@ pub trait ProgramFactory: Send + Sync {
         host: HostId,
         seen: &SlowRecordsSeen,
     ) -> Result<Box<dyn Program>, RunError>;
+
+    /// Returns whether the factory has the code of the `[[application]]` with this name.
+    fn has_application(&self, _name: &str) -> bool {
+        false
+    }
+
+    /// Creates the programs of those applications of one run whose code the factory has.
+    fn application_programs(&self, _plan: &Plan) -> BTreeMap<HostId, Box<dyn Program>> {
+        BTreeMap::new()
+    }
 }
 
 /// The standard program factory: Kafka nodes, producers, consumers, the client that creates the topics, and

@@ -1,6 +1,6 @@
 //! Runs a plan.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::io::Disk;
 use broker::time::{Duration, Instant};
@@ -59,10 +59,21 @@ pub struct RunSetup<'a> {
     pub checker: &'a (dyn Fn(&Plan) -> Box<dyn RunChecker> + Sync),
 }
 
+/// The factory of the standard setup.
+static FACTORY: Mutex<&dyn ProgramFactory> = Mutex::new(&KafkaPrograms);
+
 impl RunSetup<'_> {
+    /// Replaces the factory of [`RunSetup::kafka`] in this process, so that every command can run its applications.
+    pub fn install(factory: &'static dyn ProgramFactory) {
+        *FACTORY.lock().unwrap_or_else(PoisonError::into_inner) = factory;
+    }
+
     /// Returns the standard setup: Kafka nodes and clients, with all checks.
     pub fn kafka() -> RunSetup<'static> {
-        RunSetup { factory: &KafkaPrograms, checker: &KafkaChecker::boxed }
+        RunSetup {
+            factory: *FACTORY.lock().unwrap_or_else(PoisonError::into_inner),
+            checker: &KafkaChecker::boxed,
+        }
     }
 }
 

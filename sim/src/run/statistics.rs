@@ -144,7 +144,10 @@ impl RunStats {
         }
         let name = plan.host_name(host).to_owned();
         match kind {
-            StopKind::Panic { message } => self.panics.push(panic(name, event, message)),
+            StopKind::Panic { message } => {
+                let panic = panic(name, event, message);
+                self.panics.push(Panic { asserted: panic.asserted || plan.is_application(host), ..panic });
+            }
             kind if kind.is_controlled_shutdown() => {}
             StopKind::Halt { reason } => self.halts.push((name, event.at, reason.to_string())),
             StopKind::Crash(_) | StopKind::End => {}

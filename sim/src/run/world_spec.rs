@@ -24,13 +24,14 @@ pub(super) fn world_spec(
 ) -> Result<WorldSpec, RunError> {
     let (mut hosts, seen) = (Vec::new(), SlowRecordsSeen::default());
     let provisioned_later = plan.migration_controllers();
+    let mut applications = factory.application_programs(plan);
     for (id, host) in plan.hosts() {
         let is_node = host.kind.is_server();
         hosts.push(HostSpec {
             id,
             name: host.name.clone(),
             address: Arc::from(host.name.as_str()),
-            program: factory.program(plan, id, &seen)?,
+            program: applications.remove(&id).map_or_else(|| factory.program(plan, id, &seen), Ok)?,
             starts: (is_node && !plan.standby.contains(&id) && !provisioned_later.contains(&id))
                 || id == plan.setup
                 || Some(id) == plan.operator,

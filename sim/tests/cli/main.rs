@@ -25,6 +25,7 @@ mod offset_resets;
 mod operations;
 mod outage_reasons;
 mod output;
+mod own_code;
 mod page;
 mod promises;
 mod quotas;

@@ -98,4 +98,6 @@ pub enum ExternalEvent {
     Committed { client: Arc<str>, group: Arc<str>, offsets: Vec<(TopicPartition, Offset)>, is_member: bool },
     /// The application reports that it has finished processing a record.
     Processed { group: Arc<str>, partition: TopicPartition, offset: Offset },
+    /// The function of an `[[application]]` has returned successfully, without a request to shut down.
+    Finished,
 }

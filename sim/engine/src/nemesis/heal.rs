@@ -42,6 +42,7 @@ pub(super) fn undo(
                 has_changed |= match control.state(host) {
                     HostState::Down => {
                         !active_faults.must_stay_down(host)
+                            && !view.has_finished(host)
                             && !active_faults.is_withheld(Undo::StartIfHalted(host))
                             && control.start(host)
                     }

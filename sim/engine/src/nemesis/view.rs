@@ -2,6 +2,7 @@
 //!
 //! | file | contents |
 //! |---|---|
+//! | `applications.rs` | what applications with their own code have left to do |
 //! | `distance.rs` | how close the cluster is to losing committed records |
 //! | `groups.rs` | the members, committed offsets and lag of groups |
 //! | `migration.rs` | the progress of a migration to KRaft |
@@ -11,6 +12,7 @@
 //! | `state_hash.rs` | a hash of the state that ignores absolute offsets, epochs and times |
 //! | `writers.rs` | the read-process-write applications and transactional producers |
 
+mod applications;
 mod data_work;
 mod distance;
 mod groups;
@@ -118,6 +120,7 @@ pub struct ClusterView {
     serving: VecSet<HostId>,
     writers: Vec<Writer>,
     transactional_producers: Vec<Writer>,
+    applications: Vec<applications::Instance>,
     /// Partitions without an eligible leader.
     no_eligible_leader: VecSet<TopicPartition>,
     operator_results: Vec<OperatorResult>,
@@ -255,6 +258,7 @@ impl ClusterView {
             serving: VecSet::new(),
             writers: Writer::members(plan),
             transactional_producers: Writer::standalone(plan),
+            applications: plan.applications.iter().map(applications::Instance::new).collect(),
             no_eligible_leader: VecSet::new(),
 
             operator_results: Vec::new(),
@@ -312,6 +316,7 @@ impl ClusterView {
             (EventData::World(data), _) => self.world(host, data),
             _ => Change::NONE,
         };
+        let change = change.union(host.map_or(Change::NONE, |host| self.observe_application(host, data)));
         let work = host.map_or(Change::NONE, |host| self.data_work.observe(host, data));
         let logs = host.map_or(Change::NONE, |host| self.migration_logs.observe(host, data));
         let groups = self.group_states.as_mut().map_or(Change::NONE, |all| all.observe(data));

@@ -10,8 +10,8 @@ use broker::ids::NodeId;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use scenarios::Parsed;
 use scenarios::model::{
-    Bound, ConfigMap, CrashMode, FaultAction, Level, Micros, Mode, Operation, Phase, PhaseEnd, PhaseKind,
-    Producer, RollingMode, Scenario, Topic, Trigger, default_controller_count,
+    Bound, ClientLibrary, ConfigMap, CrashMode, FaultAction, Level, Micros, Mode, Operation, Phase, PhaseEnd,
+    PhaseKind, Producer, RollingMode, Scenario, Topic, Trigger, default_controller_count,
 };
 
 use super::application::{PlannedTransactions, ProducerExit, processing};
@@ -139,6 +139,7 @@ impl Plan {
             brokers,
         }
         .add(scenario, seed)?;
+        let applications = super::own_code::applications(scenario, seed, &mut hosts);
         let limits = chaos::limits(scenario, &topics, seed);
         let clients_lag_us =
             clients_lag_us(scenario, &producers, &consumers, &members).saturating_add(commits_us(&members));
@@ -167,12 +168,13 @@ impl Plan {
             operator: None,
             standby,
             observers,
-            external_hosts: Vec::new(),
+            external_hosts: applications.iter().map(|one| one.host).collect(),
             served: None,
             features: scenario.cluster.features.clone(),
             producers,
             consumers,
             members,
+            applications,
             phases: scenario.phases.iter().map(phase).collect(),
             faults: scenario.faults.iter().map(|fault| scripted(fault, seed)).collect(),
             restart_policies: scenario.restart_policies.clone(),
@@ -713,7 +715,11 @@ fn clients_lag_us(
     consumers: &[PlannedConsumer],
     members: &[PlannedMember],
 ) -> u64 {
-    let readers = consumers.iter().map(|one| &*one.config).chain(members.iter().map(|one| &*one.config));
+    // The configs of an application are in its code, so it counts as a member with librdkafka's defaults.
+    let own_code =
+        scenario.applications.first().map(|_| ClientLibrary::Librdkafka.member_config(&ConfigMap::new()));
+    let members = members.iter().map(|one| &*one.config).chain(&own_code);
+    let readers = consumers.iter().map(|one| &*one.config).chain(members.clone());
     let writers = producers.iter().map(|one| &*one.config);
     let writers = writers.chain(scenario.transforms.iter().map(|table| &table.config));
     let [java, librdkafka] =
@@ -729,10 +735,10 @@ fn clients_lag_us(
     let is_deleted = operations(scenario).any(|operation| operation.deleted_topic().is_some());
     let expired = is_deleted.then(|| longest_ms(writers, DELIVERY_TIMEOUT));
     let is_classic = |config: &&ConfigMap| config.get("group.protocol").is_none_or(|name| name == "classic");
-    let joining = members.iter().map(|one| &*one.config).filter(is_classic);
+    let joining = members.clone().filter(is_classic);
     let joined = may_lose_responses(scenario).then(|| longest_ms(joining, MAX_POLL_INTERVAL));
     // A member that dies while joining is waited for in addition to its previous incarnation.
-    let forgotten = 2 * longest_ms(members.iter().map(|one| &*one.config), SESSION);
+    let forgotten = 2 * longest_ms(members.clone(), SESSION);
     noticed
         .max(expired)
         .max(joined)

@@ -16,6 +16,7 @@
 //! | `replication_keys.rs` | [`ReplicationKeys`]: the names of the configs that determine a topic's replication |
 //! | `stream.rs` | streams applications and their topics |
 //! | `transform.rs` | transactional read-process-write applications |
+//! | `own_code.rs` | [`PlannedApplication`]: an application whose code a test supplies |
 //! | `clocks.rs` | bounds on clock and timestamp errors |
 //! | `application.rs` | transactions and exits of producers, and poison records |
 //! | `bootstrap.rs` | the brokers in each client's `bootstrap.servers` |
@@ -36,6 +37,7 @@ mod fault;
 mod hosts;
 mod misconfiguration;
 mod model;
+mod own_code;
 mod replication_keys;
 mod sample;
 mod stream;
@@ -55,6 +57,7 @@ pub use model::{
     ChaosLimits, Plan, PlannedConsumer, PlannedDisk, PlannedHost, PlannedLink, PlannedMember, PlannedNetwork,
     PlannedPhase, PlannedProducer, PlannedTopic, PlannedTransform, SlowPoll,
 };
+pub use own_code::PlannedApplication;
 pub use replication_keys::ReplicationKeys;
 pub use sample::{below, pareto_quantiles, sample, usual_range};
 pub use stream::{PlannedStream, deploy, random_json_value, topic_configs};

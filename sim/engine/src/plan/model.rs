@@ -72,6 +72,9 @@ pub struct Plan {
     /// Members of consumer groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<PlannedMember>,
+    /// The instances of applications whose code a test supplies.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub applications: Vec<super::PlannedApplication>,
     /// The phases in order: cluster start-up (`start`) first, recovery (`settle`) last.
     pub phases: Vec<PlannedPhase>,
     /// The faults, in order of precedence at equal times: scripted ones in file order, then random ones.
@@ -492,6 +495,7 @@ impl Plan {
                 let external =
                     self.served.iter().flat_map(|served| &served.members).map(|(of, host)| (of, *host));
                 let all = self.members.iter().map(|member| (&member.group, member.host)).chain(external);
+                let all = all.chain(self.applications.iter().map(|one| (&one.group, one.host)));
                 all.filter(|(of, _)| *of == group).map(|(_, host)| host).collect()
             }
             Target::Union(a, b) => {

@@ -74,6 +74,7 @@ pub(crate) fn scenario() -> Scenario {
         groups: Vec::new(),
         transforms: Vec::new(),
         streams: Vec::new(),
+        applications: Vec::new(),
         stream_topics: Default::default(),
         phases: vec![
             phase("start", PhaseKind::Start, Condition::AllIsrFull),

@@ -304,7 +304,12 @@ impl ProduceMachine {
         let json = self.load.values.as_ref().map(|fields| random_json_value(fields, &mut self.rng));
         let value = (!record.is_tombstone).then_some(json.as_deref().unwrap_or(&self.value));
         let sent = self.producer.check_queue().and_then(|()| {
-            self.producer.send_record(now, topic, NewRecord { id: record.id, timestamp_ms, key, value }, out)
+            self.producer.send_record(
+                now,
+                topic,
+                NewRecord { id: record.id, timestamp_ms, key, value, headers: None },
+                out,
+            )
         });
         let is_blocked = sent.as_ref().is_err_and(|refusal| refusal.would_block());
         if is_blocked && !self.is_stopped && now - record.since < self.load.config.max_block {

@@ -16,7 +16,7 @@ pub(crate) fn install_hook() {
         let previous = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
             if CATCHING.try_with(Cell::get).unwrap_or(false) {
-                MESSAGE.with(|message| *message.borrow_mut() = Some(describe(info)));
+                MESSAGE.with_borrow_mut(|message| _ = message.get_or_insert_with(|| describe(info)));
             } else {
                 previous(info);
             }
@@ -24,12 +24,13 @@ pub(crate) fn install_hook() {
     });
 }
 
-/// Runs `work` and converts a panic to its message and source location.
+/// Runs `work` and converts its first panic to the message and the source location, also if `work` catches that
+/// panic itself, as tokio does for a task.
 pub(crate) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     let outer = CATCHING.replace(true);
     let result = catch_unwind(AssertUnwindSafe(work));
     CATCHING.set(outer);
-    result.map_err(|_| MESSAGE.take().unwrap_or_else(|| "panic without a message".to_owned()))
+    MESSAGE.take().map_or_else(|| result.map_err(|_| "panic without a message".to_owned()), Err)
 }
 
 fn describe(info: &PanicHookInfo<'_>) -> String {

@@ -72,6 +72,9 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
     for (n, table) in scenario.streams.iter().enumerate() {
         counts.push((format!("stream.{n}.instances"), clients(&table.name)));
     }
+    for (n, table) in scenario.applications.iter().enumerate() {
+        counts.push((format!("application.{n}.instances"), clients(&table.name)));
+    }
     for (n, table) in scenario.producers.iter().enumerate() {
         counts.push((format!("producer.{n}.count"), clients(&table.name)));
         counts.extend(table.records.map(|records| (format!("producer.{n}.records"), records)));

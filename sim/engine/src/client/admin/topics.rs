@@ -44,7 +44,8 @@ impl NewTopic {
         if self.assignments.is_empty() { self.partitions.max(0) as usize } else { self.assignments.len() }
     }
 
-    pub(super) fn message(&self) -> CreatableTopic {
+    /// Returns the topic as a part of a CreateTopics request.
+    pub fn message(&self) -> CreatableTopic {
         let is_placed = !self.assignments.is_empty();
         let assignments = self.assignments.iter().map(|(partition, replicas)| {
             CreatableReplicaAssignment::default()

@@ -25,13 +25,16 @@ pub struct Polled {
     pub count: usize,
     /// The record batches that contain the records; with librdkafka, only those of the first fetch.
     pub batches: bytes::Bytes,
+    /// The batches of the further fetches.
+    pub later_batches: Vec<bytes::Bytes>,
 }
 
 /// Adds records to the result of a poll, which has one entry for each partition.
 fn add(polled: &mut Vec<Polled>, more: Polled) {
     match polled.iter_mut().find(|one| one.partition == more.partition) {
         Some(one) => {
-            (one.next, one.leader_epoch, one.count) = (more.next, more.leader_epoch, one.count + more.count)
+            (one.next, one.leader_epoch, one.count) = (more.next, more.leader_epoch, one.count + more.count);
+            one.later_batches.push(more.batches);
         }
         None => polled.push(more),
     }
@@ -113,6 +116,7 @@ impl Consumer {
             leader_epoch: position.offset_epoch,
             count: records.len(),
             batches,
+            later_batches: Vec::new(),
         });
         self.update_prefetching(number);
         if polled.is_some() {

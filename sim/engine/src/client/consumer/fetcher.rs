@@ -372,7 +372,7 @@ impl Consumer {
 
 impl ConsumerConfig {
     /// Returns the connection and metadata settings for a consumer with this name.
-    pub(in crate::client) fn cluster_settings(&self, name: &str) -> ClusterSettings {
+    pub fn cluster_settings(&self, name: &str) -> ClusterSettings {
         ClusterSettings {
             network: NetworkSettings {
                 client_id: self.client_id_of(name),

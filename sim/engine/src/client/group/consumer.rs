@@ -1,5 +1,7 @@
 //! A consumer that gets its assignment from a consumer group.
 
+mod external;
+
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
@@ -64,6 +66,8 @@ pub struct GroupConsumer {
     pub(super) readers: VecMap<Arc<str>, Consumer>,
     /// The partitions that the member owns.
     owned: VecSet<TopicPartition>,
+    /// The owned partitions that the application has given up ahead of their revocation.
+    released: VecSet<TopicPartition>,
     /// The offsets that the application has stored for automatic commits.
     stored: VecMap<TopicPartition, (Offset, LeaderEpoch)>,
     /// The partitions without a committed offset from which librdkafka has delivered no record. It stores an offset
@@ -119,6 +123,7 @@ impl GroupConsumer {
             config,
             offsets: Offsets::default(),
             owned: VecSet::new(),
+            released: VecSet::new(),
             stored: VecMap::new(),
             unconsumed: VecSet::new(),
             paused: VecMap::new(),
@@ -232,11 +237,17 @@ impl GroupConsumer {
     /// Polls: takes part in any rebalance and returns at most `max.poll.records` records. If there are none,
     /// the application counts as still polling until records arrive or it calls again.
     pub fn poll(&mut self, now: Instant, out: &mut Outputs) -> Vec<Polled> {
+        self.poll_at_most(self.config.max_poll_records as usize, now, out)
+    }
+
+    /// Like [`GroupConsumer::poll`], but returns at most `limit` records.
+    pub fn poll_at_most(&mut self, limit: usize, now: Instant, out: &mut Outputs) -> Vec<Polled> {
         self.busy_since = None;
         if self.is_closing {
             return Vec::new();
         }
         self.poll_membership(now, out);
+        self.restore_released();
         self.auto_commit(now);
         let is_java = self.membership.member.library.is_java();
         if is_java && self.readers.values().any(Consumer::lacks_offset) {
@@ -245,7 +256,7 @@ impl GroupConsumer {
             return Vec::new();
         }
         let mut polled = Vec::new();
-        let mut left = self.config.max_poll_records as usize;
+        let mut left = limit;
         let reads_on = is_java && self.config.is_cooperative()
             || self.membership.member.defects.has(Defect::ReadsAfterLastCommit);
         if self.final_commit_deadline.is_none() || reads_on {
@@ -500,6 +511,7 @@ impl GroupConsumer {
 
     fn stop(&mut self, one: &TopicPartition) {
         self.offsets.drop(one);
+        self.released.remove(one);
         self.stored.remove(one);
         self.unconsumed.remove(one);
         if let Some(reader) = self.readers.get_mut(&one.topic) {

@@ -14,6 +14,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `consumer.rs` | [`GroupConsumer`]: the entry point; applies membership changes to reading |
+//! | `consumer/external.rs` | what an application with its own code needs: rebalance callbacks, single commits |
 //! | `coordinator.rs` | coordinator discovery and connection |
 //! | `membership.rs`, `responses.rs` | joining, heartbeats, leaving; handling of the coordinator's responses |
 //! | `consumer_protocol.rs` | membership with server-side assignment (KIP-848) |

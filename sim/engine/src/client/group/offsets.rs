@@ -69,6 +69,11 @@ impl Offsets {
         self.unknown.insert(partition);
     }
 
+    /// Stops waiting for a partition's committed offset.
+    pub fn cancel_look_up(&mut self, partition: &TopicPartition) {
+        self.unknown.remove(partition);
+    }
+
     /// Returns whether a partition's committed offset has yet to be fetched.
     pub fn is_unknown(&self, partition: &TopicPartition) -> bool {
         self.unknown.contains(partition)

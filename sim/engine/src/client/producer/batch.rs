@@ -1,7 +1,7 @@
 //! A batch of records for one partition (`ProducerBatch`).
 
 use broker::ids::{LeaderEpoch, NO_EPOCH, ProducerEpoch, ProducerId, TopicPartition};
-use broker::log::{Batch, BatchBuilder, HEADER_BYTES};
+use broker::log::{Batch, BatchBuilder, HEADER_BYTES, Header, Record};
 use broker::time::{Duration, Instant};
 use bytes::Bytes;
 
@@ -26,22 +26,36 @@ pub struct NewRecord<'a> {
     pub timestamp_ms: i64,
     /// The record's key, if any.
     pub key: Option<&'a [u8]>,
-    /// The record's value; `None` for a tombstone. If the value does not start with the record id, a header
-    /// carries the id.
+    /// The record's value; `None` for a tombstone.
     pub value: Option<&'a [u8]>,
+    /// The record's headers. With `None`, a header carries the record id unless the value starts with it.
+    pub headers: Option<&'a [Header<'a>]>,
 }
 
-impl NewRecord<'_> {
+impl<'a> NewRecord<'a> {
+    /// Returns a record that was already encoded with this id.
+    fn decoded((id, record): &'a (Value, Record<'a>)) -> NewRecord<'a> {
+        let (timestamp_ms, headers) = (record.timestamp, Some(&record.headers[..]));
+        NewRecord { id: *id, timestamp_ms, key: record.key, value: record.value, headers }
+    }
+
     /// Returns an upper bound of the record's encoded size (`DefaultRecord.recordSizeUpperBound`).
     pub(super) fn size_bound(&self) -> usize {
         const OVERHEAD: usize = 21;
         const IDENTITY_HEADER: usize = 12;
-        let header = if self.has_header() { IDENTITY_HEADER } else { 0 };
-        OVERHEAD + self.key.map_or(0, <[u8]>::len) + self.value.map_or(0, <[u8]>::len) + header
+        // Each length is a varint with a sign bit.
+        let field = |bytes: &[u8]| bytes.len() + (bytes.len() * 2).max(1).ilog2() as usize / 7 + 1;
+        let own = self
+            .headers
+            .into_iter()
+            .flatten()
+            .map(|(key, value)| field(key) + field(value.unwrap_or_default()));
+        let headers = if self.has_id_header() { IDENTITY_HEADER } else { own.sum() };
+        OVERHEAD + self.key.map_or(0, <[u8]>::len) + self.value.map_or(0, <[u8]>::len) + headers
     }
 
-    fn has_header(&self) -> bool {
-        self.value.and_then(<[u8]>::first_chunk) != Some(&self.id.0.to_be_bytes())
+    fn has_id_header(&self) -> bool {
+        self.headers.is_none() && self.value.and_then(<[u8]>::first_chunk) != Some(&self.id.0.to_be_bytes())
     }
 }
 
@@ -133,8 +147,13 @@ impl ProducerBatch {
     fn push(&mut self, record: NewRecord) {
         self.size_bytes += record.size_bound();
         let id = record.id.0.to_be_bytes();
-        let header = record.has_header().then_some((&b"id"[..], Some(&id[..])));
-        self.builder.push(record.timestamp_ms, record.key, record.value, header.as_slice());
+        let header = record.has_id_header().then_some((&b"id"[..], Some(&id[..])));
+        self.builder.push(
+            record.timestamp_ms,
+            record.key,
+            record.value,
+            record.headers.unwrap_or(header.as_slice()),
+        );
         self.values.push(record.id);
     }
 
@@ -159,7 +178,7 @@ impl ProducerBatch {
         let mut oldest = ProducerBatch::new(self.id, self.partition.clone(), 0, self.created_at);
         let mut rest = ProducerBatch::new(self.id, self.partition.clone(), self.memory, start);
         rest.intervals = self.intervals[1..].iter().map(|(index, at)| (index - count, *at)).collect();
-        for (index, record) in self.records(&whole).into_iter().enumerate() {
+        for (index, record) in self.records(&whole).iter().map(NewRecord::decoded).enumerate() {
             if index < count { oldest.push(record) } else { rest.push(record) }
         }
         *self = rest;
@@ -167,16 +186,8 @@ impl ProducerBatch {
     }
 
     /// Returns the records of this batch, given its parsed encoding.
-    fn records<'a>(&self, encoded: &'a Batch) -> Vec<NewRecord<'a>> {
-        let records = self.values.iter().zip(encoded.records().flatten());
-        records
-            .map(|(id, record)| NewRecord {
-                id: *id,
-                timestamp_ms: record.timestamp,
-                key: record.key,
-                value: record.value,
-            })
-            .collect()
+    fn records<'a>(&self, encoded: &'a Batch) -> Vec<(Value, Record<'a>)> {
+        self.values.iter().copied().zip(encoded.records().flatten()).collect()
     }
 
     /// Splits the records into new, unsent batches: of `batch_size` for an original batch, otherwise of half
@@ -184,7 +195,8 @@ impl ProducerBatch {
     pub(super) fn split(self, batch_size: usize) -> Vec<ProducerBatch> {
         let bytes = self.builder.clone().build();
         let Ok(whole) = Batch::parse(&bytes) else { return Vec::new() };
-        let records = self.records(&whole);
+        let decoded = self.records(&whole);
+        let records = Vec::from_iter(decoded.iter().map(NewRecord::decoded));
         let largest = records.iter().map(NewRecord::size_bound).max().unwrap_or(0);
         let limit = if self.is_split { largest.max(self.size_bytes / 2) } else { batch_size };
         let mut parts: Vec<ProducerBatch> = Vec::new();

@@ -183,7 +183,7 @@ impl Producer {
         self.send_record(
             now,
             topic,
-            NewRecord { id, timestamp_ms: now.as_unix_ms(), key, value: Some(value) },
+            NewRecord { id, timestamp_ms: now.as_unix_ms(), key, value: Some(value), headers: None },
             out,
         )
     }
@@ -261,6 +261,11 @@ impl Producer {
     /// Returns whether the producer has the address of any broker from a Metadata response.
     pub fn knows_brokers(&self) -> bool {
         self.cluster.metadata().broker_count() > 0
+    }
+
+    /// Returns a topic's partition count, if it is known.
+    pub fn partition_count(&self, topic: &str) -> Option<i32> {
+        self.cluster.metadata().topic(topic).map(|topic| topic.partitions.len() as i32)
     }
 
     /// Requests a topic's metadata ahead of the first record.

@@ -267,7 +267,13 @@ mod tests {
         let mut batches = Accumulator::new(1, Duration::ZERO, 1_000_000);
         let mut ids = Vec::new();
         for n in 0..2 {
-            let record = NewRecord { id: Value::new(1, n), timestamp_ms: 0, key: None, value: Some(b"v") };
+            let record = NewRecord {
+                id: Value::new(1, n),
+                timestamp_ms: 0,
+                key: None,
+                value: Some(b"v"),
+                headers: None,
+            };
             assert!(batches.append(&partition, record, Instant::ZERO).is_some());
             let batch = batches.take(&partition).unwrap();
             sequences.assign(batch);

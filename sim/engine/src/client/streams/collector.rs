@@ -90,6 +90,7 @@ impl RecordCollector {
         while let Some((topic, partition, RawRecord { key, value, timestamp })) = self.waiting.front() {
             self.producer.begin(out);
             let record = NewRecord {
+                headers: None,
                 id: self.next_id,
                 timestamp_ms: *timestamp,
                 key: key.as_deref(),

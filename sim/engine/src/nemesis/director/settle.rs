@@ -158,8 +158,9 @@ impl Director {
     /// Applications with a processing time get longer, since they may have a backlog, and so do stream
     /// applications, which finish their records only at their next commit.
     pub(super) fn progress_deadline(&self) -> Instant {
-        let is_prompt =
-            self.max_processing_time.is_zero() && self.plan.members.iter().all(|one| one.stream.is_none());
+        let is_prompt = self.max_processing_time.is_zero()
+            && self.plan.members.iter().all(|one| one.stream.is_none())
+            && self.plan.applications.is_empty();
         let window = if is_prompt { PROGRESS_WINDOW } else { self.settle_timeout() };
         let after_load =
             self.last_load.1.map_or(Instant::ZERO, |end| end + TIME_AFTER_LOAD + self.settle_timeout());

@@ -131,12 +131,13 @@ impl ClusterView {
                         })
             })
         };
-        let parts: [&dyn Fn() -> bool; 5] = [
+        let parts: [&dyn Fn() -> bool; 6] = [
             &|| self.busy_clients(blocked).next().is_none(),
             &|| self.incomplete_transactions(blocked).next().is_none(),
             &|| all_ready(&self.last_unsettled.committed, &self.expected, is_committed),
             &all_read,
             &have_groups_read,
+            &|| self.unfinished_applications(blocked).next().is_none(),
         ];
         let last = self.last_unsettled.part.get();
         let late =
@@ -257,6 +258,7 @@ impl ClusterView {
                 Some(_) => {}
             }
         }
+        lines.extend(self.unfinished_applications(blocked));
         for host in self.busy_clients(blocked) {
             lines.push(format!("{} still has writes in flight", self.name(host)));
         }

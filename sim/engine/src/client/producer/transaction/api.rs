@@ -93,6 +93,11 @@ impl Producer {
         }
     }
 
+    /// Returns whether the group's coordinator has yet to accept the offsets of [`Producer::send_offsets`].
+    pub fn is_sending_offsets(&self) -> bool {
+        self.transactions.as_ref().is_some_and(|own| own.offsets.is_some())
+    }
+
     /// Commits the open transaction once all its records are sent (`commitTransaction`).
     pub fn commit(&mut self, now: Instant, out: &mut Outputs) {
         self.transition(TransactionStage::Open, TransactionStage::Committing);

@@ -1,0 +1,96 @@
+//! How a test fails, and the commands that it prints.
+
+use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use kafkasim_application::{Failure, Test};
+use tokio::time::sleep;
+
+use crate::host::{job, with_fault};
+
+#[track_caller]
+fn fails_with(test: Test, words: &str) -> Failure {
+    let failure = test.try_run().expect_err("the test must fail");
+    let text = Vec::from_iter(failure.to_string().split_whitespace().map(str::to_owned)).join(" ");
+    assert!(text.contains(words), "{failure}");
+    failure
+}
+
+#[test]
+fn a_panic_is_the_failure_of_the_application() {
+    let failure = fails_with(job(|_| async { assert_eq!(1 + 1, 3, "wrong sum") }), "FAIL: job-0 panicked");
+    assert!(failure.seed == Some(1) && !failure.to_string().contains("internal"), "{failure}");
+}
+
+#[test]
+fn an_application_that_never_finishes_fails() {
+    let failure = fails_with(job(|_| std::future::pending::<()>()), "job-0 has not finished");
+    assert_eq!(failure.checks, ["liveness"]);
+}
+
+#[test]
+fn an_application_that_never_reads_fails() {
+    let test = job(|_| async {}).set("application.job.reads", "['t']");
+    assert_eq!(fails_with(test, "group job has not committed").checks, ["liveness"]);
+}
+
+#[test]
+fn a_service_that_ends_with_an_error_fails() {
+    let test = job(|_| async { Err("no license") }).set("application.job.finishes", "false");
+    assert_eq!(fails_with(test, "job-0 has exited: no license").checks, ["no-fatal-errors", "liveness"]);
+}
+
+#[test]
+fn nondeterminism_is_named() {
+    static STARTS: AtomicU64 = AtomicU64::new(0);
+    let test = job(|app| async move {
+        sleep(Duration::from_secs(STARTS.fetch_add(1, Ordering::Relaxed))).await;
+        app.connect("broker-0", 9092).await.map(drop)
+    });
+    let failure = fails_with(test, "two runs of seed 1 differ: job-0 is not deterministic");
+    assert!(failure.to_string().contains("job-0 connects to broker-0:9092"), "{failure}");
+}
+
+#[test]
+fn a_test_and_its_scenario_must_name_the_same_applications() {
+    fails_with(Test::new("tests/simulated/job.toml"), "`job` has no function");
+    fails_with(job(|_| async {}).application("other", |_| async {}), "does not run `other`");
+}
+
+fn panics_after_a_restart() -> Test {
+    let test = job(|app| async move {
+        assert_eq!(app.restarts(), 0, "restarted");
+        sleep(Duration::from_secs(8)).await;
+    });
+    with_fault(test, "crash")
+}
+
+#[test]
+#[should_panic(expected = "restarted")]
+fn a_failing_test() {
+    panics_after_a_restart().run();
+}
+
+#[test]
+fn the_printed_commands_work() {
+    let message =
+        fails_with(panics_after_a_restart(), "cargo sim -- --exact failures::the_printed_").to_string();
+    let out =
+        std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("commands-{}", std::process::id()));
+    let execute = |label: &str, more: &str| {
+        let line = message.lines().find_map(|line| line.trim().strip_prefix(label)).unwrap();
+        let variable = line.split(" cargo sim").next().unwrap().replace("seed-1.html", "OUT/page.html");
+        let script = format!("{variable}'{more}' \"$0\" --exact failures::a_failing_test");
+        let script = script.replace("OUT/", &format!("{}/", out.display()));
+        let output = Command::new("sh").args(["-c", &script]).arg(std::env::current_exe().unwrap()).output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    std::fs::create_dir_all(&out).unwrap();
+    assert!(execute("replay ", "").contains("PANIC: assertion"));
+    let shrunk = execute("shrink ", " --runs 3 --out OUT/");
+    assert!(shrunk.contains("[[application]]") && shrunk.contains("client(job-0)"), "{shrunk}");
+    execute("view ", "");
+    assert!(std::fs::read_to_string(out.join("page.html")).unwrap().contains("job-0 panicked"));
+    std::fs::remove_dir_all(out).unwrap();
+}

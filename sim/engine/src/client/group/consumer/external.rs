@@ -1,0 +1,86 @@
+//! What a group consumer offers to an application with its own code, which polls one record at a time and has
+//! rebalance callbacks.
+
+use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use broker::time::Instant;
+use broker::wire::ErrorCode;
+
+use super::{GroupConsumer, Stage};
+use crate::host::Outputs;
+
+impl GroupConsumer {
+    /// Returns the partitions that the next polls will revoke, and whether they are already lost.
+    pub fn pending_revocation(&mut self) -> (Vec<TopicPartition>, bool) {
+        let member = &mut self.membership;
+        let is_all =
+            member.is_lost || !self.config.is_cooperative() && member.needs_rejoin(&self.coordinator);
+        let is_revoked = |one: &&TopicPartition| {
+            is_all || member.has_new_assignment && !member.last_assignment.partitions.contains(*one)
+        };
+        (self.owned.iter().filter(is_revoked).cloned().collect(), member.is_lost)
+    }
+
+    /// Stops reading partitions ahead of their revocation, which still waits for the pending commits.
+    pub fn release(&mut self, partitions: &[TopicPartition], now: Instant, out: &mut Outputs) {
+        if self.config.enable_auto_commit && !self.membership.is_lost {
+            self.commit_positions();
+        }
+        for one in partitions.iter().filter(|one| self.owned.contains(*one)) {
+            self.released.insert(one.clone());
+            self.stored.remove(one);
+            self.offsets.cancel_look_up(one);
+            self.readers.get_mut(&one.topic).into_iter().for_each(|reader| reader.unassign(one.partition));
+        }
+        self.pump(now, out);
+    }
+
+    /// Reads the released partitions again whose revocation a later assignment has withdrawn.
+    pub(super) fn restore_released(&mut self) {
+        if self.released.is_empty() {
+            return;
+        }
+        let (revoked, _) = self.pending_revocation();
+        for one in self.released.iter().filter(|one| !revoked.contains(one)) {
+            self.offsets.look_up(one.clone());
+        }
+        self.released.retain(|one| revoked.contains(one));
+    }
+
+    /// Returns the owned partitions that are not released.
+    pub fn readable_partitions(&self) -> Vec<TopicPartition> {
+        self.owned.difference(&self.released).cloned().collect()
+    }
+
+    /// Returns whether the consumer knows where it reads a partition.
+    pub fn has_position(&self, one: &TopicPartition) -> bool {
+        self.readers.get(&one.topic).is_some_and(|reader| reader.position(one.partition).is_some())
+    }
+
+    /// Starts `max.poll.interval.ms`, because the application gets a record of an earlier poll.
+    pub fn begin_processing(&mut self, now: Instant) {
+        self.busy_since = Some(now);
+    }
+
+    /// Like [`GroupConsumer::commit`], but also for partitions that the member does not own, as real clients do.
+    pub fn commit_unchecked(
+        &mut self,
+        positions: Vec<(TopicPartition, (Offset, LeaderEpoch))>,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        self.offsets.commit(positions);
+        self.offsets.pump(&self.membership, &mut self.coordinator, now, out);
+    }
+
+    /// Returns the error of a commit that is made now, if the member is not in a stable generation.
+    ///
+    /// Differs from Kafka: librdkafka sends such a commit, and the coordinator decides.
+    pub fn commit_refusal(&self) -> Option<ErrorCode> {
+        let member = &self.membership;
+        match member.stage {
+            _ if member.is_lost || member.generation < 0 => Some(ErrorCode::UnknownMemberId),
+            Stage::Stable => None,
+            _ => Some(ErrorCode::RebalanceInProgress),
+        }
+    }
+}

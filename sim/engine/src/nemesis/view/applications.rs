@@ -1,0 +1,98 @@
+//! What the end of a run waits for from applications whose code a test supplies.
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+
+use super::ClusterView;
+use crate::history::{ExternalEvent, HistoryEvent};
+use crate::nemesis::Change;
+use crate::plan::{HostId, PlannedApplication};
+use crate::trace::{Blocked, EventData, StopKind, WorldEvent};
+
+/// The state of one instance of an application.
+#[derive(Debug, Clone)]
+pub(super) struct Instance {
+    planned: PlannedApplication,
+    /// Whether its last process has returned successfully without a request to shut down.
+    has_finished: bool,
+    /// The error with which its last process has exited.
+    error: Option<String>,
+    /// The end of what it has ever fetched, processed and committed of each partition.
+    farthest: VecMap<(u8, TopicPartition), Offset>,
+}
+
+impl Instance {
+    pub(super) fn new(planned: &PlannedApplication) -> Instance {
+        Instance { planned: planned.clone(), has_finished: false, error: None, farthest: VecMap::new() }
+    }
+
+    /// Notes an event, and returns whether the instance gets further with it than ever before.
+    fn advances(&mut self, event: &ExternalEvent) -> bool {
+        let mut reach = |kind: u8, partition: &TopicPartition, end: Offset| {
+            let farthest = self.farthest.entry((kind, partition.clone())).or_default();
+            std::mem::replace(farthest, end.max(*farthest)) < end
+        };
+        match event {
+            ExternalEvent::Fetched { fetched, .. } => reach(0, &fetched.partition, fetched.offsets.end),
+            ExternalEvent::Processed { partition, offset, .. } => {
+                reach(1, partition, offset.saturating_add(1))
+            }
+            ExternalEvent::Committed { offsets, .. } => {
+                offsets.iter().filter(|(partition, offset)| reach(2, partition, *offset)).count() > 0
+            }
+            _ => false,
+        }
+    }
+}
+
+impl ClusterView {
+    pub(super) fn observe_application(&mut self, host: HostId, data: &EventData) -> Change {
+        let Some(instance) = self.applications.iter_mut().find(|one| one.planned.host == host) else {
+            return Change::NONE;
+        };
+        match data {
+            EventData::Client(HistoryEvent::External(ExternalEvent::Finished)) => {
+                instance.has_finished = true
+            }
+            EventData::Client(HistoryEvent::External(event)) => {
+                self.progress_count += u64::from(instance.advances(event));
+            }
+            EventData::World(WorldEvent::Started { .. }) => {
+                (instance.has_finished, instance.error) = (false, None)
+            }
+            EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } }) => {
+                instance.error = reason.error().map(str::to_owned);
+            }
+            _ => return Change::NONE,
+        }
+        Change::CLIENTS
+    }
+
+    /// Returns whether a host's application has finished, so that healing does not start it again.
+    pub fn has_finished(&self, host: HostId) -> bool {
+        self.applications.iter().any(|one| one.planned.host == host && one.has_finished)
+    }
+
+    /// Returns what the applications have left to do, one line each.
+    pub(super) fn unfinished_applications(&self, blocked: &Blocked) -> impl Iterator<Item = String> {
+        let processes = self.applications.iter().filter_map(|one| {
+            let name = &self.names[one.planned.host.0 as usize];
+            let exit = one.error.as_ref().map(|error| format!("{name} has exited: {error}"));
+            exit.or_else(|| {
+                (one.planned.finishes && !one.has_finished).then(|| format!("{name} has not finished"))
+            })
+        });
+        let tables = self.applications.chunk_by(|one, next| one.planned.name == next.planned.name);
+        let reads = tables.map(|instances| &instances[0].planned).flat_map(
+            move |PlannedApplication { group, reads, .. }| {
+                let partitions =
+                    self.expected.keys().filter(|one| reads.iter().any(|topic| **topic == *one.topic));
+                partitions.filter(|one| !blocked.unreadable.contains(*one)).filter_map(move |one| {
+                    let lag = self.partition_lag(group, one).filter(|lag| *lag > 0)?;
+                    Some(format!("group {group} has not committed {one} to its end: its lag is {lag}"))
+                })
+            },
+        );
+        processes.chain(reads)
+    }
+}
