@@ -118,6 +118,8 @@ pub struct ClusterView {
     expects_all_topics: bool,
     /// The brokers that have reported since their start that they serve clients.
     serving: VecSet<HostId>,
+    /// The partitions in each broker's metadata cache, in ZooKeeper mode and if there are external clients.
+    cached: VecSet<(HostId, TopicPartition)>,
     writers: Vec<Writer>,
     transactional_producers: Vec<Writer>,
     applications: Vec<applications::Instance>,
@@ -256,6 +258,7 @@ impl ClusterView {
             group_states: groups::GroupStates::if_needed(plan),
             expects_all_topics: !plan.external_hosts.is_empty(),
             serving: VecSet::new(),
+            cached: VecSet::new(),
             writers: Writer::members(plan),
             transactional_producers: Writer::standalone(plan),
             applications: plan.applications.iter().map(applications::Instance::new).collect(),
@@ -421,6 +424,10 @@ impl ClusterView {
             }
             Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { .. }) => {
                 self.is_metadata_lost |= self.cluster.ensemble().has_lost_commits();
+                return Change::METADATA;
+            }
+            Observation::ZkMode(ZkModeEvent::MetadataCached { partitions }) if self.expects_all_topics => {
+                self.cached.extend(partitions.iter().map(|(log, _)| (host, log.partition.clone())));
                 return Change::METADATA;
             }
             // The first request after a registration puts a broker into service.

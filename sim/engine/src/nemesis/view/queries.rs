@@ -50,8 +50,13 @@ impl ClusterView {
             self.replicas.get(partition).is_some_and(|all| all.iter().any(|replica| replica.leads.is_some()))
         };
         let mut brokers = plan.brokers().into_iter().filter(|host| !plan.standby.contains(host));
-        let mut declared = self.expected.keys().filter(|partition| self.topics.contains(&*partition.topic));
-        brokers.all(|host| self.serving.contains(&host) && self.is_in_service(host)) && declared.all(is_led)
+        let declared = || self.expected.keys().filter(|partition| self.topics.contains(&*partition.topic));
+        // A ZooKeeper controller informs each broker separately, and a busy one much later than the others.
+        let is_informed = |host| {
+            !plan.is_zookeeper_mode() || declared().all(|one| self.cached.contains(&(host, one.clone())))
+        };
+        brokers.all(|host| self.serving.contains(&host) && self.is_in_service(host) && is_informed(host))
+            && declared().all(is_led)
     }
 
     /// Returns the `transactional.id`s whose transaction is open, or not all of whose markers are written.
