@@ -32,12 +32,20 @@ pub fn gaps_in_responses(_: &EndOfRun, model: &Model, findings: &mut Findings) {
     }
 }
 
-/// Reports records of aborted transactions that were delivered to a client. Source: T-4.
+/// Reports records of aborted transactions that were delivered to a client, or that its group has processed.
+/// Source: T-4.
 pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
     for (&(log, ref client, is_read_committed), reads) in &model.external().reads.clients {
-        let aborted = model.log(log).aborted_ranges(0, reads.delivered.end());
+        let mut delivered = reads.delivered.clone();
+        let groups = model.external().reads.groups.iter();
+        for (_, group) in groups.filter(|((of, _), group)| *of == log && group.readers.contains(client)) {
+            let processed =
+                group.processed.ranges().flat_map(|one| reads.passed.overlaps(one.start, one.end));
+            processed.for_each(|(from, to)| delivered.insert_range(from, to));
+        }
+        let aborted = model.log(log).aborted_ranges(0, delivered.end());
         findings.evaluations += aborted.len() as u64;
-        for (from, to) in aborted.into_iter().flat_map(|(from, to)| reads.delivered.overlaps(from, to)) {
+        for (from, to) in aborted.into_iter().flat_map(|(from, to)| delivered.overlaps(from, to)) {
             let place = describe(&model.log(log).id.partition, &(from..to));
             let summary = format!("{place}: delivered to client {client}, but their transaction was aborted");
             let scopes = match is_read_committed {

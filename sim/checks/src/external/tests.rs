@@ -185,3 +185,13 @@ fn only_read_uncommitted_explains_an_aborted_read() {
         assert_eq!(result(trace, "no-aborted-reads").0, expected);
     }
 }
+
+#[test]
+fn an_aborted_record_that_is_processed_has_been_read() {
+    let mut trace = started();
+    trace.transaction(0, true).commit(0, 0, 0, 2);
+    commit(&mut trace, 0);
+    fetch(&mut trace, 0..2, 1..2, true);
+    external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 0 });
+    assert_eq!(result(trace, "no-aborted-reads").0, Violated);
+}
