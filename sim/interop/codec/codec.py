@@ -10,7 +10,7 @@ import random
 import struct
 import sys
 
-from kafka.protocol import admin, consumer, metadata, producer
+from kafka.protocol import admin, consumer, metadata, producer, sasl
 from kafka.protocol.api_key import ApiKey
 
 import batches
@@ -24,6 +24,7 @@ NO_SCHEMA = {
     # Between nodes only: no client has them.
     "Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "FetchSnapshot", "AlterPartition", "BrokerRegistration",
     "BrokerHeartbeat", "AllocateProducerIds", "UpdateRaftVoter", "AssignReplicasToDirs",
+    "LeaderAndIsr", "StopReplica", "UpdateMetadata", "ControlledShutdown",
     # Operations that its admin client does not have.
     "AddRaftVoter", "RemoveRaftVoter", "UnregisterBroker",
     # KIP-848, KIP-1071: it speaks the classic group protocol only.
@@ -45,9 +46,9 @@ NEWER_TAG, NEWER_VALUE = 100, b"new"
 def messages():
     """kafka-python's classes by API key: request and response."""
     classes = {}
-    for room in (admin, consumer, metadata, producer):
+    for room in (admin, consumer, metadata, producer, sasl):
         for name in room.__all__:
-            if name.endswith(("Request", "Response")):
+            if name.endswith(("Request", "Response")) and not name.startswith("SaslBytes"):  # Bare tokens have no header.
                 message_class = getattr(room, name)
                 classes.setdefault(message_class.API_KEY, []).append(message_class)
     return classes
