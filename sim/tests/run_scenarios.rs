@@ -179,7 +179,8 @@ at = "10s"
 #[test]
 fn every_fault_type_fires_and_the_cluster_settles_after_it() {
     let injected: Vec<&str> = FAULTS.iter().filter_map(|fault| fault.split(' ').next()).collect();
-    for (action, _) in scenarios::names::actions() {
+    // `expire` needs a client from outside the scenario; the tests of `serve` inject it.
+    for (action, _) in scenarios::names::actions().filter(|(action, _)| *action != "expire") {
         assert!(injected.contains(&action), "{action} has no instance here");
     }
     for fault in FAULTS {

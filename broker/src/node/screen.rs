@@ -129,7 +129,8 @@ impl Amendment {
                 };
                 access.as_ref().is_some_and(|access| !access.permits(to.api_key, kind, name))
             };
-            let tests: [(&dyn Fn(Resource<'_>) -> bool, _); 2] =
+            type Test<'a> = &'a dyn Fn(Resource<'_>) -> bool;
+            let tests: [(Test<'_>, _); 2] =
                 [(&is_unknown, ErrorCode::UnknownTopicId), (&is_denied, kind.denied())];
             for (test, error) in tests {
                 let Some(denied) = take_denied(request, to.api_version, kind, test) else { continue };

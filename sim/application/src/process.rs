@@ -232,7 +232,10 @@ impl State {
                 self.is_shutdown_requested = true;
                 Vec::new()
             }
-            Input::ConnectionAccepted { .. } | Input::DiskSynced { .. } | Input::Expire(_) => Vec::new(),
+            Input::ConnectionAccepted { .. }
+            | Input::ExternalClientAccepted { .. }
+            | Input::DiskSynced { .. }
+            | Input::Expire(_) => Vec::new(),
         };
         for index in clients {
             self.with_client(index, |client, now, out| client.step(now, input.clone(), out));

@@ -70,8 +70,7 @@ impl RunSelector {
     /// Like [`RunSelector::load`], in the given language.
     pub fn load_in(&self, language: &'static Language) -> Result<(ScenarioSource, u64), Failure> {
         let overrides = Overrides { variant: self.variant.clone(), set: parse_overrides(&self.set)? };
-        let origin =
-            ScenarioSource::new(parse_in(language, &find(&self.source)?, &overrides)?, &directory()?);
+        let origin = source_of(parse_in(language, &find(&self.source)?, &overrides)?)?;
         let seed = self.seed.unwrap_or_else(|| default_seed(&origin));
         Ok((origin, seed))
     }
@@ -161,7 +160,10 @@ fn parse_in(language: &'static Language, path: &Path, overrides: &Overrides) -> 
 
 /// Parses the scenario at `path` as [`parse`] does, and records where it came from.
 pub fn load(path: &Path, overrides: &Overrides) -> Result<ScenarioSource, Failure> {
-    let parsed = parse(path, overrides)?;
+    source_of(parse(path, overrides)?)
+}
+
+fn source_of(parsed: Parsed) -> Result<ScenarioSource, Failure> {
     require_code(&parsed)?;
     Ok(ScenarioSource::new(parsed, &directory()?))
 }

@@ -240,7 +240,8 @@ fn access(acls: &[(&str, Operation)], allows_without_acl: bool) -> Access {
 fn acls_follow_the_rules_of_the_standard_authorizer() {
     let everything = ("allow User:* * *", All);
     // The ACLs, whether resources without one are open, and whether alice may read and describe `eu-orders`.
-    let cases: [(&[(&str, Operation)], bool, [bool; 2]); 13] = [
+    type Case<'a> = (&'a [(&'a str, Operation)], bool, [bool; 2]);
+    let cases: [Case<'_>; 13] = [
         (&[], false, [false, false]),
         (&[], true, [true, true]),
         (&[("allow User:bob * eu-", Write)], true, [false, false]),

@@ -163,6 +163,7 @@ impl<C: ClientContext> FutureProducer<C> {
     }
 
     /// Queues a record, and returns the future of its result. An error includes the record.
+    #[expect(clippy::result_large_err, reason = "the signature of rdkafka")]
     pub fn send_result<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized>(
         &self,
         record: FutureRecord<'a, K, P>,

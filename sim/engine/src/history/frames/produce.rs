@@ -84,7 +84,7 @@ impl Producer {
         let digests = if self.failed.is_empty() { None } else { digests(batch) };
         let Some(digests) = digests else {
             self.next_record += count;
-            return (Vec::from([first_new..self.next_record]), false);
+            return (Vec::from_iter(std::iter::once(first_new..self.next_record)), false);
         };
         let mut runs: Vec<Range<i64>> = Vec::new();
         for digest in digests {
