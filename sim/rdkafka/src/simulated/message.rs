@@ -178,7 +178,7 @@ impl OwnedHeaders {
         OwnedHeaders::default()
     }
 
-    /// Creates an empty list with room for this many headers.
+    /// Creates an empty list with capacity for this many headers.
     pub fn new_with_capacity(capacity: usize) -> OwnedHeaders {
         OwnedHeaders(Vec::with_capacity(capacity))
     }

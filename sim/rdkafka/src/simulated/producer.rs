@@ -141,7 +141,7 @@ impl<C: ClientContext> FutureProducer<C> {
         &self.0.0
     }
 
-    /// Sends a record and waits for its result. `queue_timeout` limits only the wait for room in the queue.
+    /// Sends a record and waits for its result. `queue_timeout` limits only the wait on a full queue.
     pub async fn send<K, P, T>(&self, record: FutureRecord<'_, K, P>, queue_timeout: T) -> OwnedDeliveryResult
     where
         K: ToBytes + ?Sized,

@@ -79,7 +79,7 @@ impl TopicPartitionList {
         TopicPartitionList::default()
     }
 
-    /// Creates an empty list with room for this many entries.
+    /// Creates an empty list with capacity for this many entries.
     pub fn with_capacity(capacity: usize) -> TopicPartitionList {
         TopicPartitionList(Vec::with_capacity(capacity))
     }
