@@ -183,10 +183,13 @@ impl Fetcher {
     }
 
     /// Marks the partitions that the response omitted as not diverging, because the leader would have
-    /// reported a divergence.
+    /// reported a divergence. Those that were validated and in sync already are not marked as changed, so that
+    /// idle partitions cost nothing per fetch. The others may be throttled.
     pub fn mark_rest_validated(&mut self) {
         for key in std::mem::take(&mut self.awaiting_response) {
-            self.mark_validated(key, false);
+            if !self.partitions.get(&key).is_some_and(|state| state.is_validated && state.is_in_sync) {
+                self.mark_validated(key, false);
+            }
         }
     }
 
@@ -337,6 +340,20 @@ mod tests {
         set_partition_request(&mut fetcher, 1);
         fetcher.mark_rest_validated();
         assert!(fetcher.is_validated(&A));
+    }
+
+    #[test]
+    fn an_omitted_partition_is_recomputed_only_while_it_may_lag() {
+        for (is_in_sync, expected) in [(false, vec![A]), (true, vec![])] {
+            let mut fetcher = Fetcher::default();
+            fetcher.add(A, 3);
+            fetcher.mark_validated(A, false);
+            fetcher.set_in_sync(&A, is_in_sync);
+            assert_eq!(changed(&mut fetcher, 0), [A]);
+            set_partition_request(&mut fetcher, 1);
+            fetcher.mark_rest_validated();
+            assert_eq!(changed(&mut fetcher, 0), expected);
+        }
     }
 
     #[test]
