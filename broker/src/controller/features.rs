@@ -9,7 +9,7 @@ use crate::metadata::{
 use crate::wire::messages::update_features_request::FeatureUpdateKey;
 use crate::wire::messages::update_features_response::UpdatableFeatureResult;
 use crate::wire::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
-use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
+use crate::wire::{ErrorCode, StrBytes};
 
 /// The first UpdateFeatures version that uses `upgrade_type` instead of `allow_downgrade`.
 const UPGRADE_TYPE_VERSION: i16 = 1;
@@ -71,46 +71,35 @@ pub(super) fn update_features(
         };
         match record {
             Ok(record) => records.extend(record.map(MetadataRecord::from)),
-            Err(error) => return error_result(version, request, &error),
+            Err(error) => return error_result(&error),
         }
     }
     if request.validate_only {
         records.clear();
     }
-    let response = UpdateFeaturesResponse::default()
-        .with_error_message(None)
-        .with_results(results(version, request, NO_ERROR, None));
+    let response =
+        UpdateFeaturesResponse::default().with_error_message(None).with_results(results(version, request));
     ControllerResult { records, response: response.into() }
 }
 
-fn error_result(version: i16, request: &UpdateFeaturesRequest, error: &ApiError) -> ControllerResult {
+fn error_result(error: &ApiError) -> ControllerResult {
     let message = format!(
         "The update failed for all features since the following feature had an error: {}",
         error.message
     );
-    let message = Some(StrBytes::from_string(message));
-    let code = error.code.code();
     let response = UpdateFeaturesResponse::default()
-        .with_error_code(code)
-        .with_results(results(version, request, code, message.clone()))
-        .with_error_message(message);
+        .with_error_code(error.code.code())
+        .with_error_message(Some(StrBytes::from_string(message)));
     ControllerResult { records: Vec::new(), response: response.into() }
 }
 
-fn results(
-    version: i16,
-    request: &UpdateFeaturesRequest,
-    code: i16,
-    message: Option<StrBytes>,
-) -> Vec<UpdatableFeatureResult> {
+/// Returns the per-feature results of a successful request. A failed one has none.
+fn results(version: i16, request: &UpdateFeaturesRequest) -> Vec<UpdatableFeatureResult> {
     if version >= ONE_RESULT_VERSION {
         return Vec::new();
     }
     let result = |update: &FeatureUpdateKey| {
-        UpdatableFeatureResult::default()
-            .with_feature(update.feature.clone())
-            .with_error_code(code)
-            .with_error_message(message.clone())
+        UpdatableFeatureResult::default().with_feature(update.feature.clone()).with_error_message(None)
     };
     request.feature_updates.iter().map(result).collect()
 }
@@ -168,6 +157,19 @@ mod tests {
             other => panic!("{other:?}"),
         };
         records.into_iter().map(level).collect()
+    }
+
+    #[test]
+    fn only_a_successful_update_has_results() {
+        for (feature, count) in [("group.version", 1), ("unknown", 0)] {
+            let update = FeatureUpdateKey::default()
+                .with_feature(StrBytes::from_static_str(feature))
+                .with_max_version_level(1);
+            let request = UpdateFeaturesRequest::default().with_feature_updates(vec![update]);
+            let response = update_features(&MetadataImage::default(), 1, &request).response;
+            let crate::wire::Response::UpdateFeatures(response) = response else { panic!("{response:?}") };
+            assert_eq!(response.results.len(), count, "{response:?}");
+        }
     }
 
     #[test]
