@@ -5,6 +5,8 @@ use broker::time::Instant;
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
+use super::Model;
+
 /// One event that a finding needs as evidence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EvidenceStep {
@@ -73,5 +75,27 @@ impl ContributingEvent {
             fault: Some(format!("{id}#{n}")),
             ..ContributingEvent::event(event, description.to_owned())
         }
+    }
+}
+
+impl Model {
+    /// The number of recent events that are kept as evidence.
+    const RECENT_EVENTS: usize = 256;
+
+    /// Returns at most `count` recent notable events of a log and of the cluster, oldest first.
+    pub fn evidence(&self, log: Option<usize>, count: usize) -> Vec<EvidenceStep> {
+        let is_about = |of: &Option<usize>| of.is_none() || *of == log;
+        let about = self.recent_events.iter().rev().filter(|(of, _)| is_about(of)).take(count);
+        let mut steps: Vec<EvidenceStep> = about.map(|(_, step)| step.clone()).collect();
+        steps.reverse();
+        steps
+    }
+
+    pub(super) fn record_evidence(&mut self, event: &TraceEvent, log: Option<usize>, description: String) {
+        if self.recent_events.len() == Self::RECENT_EVENTS {
+            self.recent_events.pop_front();
+        }
+        let step = EvidenceStep::new(event.event, event.at, event.host, description);
+        self.recent_events.push_back((log, step));
     }
 }

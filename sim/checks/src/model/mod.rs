@@ -138,9 +138,6 @@ pub struct Model {
 }
 
 impl Model {
-    /// The number of recent events that are kept as evidence.
-    const RECENT_EVENTS: usize = 256;
-
     /// Creates the model for the start of a run.
     pub fn new(config: CheckerConfig) -> Model {
         let count = config.hosts.len();
@@ -481,15 +478,6 @@ impl Model {
         faults.iter().rev().find(|fault| fault.event <= event).or(faults.first()).cloned()
     }
 
-    /// Returns at most `count` recent notable events of a log and of the cluster, oldest first.
-    pub fn evidence(&self, log: Option<usize>, count: usize) -> Vec<EvidenceStep> {
-        let is_about = |of: &Option<usize>| of.is_none() || *of == log;
-        let about = self.recent_events.iter().rev().filter(|(of, _)| is_about(of)).take(count);
-        let mut steps: Vec<EvidenceStep> = about.map(|(_, step)| step.clone()).collect();
-        steps.reverse();
-        steps
-    }
-
     /// Processes one event and records its effect in `step`, which must be empty.
     pub fn observe(&mut self, event: &TraceEvent, step: &mut Step) {
         self.now = event.at;
@@ -554,14 +542,6 @@ impl Model {
         self.index.insert(id.clone(), index);
         self.newest.entry(id.partition.clone()).or_insert(index);
         index
-    }
-
-    fn record_evidence(&mut self, event: &TraceEvent, log: Option<usize>, description: String) {
-        if self.recent_events.len() == Self::RECENT_EVENTS {
-            self.recent_events.pop_front();
-        }
-        let step = EvidenceStep::new(event.event, event.at, event.host, description);
-        self.recent_events.push_back((log, step));
     }
 
     fn node(&mut self, event: &TraceEvent, host: HostId, observation: &Observation, step: &mut Step) {
