@@ -9,6 +9,7 @@ use crate::history::{ExternalEvent, SentBatch};
 /// Describes an event, and returns the lowest level that shows it.
 pub(super) fn describe(event: &ExternalEvent) -> (TraceLevel, String) {
     match event {
+        ExternalEvent::Identified { client } => (Debug, format!("{client} sends its first request")),
         ExternalEvent::Sent(batch) => (Debug, format!("{} sent", records(batch))),
         ExternalEvent::Acked { batch, base_offset } => {
             (Debug, format!("{} acknowledged at offset {base_offset}", records(batch)))

@@ -8,7 +8,8 @@ use reports::render::counted;
 
 use super::describe;
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
-use crate::model::GroupProgress;
+use crate::model::{GroupProgress, LogModel};
+use crate::ranges::RangeSet;
 use crate::{EndOfRun, EvidenceStep, Findings, Model, Violation};
 
 /// Reports records that a Fetch response has moved a client past without delivering them. Source: H-3.
@@ -60,17 +61,18 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
     }
 }
 
-/// Reports records between a group's first position and its committed offset that none of its clients has
-/// fetched or, if the application reports them, processed. Source: G-9.
+/// Reports records below a group's committed offset that none of its clients has fetched or, if the application
+/// reports them, processed. Source: G-9.
 pub fn unread_by_groups(end: &EndOfRun, model: &Model, findings: &mut Findings) {
     let reads = &model.external().reads;
     for (&(log, ref id), progress) in &reads.groups {
+        let (passed, is_read_committed) = reads.passed_by(log, progress);
+        findings.unverified.extend(unfetched_report(id, model.log(log), progress, &passed, model));
         let Some((start, committed)) = progress.start.zip(progress.committed.as_ref().map(|(at, _)| *at))
         else {
             continue;
         };
         findings.count_comparison((committed - start).max(0) as u64);
-        let (passed, is_read_committed) = reads.passed_by(log, progress);
         let group = GroupInLog { id, log, progress, committed, is_read_committed, model };
         passed
             .gaps(start, committed)
@@ -84,6 +86,25 @@ pub fn unread_by_groups(end: &EndOfRun, model: &Model, findings: &mut Findings) 
             }
         }
     }
+}
+
+/// Describes the first records that a group reports as processed although it has not fetched them, which means
+/// that its reports prove nothing. Those of a re-created topic may have been fetched from the deleted one.
+fn unfetched_report(
+    id: &str,
+    log: &LogModel,
+    progress: &GroupProgress,
+    passed: &RangeSet,
+    model: &Model,
+) -> Option<String> {
+    let (from, to) = progress.processed.ranges().flat_map(|one| passed.gaps(one.start, one.end)).next()?;
+    let place = describe(&log.id.partition, &(from..to));
+    model.deleted_logs(&log.id.partition).next().is_none().then(|| {
+        format!(
+            "{place}: reported as processed by group {id}, but no client of that group has fetched them; \
+             check the group id and the offsets in the reports"
+        )
+    })
 }
 
 struct GroupInLog<'a> {

@@ -158,6 +158,34 @@ fn a_seek_does_not_explain_fetched_records_that_were_never_processed() {
 }
 
 #[test]
+fn records_before_the_first_position_of_a_new_group_are_unread() {
+    for (committed, expected) in [(None, (PermittedLoss, 8)), (Some(8), (Held, 0))] {
+        let mut trace = started();
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+        let offsets = vec![(partition(), committed)];
+        external(
+            &mut trace,
+            ExternalEvent::OffsetsFetched { client: "app".into(), group: "g".into(), offsets },
+        );
+        fetch(&mut trace, 8..10, 8..10, false);
+        commit(&mut trace, 10);
+        assert_eq!(result(trace, "group-reads-all"), expected);
+    }
+}
+
+#[test]
+fn a_report_of_a_record_that_the_group_has_not_fetched_proves_nothing() {
+    for (group, offset, is_verified) in [("g", 2, true), ("g", 3, false), ("misspelled", 2, false)] {
+        let mut trace = reading();
+        external(
+            &mut trace,
+            ExternalEvent::Processed { group: group.into(), partition: partition(), offset },
+        );
+        assert_eq!(trace.verdict("group-reads-all").unverified.is_empty(), is_verified, "{group} {offset}");
+    }
+}
+
+#[test]
 fn a_negative_offset_is_not_the_start_of_a_group() {
     let mut trace = started();
     trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);

@@ -145,7 +145,8 @@ impl StepFormatter<'_> {
 /// producer restarts.
 pub fn record_name(plan: &Plan, value: Value) -> String {
     let Some((_, host)) = plan.writers().find(|(number, _)| *number == value.load()) else {
-        return "an unidentified record".to_owned();
+        let is_external = !plan.external_hosts.is_empty();
+        return if is_external { "an external client's record" } else { "an unidentified record" }.to_owned();
     };
     let name = plan.host_name(host);
     match value.producer() % Value::INCARNATIONS {

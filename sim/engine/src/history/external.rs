@@ -77,6 +77,8 @@ pub struct FetchedRecords {
 /// One event of an external client. `client` is its `client.id`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum ExternalEvent {
+    /// The first request with this `client.id` was sent.
+    Identified { client: Arc<str> },
     /// A batch was sent.
     Sent(Arc<SentBatch>),
     /// A batch was acknowledged. There is no such event with `acks=0`.

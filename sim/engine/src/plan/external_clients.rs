@@ -3,7 +3,7 @@
 //! All of them connect from the host `outside`. A client that a fault names moves to a host of its own, so that
 //! every fault type can affect it alone.
 
-use scenarios::model::{Condition, Fault, Micros, PhaseEnd, PhaseKind, Target};
+use scenarios::model::{Condition, Fault, FaultAction, Micros, PhaseEnd, PhaseKind, Target};
 use serde::{Deserialize, Serialize};
 
 use super::build::{push_client, scripted};
@@ -66,6 +66,20 @@ impl Plan {
     /// Returns whether a host is reserved for an external client and has none yet.
     pub fn is_spare(&self, host: HostId) -> bool {
         self.served.as_ref().is_some_and(|served| served.spare.contains(&host))
+    }
+
+    /// Returns the `client.id`s of the external clients that a fault of a served cluster names.
+    pub fn external_clients_in(&self, action: &FaultAction) -> Vec<String> {
+        let Some(served) = &self.served else { return Vec::new() };
+        let is_external = |host| host != served.outside && self.external_hosts.contains(&host);
+        let mut named = Vec::new();
+        for target in action.targets() {
+            target.walk(&mut |part| match part {
+                Target::Client(id) if self.client(id).is_some_and(is_external) => named.push(id.clone()),
+                _ => {}
+            });
+        }
+        named
     }
 
     /// Gives a host to each external client that a fault names, with `client(ID)` or, among `members` (group and

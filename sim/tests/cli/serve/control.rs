@@ -73,6 +73,11 @@ fn a_fault_affects_only_the_client_that_it_names() {
         (is_served("later", &mut served.connect()), is_served("one", &mut served.connect())),
         (false, true)
     );
+    assert!(served.verdict().starts_with("PASS"), "{}", served.verdict());
+
+    served.ctl(&["fault", "reset=client(misspelled)"]);
+    let verdict = served.verdict();
+    assert!(verdict.starts_with("INCONCLUSIVE") && verdict.contains("client.id=misspelled"), "{verdict}");
 }
 
 #[test]
@@ -83,6 +88,7 @@ fn mistakes_are_reported_and_leave_the_verdict_alone() {
         (&["fault", "crash=broker(7)"], 65, "there is no broker 7"),
         (&["fault", "crash=leader(other/0)"], 2, "no host matches its target"),
         (&["fault", "expire={ group = 'g', transaction = 't' }"], 65, "give either `group`"),
+        (&["fault", "expire={ group = 'g' }"], 2, "no running coordinator has such a member"),
         (&["heal", "unknown"], 65, "unknown fault"),
         (&["wait", "lag(g) == 0", "--timeout", "1ms"], 2, "did not hold within 1 ms"),
         (&["processed", "g", "other/0@1"], 2, "there is no partition other/0"),

@@ -33,7 +33,7 @@ pub struct ClientReads {
 pub struct GroupProgress {
     /// The `client.id`s that read for the group.
     pub readers: VecSet<Arc<str>>,
-    /// The offset from which the group began to read.
+    /// The offset from which the group was to read when it first fetched: its committed offset, or the log start.
     pub start: Option<Offset>,
     /// The highest committed offset, and the event that showed it.
     pub committed: Option<(Offset, ContributingEvent)>,
@@ -85,7 +85,8 @@ impl ExternalReads {
                 let Some(log) = model.log_of(partition) else { return };
                 let all = self.groups.range_mut((log, Arc::from(""))..(log + 1, Arc::from("")));
                 for (_, group) in all.filter(|(_, group)| group.readers.contains(client)) {
-                    group.start.get_or_insert(group.committed_offset().map_or(*offset, |at| at.min(*offset)));
+                    let first_unread = group.committed_offset().unwrap_or(model.log(log).start);
+                    group.start.get_or_insert(first_unread.min(*offset));
                     group.jump(*offset, || {
                         describe(format!("{client} fetches {partition} from offset {offset}"))
                     });

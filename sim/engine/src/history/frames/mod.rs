@@ -15,7 +15,7 @@ mod tests;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{LogId, Offset, TopicId, TopicPartition};
 use broker::io::ConnectionId;
 use broker::wire::messages::TopicName;
@@ -74,6 +74,7 @@ pub struct FrameDecoder {
     topics: TopicNames,
     connections: VecMap<(HostId, ConnectionId), Connection>,
     opened: u64,
+    clients: VecSet<Arc<str>>,
     producers: produce::Producers,
     positions: fetch::Positions,
     groups: groups::Groups,
@@ -94,6 +95,9 @@ impl FrameDecoder {
             Connection { number: self.opened, ..Connection::default() }
         });
         let mut events = Vec::new();
+        if self.clients.insert(client.clone()) {
+            events.push(ExternalEvent::Identified { client: client.clone() });
+        }
         let awaited = match request {
             Request::Produce(request) => {
                 let sent = self.producers.on_request(&client, connection.number, &request, &self.topics);

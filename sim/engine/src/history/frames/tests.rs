@@ -31,7 +31,9 @@ fn send_in(
     let request = ProduceRequest::default().with_acks(1).with_topic_data(vec![data]);
     let frame = encode_request(&request.into(), 9, 7, &StrBytes::from_static_str("app")).unwrap();
     match &decoder.on_request(HOST, ConnectionId::outgoing(connection), &frame)[..] {
-        [ExternalEvent::Sent(batch)] => batch.records.iter().cloned().flatten().collect(),
+        [ExternalEvent::Identified { .. }, ExternalEvent::Sent(batch)] | [ExternalEvent::Sent(batch)] => {
+            batch.records.iter().cloned().flatten().collect()
+        }
         other => panic!("expected one sent batch, got {other:?}"),
     }
 }

@@ -2,7 +2,7 @@
 
 use broker::time::Instant;
 use reports::model::UnfiredReason;
-use scenarios::model::Condition;
+use scenarios::model::{Condition, FaultAction};
 
 use super::Director;
 use crate::nemesis::{ClusterView, ConditionContext};
@@ -40,6 +40,9 @@ impl Director {
             (Some(refusal), _) => FaultStatus::Failed(refusal.clone()),
             _ if is_in_progress => FaultStatus::Pending,
             _ if watch.fired > 0 => FaultStatus::Done,
+            (None, Some(_)) if matches!(self.plan.faults[index].action, FaultAction::Expire(_)) => {
+                FaultStatus::Failed("no running coordinator has such a member or open transaction".to_owned())
+            }
             (None, Some(UnfiredReason::NoTarget)) => {
                 FaultStatus::Failed("no host matches its target".to_owned())
             }

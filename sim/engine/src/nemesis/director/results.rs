@@ -70,20 +70,24 @@ impl Director {
             let is_empty = watch.fired > 0
                 && only_intercepts(&fault.action, &self.plan)
                 && view.intercepted(&fault.id) == 0;
-            let operator_failure = match &watch.refusal {
+            let named = self.plan.external_clients_in(&fault.action);
+            let absent_client = named.iter().find(|id| watch.fired > 0 && !view.has_external_client(id));
+            let failure = match &watch.refusal {
                 Some(_) => Some(UnfiredReason::Rejected),
+                None if absent_client.is_some() => Some(UnfiredReason::NoTarget),
                 None if self.migration.is_pending(index) => Some(UnfiredReason::Unfinished),
                 None => (self.pending_operations.contains(&index)
                     && self.stuck_reassignment(&fault.action, view).is_none())
                 .then_some(UnfiredReason::Unfinished),
             };
-            let did = watch.fired > 0 && !is_empty && operator_failure.is_none();
+            let did = watch.fired > 0 && !is_empty && failure.is_none();
             if did || watch.is_withdrawn || (fault.is_chaos && !(self.is_inert && watch.attempts > 0)) {
                 continue;
             }
-            let missed = operator_failure.or(watch.missed).unwrap_or(UnfiredReason::ConditionUnmet);
+            let missed = failure.or(watch.missed).unwrap_or(UnfiredReason::ConditionUnmet);
             let reason = if is_empty { UnfiredReason::NoEffect } else { missed };
             let detail = match reason {
+                _ if let Some(id) = absent_client => format!("no client with client.id={id} has connected"),
                 _ if is_empty => "the fault fired, but no matching message was sent".to_owned(),
                 UnfiredReason::Rejected => watch.refusal.clone().unwrap_or_default(),
                 UnfiredReason::Unfinished if self.migration.is_pending(index) => {

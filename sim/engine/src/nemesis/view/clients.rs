@@ -1,0 +1,142 @@
+//! What clients have sent and read.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicPartition};
+
+use super::{ClusterView, OperatorResult};
+use crate::history::{ExternalEvent, HistoryEvent, StreamEvent};
+use crate::nemesis::Change;
+use crate::plan::HostId;
+
+impl ClusterView {
+    /// Returns whether an external client has sent a request with this `client.id`.
+    pub fn has_external_client(&self, client_id: &str) -> bool {
+        self.external_clients.contains(client_id)
+    }
+
+    pub(super) fn client(&mut self, host: HostId, event: &HistoryEvent) -> Change {
+        if let HistoryEvent::Sent { .. } | HistoryEvent::Refused { .. } = event
+            && let Some(sent) = self.sent.get_mut(&host)
+        {
+            *sent += 1;
+        }
+        self.track_processing(host, event);
+        match event {
+            HistoryEvent::Sent { .. } => {
+                *self.in_flight.entry(host).or_default() += 1;
+            }
+            HistoryEvent::Acked { partition, values, .. } => {
+                self.resolved(host, values.len() as u64);
+                self.progress_count += u64::from(!self.is_transforming(host));
+                self.count_acked(&partition.topic, values.len() as u64);
+            }
+            HistoryEvent::External(ExternalEvent::Acked { batch, .. }) => {
+                self.count_acked(&batch.producer.partition.topic, batch.record_count())
+            }
+            HistoryEvent::External(ExternalEvent::Identified { client }) => {
+                self.external_clients.insert(client.clone());
+            }
+            HistoryEvent::Refused { .. } => {}
+            HistoryEvent::Failed { values, .. } => self.resolved(host, values.len() as u64),
+            HistoryEvent::CaughtUp { partition, .. } if self.has_stale_topic_id(host, partition) => {
+                return Change::NONE;
+            }
+            HistoryEvent::CaughtUp { partition, offset } => {
+                self.caught_up.entry(partition.clone()).or_default().insert(host, *offset);
+            }
+            HistoryEvent::TopicFound { topic, topic_id } => self.record_topic_id(host, topic, *topic_id),
+            HistoryEvent::TopicReplaced { topic, topic_id } => {
+                self.record_topic_id(host, topic, *topic_id);
+                self.forget_reads(host, Some(topic));
+            }
+            HistoryEvent::Operated { fault, refused, message, .. } => {
+                let (fault, refused, message) = (fault.clone(), refused.clone(), message.clone());
+                self.operator_results.push(OperatorResult { fault, refused, message });
+            }
+            HistoryEvent::JoinRefused { error } => _ = self.refusals.insert(host, error.clone()),
+            HistoryEvent::Stream(StreamEvent::Restoring { .. }) => self.progress_count += 1,
+            HistoryEvent::Stream(StreamEvent::Closed { is_clean: false, .. }) => {
+                self.forget_reads(host, None)
+            }
+            HistoryEvent::Stream(StreamEvent::Busy(false)) => self.resolved(host, 1),
+            HistoryEvent::TransactionBegun | HistoryEvent::Stream(StreamEvent::Busy(true)) => {
+                *self.in_flight.entry(host).or_default() += 1
+            }
+            HistoryEvent::TransactionEnded { is_committed } => {
+                self.resolved(host, 1);
+                if *is_committed == Some(true) {
+                    self.count_progress(host);
+                } else if !self.is_streaming(host) {
+                    // The application will reread its input. A streams application closes its tasks for that.
+                    self.forget_reads(host, None);
+                }
+            }
+            HistoryEvent::OffsetsCommitted { .. } if self.workers.contains(&host) => {
+                self.count_progress(host)
+            }
+            HistoryEvent::GroupAssigned { partitions, .. } => {
+                self.has_joined.insert(host, true);
+                self.set_assignment(host, partitions.iter().cloned().collect());
+            }
+
+            HistoryEvent::GroupRevoked { .. } => self.set_assignment(host, VecSet::new()),
+            HistoryEvent::Polled { partition, records } => {
+                self.record_position(host, partition, records.last().map_or(0, |(offset, _)| offset + 1));
+                return Change::NONE;
+            }
+            HistoryEvent::FromOtherTopic { .. }
+            | HistoryEvent::GroupFenced { .. }
+            | HistoryEvent::LeftPaused { .. }
+            | HistoryEvent::ProcessingFailed { .. }
+            | HistoryEvent::TransactionCheckpointed
+            | HistoryEvent::Bootstrap { .. }
+            | HistoryEvent::BrokersKnown { .. }
+            | HistoryEvent::EpochRequested
+            | HistoryEvent::EpochRequestTimedOut
+            | HistoryEvent::ProducerReplaced { .. }
+            | HistoryEvent::EpochReceived { .. }
+            | HistoryEvent::CommitFailed { .. }
+            | HistoryEvent::External(_)
+            | HistoryEvent::ResetRequested { .. }
+            | HistoryEvent::Throttled { .. }
+            | HistoryEvent::Stream(_)
+            | HistoryEvent::Derived { .. }
+            | HistoryEvent::Positioned { .. }
+            | HistoryEvent::SentAgain { .. }
+            | HistoryEvent::Blocked { .. }
+            | HistoryEvent::Processed { .. }
+            | HistoryEvent::RecordProcessed { .. }
+            | HistoryEvent::OffsetsCommitted { .. }
+            | HistoryEvent::OffsetsFetched { .. }
+            | HistoryEvent::Referred { .. }
+            | HistoryEvent::OutOfSequence { .. }
+            | HistoryEvent::Retried { .. }
+            | HistoryEvent::EndOffset { .. } => return Change::NONE,
+        }
+        Change::CLIENTS
+    }
+
+    fn count_acked(&mut self, topic: &str, records: u64) {
+        self.acked_total += records;
+        match self.acked.get_mut(topic) {
+            Some(count) => *count += records,
+            None => _ = self.acked.insert(topic.to_owned(), records),
+        }
+    }
+
+    /// Counts an application's commit as progress, if it has a processing time.
+    fn count_progress(&mut self, host: HostId) {
+        self.progress_count += u64::from(self.workers.contains(&host));
+    }
+
+    /// Records a consumer's position. Rereading the same records does not count as progress.
+    fn record_position(&mut self, host: HostId, partition: &TopicPartition, offset: Offset) {
+        if !self.farthest.contains_key(partition) {
+            self.farthest.insert(partition.clone(), VecMap::new());
+        }
+        let readers = self.farthest.get_mut(partition).expect("inserted above");
+        let farthest = readers.entry(host).or_default();
+        self.progress_count += u64::from(*farthest < offset);
+        *farthest = offset.max(*farthest);
+    }
+}
