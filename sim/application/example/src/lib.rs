@@ -37,7 +37,7 @@ pub trait Database: Send + Sync {
 }
 
 /// Returns the configs of a member of `group`.
-fn member_config(config: &ClientConfig, group: &str) -> ClientConfig {
+pub fn member_config(config: &ClientConfig, group: &str) -> ClientConfig {
     let mut config = config.clone();
     config.set("group.id", group).set("auto.offset.reset", "earliest").set("enable.auto.commit", "false");
     config.set("session.timeout.ms", "10000");
