@@ -75,7 +75,7 @@ fn a_fault_affects_only_the_client_that_it_names() {
     );
     assert!(served.verdict().starts_with("PASS"), "{}", served.verdict());
 
-    served.ctl(&["fault", "reset=client(misspelled)"]);
+    served.ctl(&["fault", "pause=client(misspelled)"]);
     let verdict = served.verdict();
     assert!(verdict.starts_with("INCONCLUSIVE") && verdict.contains("client.id=misspelled"), "{verdict}");
 }
