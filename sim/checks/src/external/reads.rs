@@ -62,23 +62,24 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
 }
 
 /// Reports records below a group's committed offset that none of its clients has fetched or, if the application
-/// reports them, processed. Source: G-9.
+/// reports them, processed. `GroupReadsAll` does so for the topics that simulated members read too. Source: G-9.
 pub fn unread_by_groups(end: &EndOfRun, model: &Model, findings: &mut Findings) {
     let reads = &model.external().reads;
     for (&(log, ref id), progress) in &reads.groups {
         let (passed, is_read_committed) = reads.passed_by(log, progress);
         findings.unverified.extend(unfetched_report(id, model.log(log), progress, &passed, model));
-        let Some((start, committed)) = progress.start.zip(progress.committed.as_ref().map(|(at, _)| *at))
-        else {
+        let topic = &model.log(log).id.partition.topic;
+        if model.is_mixed_group(id) && model.config().groups[&**id].subscribes_to(topic) {
             continue;
-        };
+        }
+        let Some((start, committed)) = progress.start.zip(progress.committed_offset()) else { continue };
         findings.count_comparison((committed - start).max(0) as u64);
         let group = GroupInLog { id, log, progress, committed, is_read_committed, model };
         passed
             .gaps(start, committed)
             .into_iter()
             .for_each(|(from, to)| group.report_unfetched(from..to, findings));
-        if reads.reporting.contains(&(id.clone(), model.log(log).id.partition.topic.clone())) {
+        if reads.reporting.contains(&(id.clone(), topic.clone())) {
             for (from, to) in passed.overlaps(start, committed) {
                 for (from, to) in progress.processed.gaps(from, to) {
                     group.report_unprocessed(from..to, end, findings);

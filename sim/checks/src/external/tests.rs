@@ -1,11 +1,12 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicId};
 use engine::history::{Acks, ExternalEvent, ExternalProducer, FetchedRecords, HistoryEvent, SentBatch};
 
 use crate::CheckResult::{Held, PermittedLoss, Violated};
-use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, config, partition};
+use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, config, partition, values};
+use crate::group::fixture::{GROUP, group_config};
 use crate::{CheckResult, CheckerConfig};
 
 fn started() -> TraceBuilder {
@@ -183,6 +184,49 @@ fn a_report_of_a_record_that_the_group_has_not_fetched_proves_nothing() {
         );
         assert_eq!(trace.verdict("group-reads-all").unverified.is_empty(), is_verified, "{group} {offset}");
     }
+}
+
+#[test]
+fn a_report_may_name_a_record_that_was_fetched_from_a_deleted_topic() {
+    let mut trace = reading();
+    trace.delete_topic().create("orders", TopicId::from_u128(9), 10);
+    external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 2 });
+    assert_eq!(trace.verdict("group-reads-all").unverified, Vec::<String>::new());
+}
+
+/// A log of ten records. A simulated member reads the first three. An external member of its group then fetches
+/// up to `fetched`, may report records up to `processed`, and commits offset 8.
+fn mixed_group(fetched: Offset, processed: Offset) -> TraceBuilder {
+    let mut trace = TraceBuilder::started(CheckerConfig { has_external_clients: true, ..group_config() });
+    trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+    trace.assigned(1, &["a"]).positioned(0).poll(0, values(0..3)).commit_acked(3);
+    let (client, group) = (|| Arc::from("app"), || Arc::from(GROUP));
+    external(&mut trace, ExternalEvent::Joining { client: client(), group: group(), is_static: false });
+    let offsets = vec![(partition(), Some(3))];
+    external(&mut trace, ExternalEvent::OffsetsFetched { client: client(), group: group(), offsets });
+    fetch(&mut trace, 3..fetched, 3..fetched, false);
+    for offset in 3..processed {
+        external(&mut trace, ExternalEvent::Processed { group: group(), partition: partition(), offset });
+    }
+    trace.accepted("app", 2, 8);
+    let offsets = vec![(partition(), 8)];
+    external(
+        &mut trace,
+        ExternalEvent::Committed { client: client(), group: group(), offsets, is_member: true },
+    );
+    trace
+}
+
+#[test]
+fn the_reads_of_simulated_and_external_members_add_up() {
+    for (fetched, processed, expected) in [(8, 0, Held), (7, 0, Violated), (8, 8, Held), (8, 7, Violated)] {
+        let seen = mixed_group(fetched, processed).verdict_undrained("group-reads-all").result;
+        assert_eq!(seen, expected, "fetched to {fetched}, processed to {processed}");
+    }
+    for (fetched, expected) in [(8, Held), (7, Violated)] {
+        assert_eq!(mixed_group(fetched, 0).verdict_undrained("commits-behind-reads").result, expected);
+    }
+    assert!(mixed_group(8, 0).finish().measurements.groups.is_empty());
 }
 
 #[test]

@@ -222,6 +222,8 @@ impl Check for CommitsBehindReads {
         }
         findings.examined += 1;
         let Some(reached) = self.positions.get(&(group.clone(), partition.clone())) else { return };
+        let external = model.log_of(partition).and_then(|log| model.external().reads.position_of(log, group));
+        let reached = &external.unwrap_or(0).max(*reached);
         findings.evaluations += 1;
         if offset > reached && !has_no_readable_records(group, partition, (*reached, *offset), model) {
             let summary = format!(

@@ -159,6 +159,21 @@ impl GroupReadsAll {
         }
     }
 
+    /// Adds what the external members of a group have committed, and what they have fetched or, if the
+    /// application reports it, processed.
+    fn add_external_members(&mut self, group: &str, log: usize, model: &Model) {
+        let (reads, id, partition) =
+            (&model.external().reads, Arc::from(group), &model.log(log).id.partition);
+        let Some(external) = reads.groups.get(&(log, Arc::clone(&id))) else { return };
+        let (passed, _) = reads.passed_by(log, external);
+        let is_reporting = reads.reporting.contains(&(id, partition.topic.clone()));
+        let read = self.progress_mut(group, partition);
+        for range in if is_reporting { &external.processed } else { &passed }.ranges() {
+            read.done.insert_range(range.start, range.end);
+        }
+        read.advanced_to = read.advanced_to.max(external.committed_offset().unwrap_or(0));
+    }
+
     /// Reports what a group has not received of one log.
     fn check(&mut self, group: &str, log: usize, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let (partition, committed) = (&model.log(log).id.partition, model.log(log).committed.end());
@@ -302,6 +317,9 @@ impl Check for GroupReadsAll {
             // A running member will finish the records that it has received.
             spec.members.iter().for_each(|member| self.finish_processing(*member, group, true));
             for (log, _) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
+                if model.is_mixed_group(group) {
+                    self.add_external_members(group, log, model);
+                }
                 if spec.output_topic.is_some() {
                     self.progress_mut(group, &model.log(log).id.partition).keep_confirmed();
                 }

@@ -525,6 +525,8 @@ impl Meter {
             self.measured.availability.insert(partition.to_string(), current.tracker.availability);
         }
         self.progress.finish(&mut self.measured, end.at, model);
+        // These measurements see only simulated members.
+        self.measured.groups.retain(|id, _| !model.is_mixed_group(id));
         self.notices.finish(&mut self.measured, &self.commit_times, end, model);
         let of_brokers = self.broker_notices.finish(end.at, model);
         self.measured.notices.extend(of_brokers.into_iter().chain(self.migration_notices.finish()));

@@ -56,6 +56,11 @@ impl Model {
         &self.external
     }
 
+    /// Returns whether a group has both simulated and external members.
+    pub fn is_mixed_group(&self, id: &str) -> bool {
+        self.external.reads.joined_groups.contains(id) && self.config().groups.contains_key(id)
+    }
+
     /// Runs `update` on the model of external clients, with the rest of the model.
     fn with_external(&mut self, update: impl FnOnce(&mut ExternalModel, &Model)) {
         let mut external = std::mem::take(&mut self.external);

@@ -46,7 +46,8 @@ pub struct GroupProgress {
 }
 
 impl GroupProgress {
-    fn committed_offset(&self) -> Option<Offset> {
+    /// Returns the highest committed offset.
+    pub fn committed_offset(&self) -> Option<Offset> {
         self.committed.as_ref().map(|(offset, _)| *offset)
     }
 
@@ -70,6 +71,8 @@ pub struct ExternalReads {
     pub clients: VecMap<(usize, Arc<str>, bool), ClientReads>,
     /// By log and group.
     pub groups: VecMap<(usize, Arc<str>), GroupProgress>,
+    /// The groups that an external client has joined.
+    pub joined_groups: VecSet<Arc<str>>,
     /// The groups that an external client has joined as a static member.
     pub static_groups: VecSet<Arc<str>>,
     /// The groups and topics for which an application reports the records that it has processed.
@@ -121,8 +124,11 @@ impl ExternalReads {
                 progress.processed.insert(*offset);
                 progress.reports += 1;
             }
-            ExternalEvent::Joining { group, is_static: true, .. } => {
-                _ = self.static_groups.insert(group.clone())
+            ExternalEvent::Joining { group, is_static, .. } => {
+                self.joined_groups.insert(group.clone());
+                if *is_static {
+                    self.static_groups.insert(group.clone());
+                }
             }
             _ => {}
         }
@@ -157,6 +163,13 @@ impl ExternalReads {
             is_read_committed |= level;
         }
         (passed, is_read_committed)
+    }
+
+    /// Returns the highest position that the external readers of a group have had in a log.
+    pub fn position_of(&self, log: usize, id: &Arc<str>) -> Option<Offset> {
+        let group = self.groups.get(&(log, id.clone()))?;
+        let jumps = group.jumps.iter().map(|(offsets, _)| offsets.end);
+        jumps.chain(group.start).chain([self.passed_by(log, group).0.end()]).max()
     }
 
     /// Returns how many records each group has reported as processed.
