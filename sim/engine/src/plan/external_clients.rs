@@ -72,14 +72,8 @@ impl Plan {
     pub fn external_clients_in(&self, action: &FaultAction) -> Vec<String> {
         let Some(served) = &self.served else { return Vec::new() };
         let is_external = |host| host != served.outside && self.external_hosts.contains(&host);
-        let mut named = Vec::new();
-        for target in action.targets() {
-            target.walk(&mut |part| match part {
-                Target::Client(id) if self.client(id).is_some_and(is_external) => named.push(id.clone()),
-                _ => {}
-            });
-        }
-        named
+        let named = named_clients(action, &[]).into_iter().map(|(_, id)| id);
+        named.filter(|id| self.client(id).is_some_and(is_external)).collect()
     }
 
     /// Gives a host to each external client that a fault names, with `client(ID)` or, among `members` (group and
@@ -89,17 +83,8 @@ impl Plan {
     ///
     /// Fails if no spare host is left.
     pub fn assign_hosts(&mut self, members: &[(&str, &str)]) -> Result<Vec<(String, HostId)>, NoSpareHost> {
-        let mut named: Vec<(Option<String>, String)> = Vec::new();
-        for target in self.faults.iter().flat_map(|fault| fault.action.targets()) {
-            target.walk(&mut |part| match part {
-                Target::Client(id) => named.push((None, id.clone())),
-                Target::Members(group) => {
-                    let own = members.iter().filter(|(of, _)| of == group);
-                    named.extend(own.map(|(_, id)| (Some(group.clone()), (*id).to_owned())));
-                }
-                _ => {}
-            });
-        }
+        let named =
+            Vec::from_iter(self.faults.iter().flat_map(|fault| named_clients(&fault.action, members)));
         let mut assigned = Vec::new();
         for (group, id) in named {
             let known = self.client(&id).filter(|host| !self.is_spare(*host));
@@ -116,6 +101,22 @@ impl Plan {
         }
         Ok(assigned)
     }
+}
+
+/// Returns the `client.id`s that an action names, each with its group if it is named as one of `members`.
+fn named_clients(action: &FaultAction, members: &[(&str, &str)]) -> Vec<(Option<String>, String)> {
+    let mut named = Vec::new();
+    for target in action.targets() {
+        target.walk(&mut |part| match part {
+            Target::Client(id) => named.push((None, id.clone())),
+            Target::Members(group) => {
+                let own = members.iter().filter(|(of, _)| of == group);
+                named.extend(own.map(|(_, id)| (Some(group.clone()), (*id).to_owned())));
+            }
+            _ => {}
+        });
+    }
+    named
 }
 
 fn count_from_readiness(fault: &mut PlannedFault) {
