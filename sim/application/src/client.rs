@@ -10,6 +10,7 @@ use broker::ids::{Offset, TopicPartition};
 use broker::io::Input;
 use broker::time::{Duration, Instant};
 use kafkasim::history::{ExternalEvent, HistoryEvent};
+use kafkasim::plan::PlannedApplication;
 use kafkasim::world::Outputs;
 
 use crate::process::{ClientIndex, Process, State};
@@ -103,4 +104,26 @@ pub fn note_result() {
 pub fn processed(group: &str, partition: TopicPartition, offset: Offset) {
     let event = ExternalEvent::Processed { group: group.into(), partition, offset };
     current().call(|state| state.outputs.history.push(HistoryEvent::External(event)));
+}
+
+/// Compares a subscription of the current application with its `[[application]]` table.
+///
+/// # Panics
+///
+/// Panics if the end of the run would wait for another group, or would not notice that the consumer is stuck.
+pub fn check_subscription(group: &str, topic: &str) {
+    let process = current();
+    let PlannedApplication { name, group: declared, reads, finishes, .. } = process.planned();
+    let (is_declared_group, is_declared_topic) = (declared == group, reads.iter().any(|one| one == topic));
+    assert!(
+        is_declared_group || !is_declared_topic,
+        "`{name}` reads {topic} with group.id={group}, expected {declared}: set group = {group:?} in its \
+         [[application]]"
+    );
+    let is_additional_consumer = !is_declared_group && !reads.is_empty();
+    assert!(
+        is_declared_topic || *finishes || is_additional_consumer,
+        "`{name}` subscribes to {topic}, but nothing checks that it reads to the end: add {topic:?} to `reads` \
+         in its [[application]]"
+    );
 }

@@ -8,6 +8,7 @@ use std::task::{Poll, Waker};
 
 use broker::io::{ConnectionId, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
+use kafkasim::plan::PlannedApplication;
 use kafkasim::seed::Seed;
 use kafkasim::world::Outputs;
 
@@ -27,7 +28,7 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// A handle to the state of one process.
 #[derive(Clone)]
-pub(crate) struct Process(Arc<Mutex<State>>);
+pub(crate) struct Process(Arc<Mutex<State>>, Arc<PlannedApplication>);
 
 /// The index of a client among those that its process has created.
 pub(crate) type ClientIndex = u64;
@@ -72,8 +73,14 @@ impl Drop for Entered {
 }
 
 impl Process {
-    pub fn new(name: &str, seed: u64, now: Instant) -> Process {
-        Process(Arc::new(Mutex::new(State { name: name.to_owned(), seed, now, ..State::default() })))
+    pub fn new(name: &str, planned: &PlannedApplication, seed: u64, now: Instant) -> Process {
+        let state = State { name: name.to_owned(), seed, now, ..State::default() };
+        Process(Arc::new(Mutex::new(state)), Arc::new(planned.clone()))
+    }
+
+    /// Returns what the scenario declares about the application.
+    pub fn planned(&self) -> &PlannedApplication {
+        &self.1
     }
 
     /// Returns the process whose code runs on this thread, if any.

@@ -108,7 +108,7 @@ impl Test {
     /// Panics with the [`Failure`] of [`Test::try_run`], or if the command's exit code is not 0.
     #[track_caller]
     pub fn run(self) {
-        if let Ok(command) = std::env::var(COMMAND_VARIABLE) {
+        if let Some(command) = std::env::var(COMMAND_VARIABLE).ok().filter(|command| !command.is_empty()) {
             let exit = self.execute(&command);
             assert!(exit == Exit::AsExpected, "`kafkasim {command}` has exit code {}", exit.code());
         } else if let Err(failure) = self.try_run() {
@@ -158,6 +158,14 @@ impl Test {
             self.programs.functions.keys().find(|name| tables.iter().all(|one| one.name != **name))
         {
             return Err(format!("{path} does not run `{name}`: add an [[application]] with name = {name:?}"));
+        }
+        if let Some(id) =
+            parsed.scenario.group_ids().find(|id| tables.iter().any(|one| one.group_id() == *id))
+        {
+            return Err(format!(
+                "{path}: an [[application]] cannot share the group `{id}` with simulated members: use more \
+                 `instances`, or another group"
+            ));
         }
         if self.seeds.is_empty() {
             return Err(format!("the range of seeds {:?} is empty", self.seeds));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use application::client::{Handle, processed};
+use application::client::{Handle, check_subscription, processed};
 use broker::ids::{NO_EPOCH, TopicPartition};
 use engine::client::GroupMetadata;
 
@@ -78,7 +78,12 @@ pub trait Consumer<C: ConsumerContext = DefaultConsumerContext> {
 
     /// Subscribes to topics. Differs from rdkafka: a pattern and a second subscription are errors.
     fn subscribe(&self, topics: &[&str]) -> KafkaResult<()> {
-        self.base().member.call(|member, now, out| member.subscribe(topics, now, out))
+        let member = &self.base().member;
+        let group = member.call(|member, now, out| {
+            member.subscribe(topics, now, out).map(|()| member.identity.group.clone())
+        })?;
+        topics.iter().for_each(|topic| check_subscription(&group, topic));
+        Ok(())
     }
 
     /// Commits offsets, each of which is that of the next record to read.

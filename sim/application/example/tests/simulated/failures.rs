@@ -5,9 +5,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use kafkasim_application::{Failure, Test};
+use rdkafka::consumer::{Consumer, StreamConsumer};
 use tokio::time::sleep;
 
 use crate::host::{job, with_fault};
+use crate::support::config;
 
 #[track_caller]
 fn fails_with(test: Test, words: &str) -> Failure {
@@ -33,6 +35,32 @@ fn an_application_that_never_finishes_fails() {
 fn an_application_that_never_reads_fails() {
     let test = job(|_| async {}).set("application.job.reads", "['t']");
     assert_eq!(fails_with(test, "group job has not committed").checks, ["liveness"]);
+}
+
+/// Returns a service that subscribes to `t` as a member of `group`, and never reads.
+fn stuck_consumer(group: &'static str) -> Test {
+    let test = job(move |app| async move {
+        let consumer: StreamConsumer = config(&app).set("group.id", group).create().unwrap();
+        consumer.subscribe(&["t"]).unwrap();
+        std::future::pending::<()>().await
+    });
+    test.set("application.job.finishes", "false")
+}
+
+#[test]
+fn a_subscription_must_be_declared() {
+    let reading = |group, topics| stuck_consumer(group).set("application.job.reads", topics);
+    for test in [stuck_consumer("job"), stuck_consumer("other"), reading("job", "['own']")] {
+        fails_with(test, r#"add "t" to `reads`"#);
+    }
+    fails_with(reading("other", "['t']"), r#"set group = "other""#);
+    reading("other", "['own']").run();
+}
+
+#[test]
+fn a_group_with_simulated_members_is_refused() {
+    let test = job(|_| async {}).set("group", "[{ id = 'g', topics = ['t'] }]");
+    fails_with(test.set("application.job.group", "'g'"), "cannot share the group `g`");
 }
 
 #[test]
