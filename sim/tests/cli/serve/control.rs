@@ -35,6 +35,13 @@ fn every_broker_knows_the_declared_topics_when_the_servers_are_printed() {
 }
 
 #[test]
+fn the_isr_is_full_when_the_servers_are_printed() {
+    // With this seed, the topic is created while two brokers are fenced.
+    let state = Served::with(&["quickstart", "--control", "--seed", "382"]).state();
+    assert_eq!(state["partitions"]["orders/0"]["isr"].as_array().map(Vec::len), Some(3), "{state}");
+}
+
+#[test]
 fn a_fault_is_injected_and_healed_and_a_reset_keeps_the_ports() {
     let (served, orders) = (Served::controlled(&[]), name("orders"));
     write(&mut served.connect(), &orders, b"one");

@@ -44,10 +44,16 @@ impl ClusterView {
         self.partitions.iter().map(|(name, partition)| (name, &partition.state))
     }
 
-    /// Returns whether the plan's brokers serve clients, and each of its partitions has a leader that knows it.
+    /// Returns whether the plan's brokers serve clients, and each of its partitions has a full ISR and a leader
+    /// that knows it.
     pub fn is_ready_for_clients(&self, plan: &Plan) -> bool {
         let is_led = |partition: &TopicPartition| {
             self.replicas.get(partition).is_some_and(|all| all.iter().any(|replica| replica.leads.is_some()))
+        };
+        // A topic can be created while a broker is fenced. The view lacks partitions that come from a snapshot.
+        let is_in_sync = |partition: &TopicPartition| {
+            self.partition(partition)
+                .is_none_or(|state| self.has_best_isr(partition, state, state.replicas.len()))
         };
         let mut brokers = plan.brokers().into_iter().filter(|host| !plan.standby.contains(host));
         let declared = || self.expected.keys().filter(|partition| self.topics.contains(&*partition.topic));
@@ -56,7 +62,7 @@ impl ClusterView {
             !plan.is_zookeeper_mode() || declared().all(|one| self.cached.contains(&(host, one.clone())))
         };
         brokers.all(|host| self.serving.contains(&host) && self.is_in_service(host) && is_informed(host))
-            && declared().all(is_led)
+            && declared().all(|partition| is_led(partition) && is_in_sync(partition))
     }
 
     /// Returns the `transactional.id`s whose transaction is open, or not all of whose markers are written.
