@@ -147,6 +147,18 @@ impl<K: Ord, V> VecMap<K, V> {
         Entry { index: self.find(&key), key, pairs: &mut self.0 }
     }
 
+    /// Returns the value of a key, after inserting it if it is missing. Only then is the key cloned.
+    pub fn get_or_insert_with(&mut self, key: &K, value: impl FnOnce() -> V) -> &mut V
+    where
+        K: Clone,
+    {
+        let at = self.find(key).unwrap_or_else(|at| {
+            self.0.insert(at, (key.clone(), value()));
+            at
+        });
+        &mut self.0[at].1
+    }
+
     /// Iterates over the entries in a key range. Unlike with `BTreeMap`, a range that ends before it starts
     /// is empty.
     pub fn range(&self, keys: impl RangeBounds<K>) -> Iter<'_, K, V> {

@@ -273,10 +273,13 @@ impl Node {
             if let Some(broker) = &mut self.broker {
                 broker.update_coordinators(now, disk, &mut self.outbox);
             }
-            let outbox = std::mem::take(&mut self.outbox);
-            let was_quiet = outbox.list.is_empty();
-            for outgoing in outbox.list {
-                self.send(outgoing, now, disk, out);
+            let was_quiet = self.outbox.list.is_empty();
+            if !was_quiet {
+                let mut outbox = std::mem::take(&mut self.outbox);
+                outbox.list.drain(..).for_each(|outgoing| self.send(outgoing, now, disk, out));
+                // The next step reuses the buffer.
+                outbox.list.append(&mut self.outbox.list);
+                self.outbox = outbox;
             }
             if !self.with_control(now, disk, |control, cx| control.poll(was_quiet, cx)) {
                 return;

@@ -174,7 +174,9 @@ pub(super) fn read_dirty_partitions(
     scope: &mut Scope<'_>,
 ) -> ReadPass {
     let mut pass = ReadPass::default();
-    for key in session.dirty() {
+    let dirty = session.dirty();
+    pass.partitions.reserve_exact(dirty.len());
+    for key in dirty {
         let Some(requested) = session.requested(&key) else { continue };
         let budget = match session.reader {
             FetchSender::Follower { id, .. }

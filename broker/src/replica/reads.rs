@@ -193,7 +193,7 @@ impl FetchManager {
         &mut self,
         partitions: &mut Partitions,
         job: FetchJob,
-        mut session: FetchSession,
+        mut session: Box<FetchSession>,
         pass: ReadPass,
         scope: &mut Scope<'_>,
     ) {
@@ -248,7 +248,7 @@ impl FetchManager {
         reader: FetchSender,
         request: FetchRequest,
         scope: &mut Scope<'_>,
-    ) -> Result<FetchSession, ErrorCode> {
+    ) -> Result<Box<FetchSession>, ErrorCode> {
         let (id, epoch) = (request.session_id, request.session_epoch);
         let mut session = if epoch > 0 {
             let mut session = self.take_session(id, epoch)?;
@@ -288,7 +288,7 @@ impl FetchManager {
         Ok(session)
     }
 
-    fn take_session(&mut self, id: SessionId, epoch: i32) -> Result<FetchSession, ErrorCode> {
+    fn take_session(&mut self, id: SessionId, epoch: i32) -> Result<Box<FetchSession>, ErrorCode> {
         match self.sessions.get(id).filter(|session| session.is_cached) {
             None => Err(ErrorCode::FetchSessionIdNotFound),
             Some(session) if session.epoch != epoch => Err(ErrorCode::InvalidFetchSessionEpoch),
@@ -312,7 +312,7 @@ impl FetchManager {
     fn finish_session(
         &mut self,
         partitions: &mut Partitions,
-        mut session: FetchSession,
+        mut session: Box<FetchSession>,
         wants_session: bool,
         now: Instant,
     ) -> SessionId {
@@ -340,7 +340,7 @@ impl FetchManager {
 
     /// Ends a session that was taken out of the cache. If it has a delayed fetch, it ends when that
     /// completes.
-    fn end_session(&mut self, partitions: &mut Partitions, mut session: FetchSession) {
+    fn end_session(&mut self, partitions: &mut Partitions, mut session: Box<FetchSession>) {
         mark_all_dirty(partitions, &mut session);
         if session.waiting.is_some() {
             self.sessions.uncache(&mut session);

@@ -7,7 +7,7 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 use super::bounded::{BoundedBytes, Layout, decode_bounded};
 use super::newer::{NewerVersion, Part, Target, convert, newer_version};
-use super::{ApiKey, ErrorCode, Request, Response, versions};
+use super::{ApiKey, ErrorCode, Request, Response, capacity, versions};
 
 /// The request header version of flexible messages, whose requests and responses encode lengths as varints
 /// (KIP-482).
@@ -143,7 +143,7 @@ pub fn encode_request(
         .with_request_api_version(version)
         .with_correlation_id(correlation_id)
         .with_client_id(Some(client_id.clone()));
-    let mut out = Vec::with_capacity(request.size(version) + 64);
+    let mut out = Vec::with_capacity(capacity::of_request(request, version) + 64);
     out.put_i32(0);
     header
         .encode(&mut out, api_key.request_header_version(version))
@@ -174,7 +174,8 @@ fn response_head(
 ///
 /// `Unencodable` if a field that is set does not exist in `version`.
 pub fn encode_response(response: &Response, version: i16, correlation_id: i32) -> Result<Bytes, WireError> {
-    let mut out = response_head(response.api_key(), version, correlation_id, response.size(version))?;
+    let mut out =
+        response_head(response.api_key(), version, correlation_id, capacity::of_response(response, version))?;
     put_body((response.api_key(), version, RESPONSE), &mut out, |version, out| {
         response.encode(version, out)
     })?;
@@ -187,7 +188,7 @@ pub fn encode_response(response: &Response, version: i16, correlation_id: i32) -
 ///
 /// As for [`encode_response`].
 pub fn encode_body(response: &Response, version: i16) -> Result<Bytes, WireError> {
-    let mut out = Vec::with_capacity(response.size(version));
+    let mut out = Vec::with_capacity(capacity::of_response(response, version));
     put_body((response.api_key(), version, RESPONSE), &mut out, |version, out| {
         response.encode(version, out)
     })?;

@@ -15,12 +15,14 @@
 //! | `newer.rs`, `topic_ids.rs` | the versions of Kafka 4.4 that that crate lacks |
 //! | `body.rs` | a common interface for encoding and decoding all messages |
 //! | `bounded.rs` | protection against large allocations from false lengths |
+//! | `capacity.rs` | the size of the buffer for a message |
 //! | `apis!` | the table of APIs: their messages, listeners and handling components |
 //! | [`SUPPORTED`], [`versions`], [`handled_by`] | lookups in that table |
 //! | [`Operations`] | the authorized operations reported to clients |
 
 mod body;
 mod bounded;
+mod capacity;
 pub mod control;
 mod error_response;
 mod frame;

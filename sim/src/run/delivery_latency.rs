@@ -17,9 +17,9 @@ const MAX_SAMPLES: usize = 2048;
 pub(super) struct DeliveryLatency {
     /// The number of times that the sampling rate has been halved.
     halvings: u32,
-    sent: BTreeMap<Value, Instant>,
+    sent: VecMap<Value, Instant>,
     /// The latency of each record's first delivery to each client, in microseconds.
-    received: VecMap<HostId, BTreeMap<Value, u64>>,
+    received: VecMap<HostId, VecMap<Value, u64>>,
 }
 
 /// Returns whether a record is in the sample. Its id is hashed, so that the sample is not in step with batches.

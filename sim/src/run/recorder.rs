@@ -66,8 +66,8 @@ pub(super) struct Recorder {
     branch_point: Option<BranchPoint>,
     /// Events that have not been passed to the checker yet.
     pending: Vec<TraceEvent>,
-    /// The batch of events in which the checker was last polled for a violation.
-    last_polled_batch: u64,
+    /// The number of the interval in which the checker was last polled for a violation.
+    last_poll: u64,
     /// The time at which the checker is next polled for what is blocked.
     next_blocked: Instant,
     /// Whether anything was blocked permanently at the last poll.
@@ -81,7 +81,9 @@ pub(super) struct Recorder {
 impl Recorder {
     /// The number of events passed to the checker at once. If they are passed singly, the checker's code and
     /// the brokers' code evict each other from the CPU caches.
-    const EVENT_BATCH: usize = 256;
+    const EVENT_BATCH: usize = 1024;
+    /// The number of events between two polls of the checker for a violation.
+    const POLL_INTERVAL: u64 = 256;
     /// The interval, in simulated time, at which the view is updated with what the checker has found to be
     /// blocked.
     const BLOCKED_INTERVAL: Duration = Duration::from_secs(1);
@@ -103,7 +105,7 @@ impl Recorder {
             stopped_early: false,
             branch_point: None,
             pending: Vec::new(),
-            last_polled_batch: 0,
+            last_poll: 0,
             next_blocked: Instant::ZERO,
             is_any_blocked: false,
             options,
@@ -134,6 +136,8 @@ impl Recorder {
         }
     }
 
+    // This crate is optimised for size, and each call would copy the event.
+    #[inline(always)]
     fn record(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
         let number = self.fingerprint.event(at, host, &data);
         self.line(number, at, host, || format!("{data:?}"));
@@ -174,12 +178,11 @@ impl Recorder {
 
     /// Passes the pending events to the checker, the statistics and the trace.
     pub fn check_pending(&mut self) {
-        for event in self.pending.drain(..) {
-            self.stats.observe(&self.plan, &event);
-            self.checker.observe(&event);
-            if self.options.trace_until.is_some_and(|until| event.event <= until) {
-                self.trace.push(event);
-            }
+        self.pending.iter().for_each(|event| self.stats.observe(&self.plan, event));
+        self.pending.iter().for_each(|event| self.checker.observe(event));
+        match self.options.trace_until {
+            Some(until) => self.trace.extend(self.pending.drain(..).filter(|event| event.event <= until)),
+            None => self.pending.clear(),
         }
     }
 
@@ -243,10 +246,10 @@ impl Recorder {
         }
     }
 
-    /// Returns whether the checker has found a violation. Polls it only once per batch of events.
+    /// Returns whether the checker has found a violation. Polls it only once per [`Self::POLL_INTERVAL`].
     fn has_violation(&mut self) -> bool {
-        let round = self.fingerprint.events() / Self::EVENT_BATCH as u64;
-        if std::mem::replace(&mut self.last_polled_batch, round) == round {
+        let round = self.fingerprint.events() / Self::POLL_INTERVAL;
+        if std::mem::replace(&mut self.last_poll, round) == round {
             return false;
         }
         self.check_pending();

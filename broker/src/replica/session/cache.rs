@@ -14,7 +14,7 @@ const EVICTION_TIMEOUT: Duration = Duration::from_secs(120);
 /// The fetch sessions of a broker, indexed by id and by partition.
 #[derive(Debug, Default)]
 pub struct FetchSessionCache {
-    sessions: VecMap<SessionId, FetchSession>,
+    sessions: VecMap<SessionId, Box<FetchSession>>,
     readers: VecMap<PartitionKey, Vec<SessionId>>,
     cached: usize,
     last_id: SessionId,
@@ -33,35 +33,35 @@ impl FetchSessionCache {
 
     /// Creates a session that is not cached yet. The caller must hand it back with [`FetchSessionCache::put`]
     /// or [`FetchSessionCache::end`].
-    pub fn begin(&mut self, reader: FetchSender, now: Instant) -> FetchSession {
+    pub fn begin(&mut self, reader: FetchSender, now: Instant) -> Box<FetchSession> {
         loop {
             self.last_id = self.last_id.checked_add(1).unwrap_or(1);
             if !self.sessions.contains_key(&self.last_id) {
                 break;
             }
         }
-        FetchSession::new(self.last_id, reader, now)
+        Box::new(FetchSession::new(self.last_id, reader, now))
     }
 
     /// Takes a fetch session out of the cache while a request uses it. [`FetchSessionCache::put`] puts it
     /// back.
-    pub fn take(&mut self, id: SessionId) -> Option<FetchSession> {
+    pub fn take(&mut self, id: SessionId) -> Option<Box<FetchSession>> {
         self.sessions.remove(&id)
     }
 
     /// Stores a fetch session that came from [`FetchSessionCache::take`] or [`FetchSessionCache::begin`].
-    pub fn put(&mut self, session: FetchSession) {
+    pub fn put(&mut self, session: Box<FetchSession>) {
         self.sessions.insert(session.id, session);
     }
 
     /// Returns a fetch session, unless [`FetchSessionCache::take`] has removed it to serve a request.
     pub fn get(&self, id: SessionId) -> Option<&FetchSession> {
-        self.sessions.get(&id)
+        self.sessions.get(&id).map(Box::as_ref)
     }
 
     /// Returns a fetch session mutably, unless [`FetchSessionCache::take`] has removed it to serve a request.
     pub fn get_mut(&mut self, id: SessionId) -> Option<&mut FetchSession> {
-        self.sessions.get_mut(&id)
+        self.sessions.get_mut(&id).map(Box::as_mut)
     }
 
     /// Returns the number of cached sessions.
@@ -103,7 +103,7 @@ impl FetchSessionCache {
     }
 
     /// Closes a fetch session: frees its cache slot and removes it from the index of sessions by partition.
-    pub fn end(&mut self, mut session: FetchSession) {
+    pub fn end(&mut self, mut session: Box<FetchSession>) {
         self.uncache(&mut session);
         for (key, _) in session.partitions() {
             self.remove_reader(key, session.id);
@@ -141,7 +141,7 @@ impl FetchSessionCache {
         if self.cached < slots {
             return Ok(None);
         }
-        let cached = || self.sessions.values().filter(|session| session.is_cached);
+        let cached = || self.sessions.values().map(Box::as_ref).filter(|session| session.is_cached);
         let stalest = cached().min_by_key(|session| (session.used_at, session.id)).ok_or(CacheFull)?;
         if now.saturating_since(stalest.used_at) > EVICTION_TIMEOUT {
             return Ok(Some(stalest.id));
@@ -178,7 +178,7 @@ mod tests {
         reader: FetchSender,
         size: i32,
         now: Instant,
-    ) -> FetchSession {
+    ) -> Box<FetchSession> {
         let mut session = sessions.begin(reader, now);
         for number in 0..size {
             sessions.update_partition(&mut session, (Uuid::from_u128(7), number), FetchPartition::default());

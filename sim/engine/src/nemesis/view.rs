@@ -332,11 +332,7 @@ impl ClusterView {
 
     fn replica(&mut self, host: HostId, log: &LogId) -> &mut Replica {
         let hosts = self.names.len();
-        // `get_mut` first: an entry would clone the name for every batch.
-        if !self.replicas.contains_key(&log.partition) {
-            self.replicas.insert(log.partition.clone(), vec![Replica::default(); hosts]);
-        }
-        let replicas = self.replicas.get_mut(&log.partition).expect("inserted above");
+        let replicas = self.replicas.get_or_insert_with(&log.partition, || vec![Replica::default(); hosts]);
         &mut replicas[host.0 as usize]
     }
 

@@ -131,10 +131,7 @@ impl ClusterView {
 
     /// Records a consumer's position. Rereading the same records does not count as progress.
     fn record_position(&mut self, host: HostId, partition: &TopicPartition, offset: Offset) {
-        if !self.farthest.contains_key(partition) {
-            self.farthest.insert(partition.clone(), VecMap::new());
-        }
-        let readers = self.farthest.get_mut(partition).expect("inserted above");
+        let readers = self.farthest.get_or_insert_with(partition, VecMap::new);
         let farthest = readers.entry(host).or_default();
         self.progress_count += u64::from(*farthest < offset);
         *farthest = offset.max(*farthest);
