@@ -127,9 +127,15 @@ fn certify_finds_the_rack_outages_that_promises_predicts() {
 #[test]
 #[ignore = "a campaign"]
 fn certify_breaks_no_promise_of_generated_configurations() {
-    let harmful: Vec<FailureMode> =
-        (0..12).flat_map(|n| compare(n * STEP, &["--time", "8s", "-j", "1"])).collect();
-    assert!(harmful.contains(&RackOutage) && harmful.contains(&ClusterPowerLoss), "{harmful:?}");
+    for number in 0..12 {
+        compare(number * STEP, &["--time", "8s", "-j", "1"]);
+    }
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn certify_finds_the_loss_that_promises_predicts_for_a_cluster_power_loss() {
+    assert_eq!(compare(0, &["--only", "power loss of all machines", "--window", "3s"]), [ClusterPowerLoss]);
 }
 
 #[test]
