@@ -116,7 +116,7 @@ table! {
         /// With `group.protocol = "consumer"`: how many of the first members use the classic protocol.
         classic_members: u32 = small_int(0, CLIENTS_MAX) as Int, "0", 0;
         /// Topics that the members subscribe to.
-        topics: Vec<String> = topic_names() as Texts;
+        topics: Vec<String> = subscription() as Texts;
         /// The subset of `topics` for each of the first members.
         subscriptions: Vec<Vec<String>> = subscriptions(&topics) as TextLists, "[]", Vec::new();
         /// With `group.protocol = "consumer"`: a regex to subscribe by; `topics` lists its matches.

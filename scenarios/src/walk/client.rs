@@ -292,11 +292,16 @@ impl Walk<'_> {
         Some(SizeRange { min, max })
     }
 
-    pub(crate) fn topic_names(&mut self, node: &Node) -> Option<Vec<String>> {
-        let items = self.list(node, "`topics` is a list of names")?;
-        if items.is_empty() {
+    /// Reads the topics of a subscription, which cannot be empty.
+    pub(crate) fn subscription(&mut self, node: &Node) -> Option<Vec<String>> {
+        if self.list(node, "`topics` is a list of names")?.is_empty() {
             self.bad_value(node.span, "a group must subscribe to at least one topic");
         }
+        self.topic_names(node)
+    }
+
+    pub(crate) fn topic_names(&mut self, node: &Node) -> Option<Vec<String>> {
+        let items = self.list(node, "expected a list of topic names")?;
         let mut topics: Vec<String> = Vec::new();
         for topic in items.iter().filter_map(|item| self.topic_name(item)) {
             if !topics.contains(&topic) {
@@ -314,7 +319,7 @@ impl Walk<'_> {
     ) -> Option<Vec<Vec<String>>> {
         let mut lists = Vec::new();
         for row in self.list(node, "`subscriptions` has one list of topics for each member")? {
-            let own = self.topic_names(row)?;
+            let own = self.subscription(row)?;
             if let Some(other) =
                 own.iter().find(|topic| topics.as_ref().is_some_and(|all| !all.contains(topic)))
             {

@@ -47,4 +47,7 @@ fn main() {
     measure("periodic commits", Test::new(SCENARIO).application("billing", commit_periodically));
     let billing = |app| billing::run(config(&app), StoreDatabase(app.store()), Version::Fixed);
     measure("a commit per record", Test::new(SCENARIO).application("billing", billing));
+    // The limit for any application: the cluster, the producer and the checks alone.
+    let idle = Test::new(SCENARIO).application("billing", |_| std::future::pending::<()>());
+    measure("an idle application", idle.set("application.billing.reads", "[]"));
 }
