@@ -73,6 +73,9 @@ impl fmt::Display for Entry {
             Output::Event(HistoryEvent::External(ExternalEvent::Processed { partition, offset, .. })) => {
                 write!(f, "has processed offset {offset} of {partition}")
             }
+            Output::Event(HistoryEvent::External(ExternalEvent::SendCompleted { record, .. })) => {
+                write!(f, "completes a send to {}", record.topic)
+            }
             Output::Event(_) => f.write_str("has finished"),
         }
     }

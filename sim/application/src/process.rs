@@ -8,6 +8,7 @@ use std::task::{Poll, Waker};
 
 use broker::io::{ConnectionId, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
+use kafkasim::history::HistoryEvent;
 use kafkasim::plan::PlannedApplication;
 use kafkasim::seed::Seed;
 use kafkasim::world::Outputs;
@@ -161,8 +162,8 @@ impl State {
         Ok(index)
     }
 
-    /// Lets a client act, and passes on what it sends. Its history events are dropped, because the checks
-    /// read the frames of an application.
+    /// Lets a client act, and passes on what it sends. Of its history events only the external ones are
+    /// kept, because the checks read the frames of an application.
     pub fn with_client<T>(
         &mut self,
         index: ClientIndex,
@@ -173,6 +174,8 @@ impl State {
         let mut out = Outputs::default();
         let result = act(slot.client.as_mut(), self.now, &mut out);
         let is_closed = slot.is_closing && slot.client.is_closed();
+        let external = out.history.into_iter().filter(|event| matches!(event, HistoryEvent::External(_)));
+        self.outputs.history.extend(external);
         out.effects.list.into_iter().for_each(|effect| self.pass_on(index, effect));
         if is_closed {
             self.clients.remove(&index);

@@ -355,6 +355,8 @@ pub struct CheckerConfig {
     pub groups: BTreeMap<String, GroupSpec>,
     /// The groups that are stream applications, by `group.id`.
     pub streams: BTreeMap<String, super::StreamSpec>,
+    /// The topics that each `[[application]]` reads, by its name.
+    pub application_inputs: BTreeMap<String, Vec<String>>,
     /// Faults that delete a topic: the topic, by fault id.
     pub topic_deletions: BTreeMap<String, String>,
     /// The ids of the deletions after which a client may create the topic again

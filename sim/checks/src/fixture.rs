@@ -132,6 +132,7 @@ pub fn config() -> CheckerConfig {
             blocking_setting: None,
         }],
         groups: BTreeMap::new(),
+        application_inputs: BTreeMap::new(),
         topic_deletions: BTreeMap::from([(DELETE_TOPIC.to_owned(), "orders".to_owned())]),
         partition_additions: BTreeMap::new(),
         deletions_before_auto_creation: Vec::new(),

@@ -164,6 +164,6 @@ fn violation(
         .iter()
         .map(|one| EvidenceStep::new(one.event, one.at, None, one.description.clone()));
     violation.steps.extend(evidence);
-    sort_by_key(&mut violation.steps, |step| step.event);
+    sort_by_key(&mut violation.steps, |step| (step.event, step.at));
     violation
 }

@@ -38,6 +38,12 @@ pub(super) fn describe(event: &ExternalEvent) -> (TraceLevel, String) {
         ExternalEvent::Processed { group, partition, offset } => {
             (Debug, format!("group {group} has processed {partition}@{offset}"))
         }
+        ExternalEvent::SendCompleted { record, error: None } => {
+            (Debug, format!("a send to {} succeeds", record.topic))
+        }
+        ExternalEvent::SendCompleted { record, error: Some(error) } => {
+            (Info, format!("a send to {} fails: {error}", record.topic))
+        }
         ExternalEvent::Finished => (Info, "the application has finished".to_owned()),
     }
 }

@@ -124,6 +124,9 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         consumers: consumers.collect(),
         groups: groups(plan),
         streams: streams(plan),
+        application_inputs: btree_map(
+            plan.applications.iter().map(|one| (one.name.clone(), one.reads.clone())),
+        ),
         topic_deletions: operations(plan, |operation| operation.deleted_topic().map(str::to_owned)),
         deletions_before_auto_creation: operations(plan, |operation| {
             matches!(operation, Operation::DeleteTopic { topic } if plan.is_recreated_by_clients(topic))

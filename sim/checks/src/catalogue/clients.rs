@@ -57,7 +57,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "H-1; ours",
         &[Fault, Heal, Restart, Change, Append, Ack],
         CheckerConfig::has_producers,
-    ),
+    )
+    .with_external(external::failed_sends),
     row::<producer::NoFatalErrors>(
         "no-fatal-errors",
         CheckKind::History,

@@ -5,7 +5,7 @@
 //!
 //! | file | checks |
 //! |---|---|
-//! | `writes.rs` | `acked-writes-durable`, `no-duplicates`, `producer-order` |
+//! | `writes.rs` | `acked-writes-durable`, `no-duplicates`, `producer-order`, `writes-succeed` |
 //! | `reads.rs` | `reads-monotonic`, `no-aborted-reads`, `group-reads-all` |
 
 mod reads;
@@ -14,10 +14,10 @@ mod tests;
 mod writes;
 
 pub use reads::{aborted_reads, gaps_in_responses, unread_by_groups};
-pub use writes::{duplicated, lost, reordered};
+pub use writes::{duplicated, failed_sends, lost, reordered};
 
 /// Describes offsets, as in `orders/0@3 to @7`.
-fn describe(partition: &broker::ids::TopicPartition, offsets: &std::ops::Range<i64>) -> String {
+pub(crate) fn describe(partition: &broker::ids::TopicPartition, offsets: &std::ops::Range<i64>) -> String {
     match offsets.end - 1 {
         last if last > offsets.start => format!("{partition}@{} to @{last}", offsets.start),
         _ => format!("{partition}@{}", offsets.start),

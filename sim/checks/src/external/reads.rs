@@ -64,6 +64,7 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
 /// Reports records below a group's committed offset that none of its clients has fetched or, if the application
 /// reports them, processed. `GroupReadsAll` does so for the topics that simulated members read too. Source: G-9.
 pub fn unread_by_groups(end: &EndOfRun, model: &Model, findings: &mut Findings) {
+    findings.unverified.extend(applications_without_input(model));
     let reads = &model.external().reads;
     for (&(log, ref id), progress) in &reads.groups {
         let (passed, is_read_committed) = reads.passed_by(log, progress);
@@ -87,6 +88,22 @@ pub fn unread_by_groups(end: &EndOfRun, model: &Model, findings: &mut Findings) 
             }
         }
     }
+}
+
+/// Describes the applications that have nothing to read, so that an idle one would pass.
+fn applications_without_input(model: &Model) -> impl Iterator<Item = String> {
+    let has_records = |topic: &String| {
+        model.logs().any(|(_, log)| *log.id.partition.topic == **topic && log.committed.end() > 0)
+    };
+    let inputs = model.config().application_inputs.iter();
+    inputs.filter(move |(_, topics)| !topics.is_empty() && !topics.iter().any(has_records)).map(
+        |(name, topics)| {
+            format!(
+                "application {name} reads {}, but no record was written there: add a [[producer]]",
+                topics.join(", ")
+            )
+        },
+    )
 }
 
 /// Describes the first records that a group reports as processed although it has not fetched them, which means

@@ -2,7 +2,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker::ids::{Offset, TopicId};
-use engine::history::{Acks, ExternalEvent, ExternalProducer, FetchedRecords, HistoryEvent, SentBatch};
+use engine::history::{
+    Acks, ExternalEvent, ExternalProducer, FetchedRecords, HistoryEvent, RecordContent, SentBatch,
+};
 
 use crate::CheckResult::{Held, PermittedLoss, Violated};
 use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, config, partition, values};
@@ -266,4 +268,23 @@ fn an_aborted_record_that_is_processed_has_been_read() {
     fetch(&mut trace, 0..2, 1..2, true);
     external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 0 });
     assert_eq!(result(trace, "no-aborted-reads").0, Violated);
+}
+
+#[test]
+fn one_successful_send_of_a_record_is_enough() {
+    let (failed, succeeded) = (Some("MessageTimedOut"), None);
+    for (sends, expected) in [
+        (vec![("a", failed), ("a", failed), ("b", failed)], (Violated, 2)),
+        (vec![("a", failed), ("b", succeeded)], (Violated, 1)),
+        (vec![("a", failed), ("a", failed), ("a", succeeded)], (Held, 0)),
+        (vec![("a", succeeded), ("a", failed)], (Held, 0)),
+    ] {
+        let mut trace = started();
+        for (value, error) in &sends {
+            let record = RecordContent { topic: "orders".into(), key: None, value: Some(Vec::from(*value)) };
+            let error = error.map(str::to_owned);
+            external(&mut trace, ExternalEvent::SendCompleted { record: Arc::new(record), error });
+        }
+        assert_eq!(result(trace, "writes-succeed"), expected, "{sends:?}");
+    }
 }

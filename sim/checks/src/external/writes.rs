@@ -1,12 +1,13 @@
-//! Reports the records of external producers that are lost, duplicated or reordered.
+//! Reports the records of external producers that are lost, duplicated, reordered or never written.
 
+use broker::collections::VecMap;
 use engine::history::Acks;
 use reports::render::counted;
 
 use super::describe;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::model::Affected;
-use crate::{ContributingEvent, EndOfRun, Findings, Model};
+use crate::{ContributingEvent, EndOfRun, Findings, Model, Violation};
 
 /// Returns an anomaly of records whose cause, if there is one, lies with their producer.
 fn anomaly(kind: AnomalyKind, affected: &Affected, problem: &str) -> Anomaly {
@@ -70,6 +71,33 @@ pub fn duplicated(_: &EndOfRun, model: &Model, findings: &mut Findings) {
 pub fn reordered(_: &EndOfRun, model: &Model, findings: &mut Findings) {
     let problem = "after records that were sent later";
     report(AnomalyKind::Reordered, &model.external().writes.reordered, problem, model, findings);
+}
+
+/// Reports, for each topic, the records that an application has failed to send and has not retried
+/// successfully. No cause explains that, because the application decides whether to retry. Source: ours.
+pub fn failed_sends(end: &EndOfRun, model: &Model, findings: &mut Findings) {
+    let sends = &model.external().sends;
+    findings.evaluations += sends.count();
+    findings.examined += sends.count();
+    let mut by_topic = VecMap::new();
+    for (record, failure) in sends.failed() {
+        let (count, first) = by_topic.entry(&*record.topic).or_insert((0, failure));
+        *count += 1;
+        if failure.event < first.event {
+            *first = failure;
+        }
+    }
+    for (topic, (count, first)) in by_topic {
+        let name = first.host.map_or("an application".to_owned(), |host| model.name(host));
+        let summary = format!(
+            "{} for {topic} failed and had no successful retry; the first is of {name}, with {}",
+            counted(count, "record"),
+            first.error
+        );
+        let violation = Violation::detected_at_end(end, model, None, summary);
+        let violation = Violation { event: first.event, at: first.at, host: first.host, ..violation };
+        findings.violation_with_count(count, violation);
+    }
 }
 
 fn report(kind: AnomalyKind, all: &[Affected], problem: &str, model: &Model, findings: &mut Findings) {

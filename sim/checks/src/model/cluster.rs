@@ -192,12 +192,17 @@ impl Model {
                     host.faults.push(cause.clone());
                 }
             }
+            self.end_startup();
             self.record_evidence(event, None, format!("{description} ({id})"));
         }
         let Some(id) = host else { return };
         let Some(host) = self.hosts.get_mut(id.0 as usize) else { return };
         match data {
             WorldEvent::Started { .. } => {
+                // The client that creates the topics starts with the nodes.
+                if !self.is_server(id) && self.has_had_controller() {
+                    self.end_startup();
+                }
                 self.record_evidence(event, None, format!("{} starts", self.name(id)));
             }
             WorldEvent::OutOfService { failure, .. } => {

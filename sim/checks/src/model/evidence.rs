@@ -91,6 +91,13 @@ impl Model {
         steps
     }
 
+    /// Discards the routine events of the cluster's startup, which explain no later finding.
+    pub(super) fn end_startup(&mut self) {
+        if !std::mem::replace(&mut self.is_past_startup, true) {
+            self.recent_events.retain(|(log, _)| log.is_some());
+        }
+    }
+
     pub(super) fn record_evidence(&mut self, event: &TraceEvent, log: Option<usize>, description: String) {
         if self.recent_events.len() == Self::RECENT_EVENTS {
             self.recent_events.pop_front();

@@ -135,6 +135,8 @@ pub struct Model {
     /// The time of the last event.
     now: Instant,
     recent_events: VecDeque<(Option<usize>, EvidenceStep)>,
+    /// Whether the workload has started or a fault has fired.
+    is_past_startup: bool,
 }
 
 impl Model {
@@ -179,6 +181,7 @@ impl Model {
             external: Default::default(),
             now: Instant::ZERO,
             recent_events: VecDeque::new(),
+            is_past_startup: false,
         }
     }
 

@@ -3,7 +3,7 @@
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TruncationReason};
 use broker::zookeeper::ZooKeeperEvent;
-use engine::history::{Acks, HistoryEvent, Value};
+use engine::history::{Acks, ExternalEvent, HistoryEvent, Value};
 use engine::plan::Plan;
 
 /// A formatter for steps, which uses the machine names of one plan.
@@ -118,7 +118,7 @@ impl StepFormatter<'_> {
         format!("acked {record} at {partition}@{offset} (acks={acks}), held by {holders}")
     }
 
-    /// Describes a consumer's poll or position change. Also returns the offset.
+    /// Describes a consumer's poll, position change or commit. Also returns the offset.
     pub fn read(&self, data: &HistoryEvent) -> (String, Option<Offset>) {
         match data {
             HistoryEvent::Polled { partition, records } => {
@@ -135,6 +135,18 @@ impl StepFormatter<'_> {
             }
             HistoryEvent::Positioned { partition, offset, reason } => {
                 (format!("resumes reading {partition} at {offset} ({reason:?})"), Some(*offset))
+            }
+            HistoryEvent::External(ExternalEvent::Fetched { client, fetched }) => {
+                let place = crate::external::describe(&fetched.partition, &fetched.offsets);
+                (format!("client {client} receives {place}"), None)
+            }
+            HistoryEvent::External(ExternalEvent::Positioned { client, partition, offset }) => {
+                (format!("client {client} fetches {partition} from offset {offset}"), None)
+            }
+            HistoryEvent::External(ExternalEvent::Committed { client, group, offsets, .. }) => {
+                let offsets =
+                    Vec::from_iter(offsets.iter().map(|(partition, offset)| format!("{partition}@{offset}")));
+                (format!("client {client} commits {} for group {group}", offsets.join(", ")), None)
             }
             _ => (String::new(), None),
         }

@@ -107,7 +107,7 @@ struct Selector<'a> {
     window: Window,
     firings: Vec<Firing<'a>>,
     /// The relevant machines: those with a replica of the partition or, without a partition, the controllers
-    /// or all machines.
+    /// or all machines; and those of the external clients that take part.
     hosts: VecSet<HostId>,
     /// The machines that lead the partition within the window, and the one on which the finding was detected.
     key_hosts: VecSet<HostId>,
@@ -149,6 +149,10 @@ impl<'a> Selector<'a> {
         } else if hosts.is_empty() {
             hosts.extend(plan.hosts().map(|(host, _)| host));
         }
+        let reads = window.others.iter().map(|at| &trace[*at]);
+        let external =
+            reads.filter(|event| matches!(event.data, EventData::Client(HistoryEvent::External(_))));
+        hosts.extend(external.filter_map(|event| event.host));
         Selector {
             describe: StepFormatter { plan },
             plan,

@@ -16,6 +16,8 @@ pub struct ExplainQuery<'a> {
     pub partition: Option<&'a TopicPartition>,
     /// First and last offset concerned.
     pub offsets: Option<(Offset, Offset)>,
+    /// The consumer group concerned.
+    pub group: Option<&'a str>,
     /// The event at which the finding was detected, which is the last step of the explanation.
     pub event: u64,
     /// The simulated time at which the finding was detected.
@@ -33,6 +35,7 @@ impl<'a> ExplainQuery<'a> {
             check,
             partition: violation.partition.as_ref(),
             offsets: violation.offsets,
+            group: violation.group.as_deref(),
             event: violation.event,
             at: violation.at,
             host: violation.host,
@@ -46,6 +49,7 @@ impl<'a> ExplainQuery<'a> {
             check,
             partition: Some(&loss.partition),
             offsets: Some(loss.offsets),
+            group: loss.group.as_deref(),
             event: loss.event,
             at: loss.at,
             host: None,

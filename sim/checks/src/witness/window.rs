@@ -1,9 +1,10 @@
 //! Finds where an explanation starts, and its key events.
 
+use broker::collections::{VecSet, sort};
 use broker::ids::{Offset, TopicPartition};
 use broker::trace::{AppendRole, Observation};
 use broker::zookeeper::ZooKeeperEvent;
-use engine::history::HistoryEvent;
+use engine::history::{ExternalEvent, HistoryEvent};
 use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent};
 
@@ -51,7 +52,8 @@ pub(super) fn find(
         find_record_events(&mut window, partition, first, evidence_kinds, trace);
     }
     if evidence_kinds.contains(&EvidenceKind::Read) {
-        window.others = reads(query, partition, trace);
+        window.others =
+            external_reads(query, partition, trace).unwrap_or_else(|| reads(query, partition, trace));
     }
     if evidence_kinds.contains(&EvidenceKind::Quorum) {
         window.others = last(trace, QUORUM_EVENTS, is_quorum);
@@ -148,6 +150,44 @@ fn reads(query: &ExplainQuery<'_>, partition: &TopicPartition, trace: &[TraceEve
         }
         _ => false,
     })
+}
+
+/// Returns how an external group has passed the first affected offset: the first commit beyond it, the last
+/// Fetch response before that commit which contains it, and the first position of a member beyond it. Returns
+/// `None` if the finding is not about such a group.
+fn external_reads(
+    query: &ExplainQuery<'_>,
+    partition: &TopicPartition,
+    trace: &[TraceEvent],
+) -> Option<Vec<usize>> {
+    let (group, (first, _)) = query.group.zip(query.offsets)?;
+    let events = || {
+        trace.iter().enumerate().filter_map(|(at, event)| match &event.data {
+            EventData::Client(HistoryEvent::External(data)) => Some((at, data)),
+            _ => None,
+        })
+    };
+    let (commit, reader) = events().find_map(|(at, data)| match data {
+        ExternalEvent::Committed { client, group: of, offsets, .. } if **of == *group => {
+            offsets.iter().any(|(of, offset)| of == partition && *offset > first).then_some((at, client))
+        }
+        _ => None,
+    })?;
+    let fetch = events().rfind(|(at, data)| {
+        matches!(data, ExternalEvent::Fetched { client, fetched } if *at < commit && client == reader
+            && fetched.partition == *partition && fetched.offsets.contains(&first))
+    });
+    let members = VecSet::from_iter(events().filter_map(|(_, data)| match data {
+        ExternalEvent::OffsetsFetched { client, group: of, .. } if **of == *group => Some(client),
+        _ => None,
+    }));
+    let skip = events().find(|(_, data)| {
+        matches!(data, ExternalEvent::Positioned { client, partition: of, offset }
+            if members.contains(&client) && of == partition && *offset > first)
+    });
+    let mut indexes = Vec::from_iter([fetch, skip].into_iter().flatten().map(|(at, _)| at).chain([commit]));
+    sort(&mut indexes);
+    Some(indexes)
 }
 
 fn last(trace: &[TraceEvent], count: usize, predicate: impl Fn(&TraceEvent) -> bool) -> Vec<usize> {

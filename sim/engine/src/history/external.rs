@@ -74,6 +74,17 @@ pub struct FetchedRecords {
     pub is_read_committed: bool,
 }
 
+/// The topic, key and value of a record, by which an application's retry of it is recognised.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RecordContent {
+    /// The topic.
+    pub topic: Arc<str>,
+    /// The key.
+    pub key: Option<Vec<u8>>,
+    /// The value.
+    pub value: Option<Vec<u8>>,
+}
+
 /// One event of an external client. `client` is its `client.id`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum ExternalEvent {
@@ -100,6 +111,9 @@ pub enum ExternalEvent {
     Committed { client: Arc<str>, group: Arc<str>, offsets: Vec<(TopicPartition, Offset)>, is_member: bool },
     /// The application reports that it has finished processing a record.
     Processed { group: Arc<str>, partition: TopicPartition, offset: Offset },
+    /// The producer of an `[[application]]` has completed a send outside of a transaction, with this error or
+    /// successfully. Frames do not show that, because a record can fail before it is sent.
+    SendCompleted { record: Arc<RecordContent>, error: Option<String> },
     /// The function of an `[[application]]` has returned successfully, without a request to shut down.
     Finished,
 }

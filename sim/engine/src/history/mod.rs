@@ -57,7 +57,7 @@ use broker::wire::ErrorCode;
 use scenarios::model::OnFailure;
 
 pub use crate::config::Acks;
-pub use external::{ExternalEvent, ExternalProducer, FetchedRecords, SentBatch};
+pub use external::{ExternalEvent, ExternalProducer, FetchedRecords, RecordContent, SentBatch};
 pub use frames::FrameDecoder;
 pub use in_flight::InFlightRecords;
 pub use stale_assignments::{STALE_ASSIGNMENT, StaleAssignments};

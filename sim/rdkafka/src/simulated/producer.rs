@@ -158,7 +158,10 @@ impl<C: ClientContext> FutureProducer<C> {
         });
         match queued.await.unwrap_or(Err(Code::QueueFull)) {
             Ok(result) => DeliveryFuture(result).await.unwrap_or(Err((KafkaError::Canceled, message))),
-            Err(code) => Err((KafkaError::MessageProduction(code), message)),
+            Err(code) => {
+                self.sender().call(|sender, _, out| sender.report(&message, Some(code), out));
+                Err((KafkaError::MessageProduction(code), message))
+            }
         }
     }
 
@@ -170,7 +173,9 @@ impl<C: ClientContext> FutureProducer<C> {
     ) -> Result<DeliveryFuture, (KafkaError, FutureRecord<'a, K, P>)> {
         let queued = self.sender().call(|sender, now, out| {
             let message = record.to_message(now);
-            sender.refusal(&message).map_or_else(|| Ok(sender.send(message, now, out)), Err)
+            let Some(code) = sender.refusal(&message) else { return Ok(sender.send(message, now, out)) };
+            sender.report(&message, Some(code), out);
+            Err(code)
         });
         queued.map(DeliveryFuture).map_err(|code| (KafkaError::MessageProduction(code), record))
     }

@@ -2,6 +2,7 @@
 //! transaction.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use application::client::Client;
 use broker::ids::TopicPartition;
@@ -10,7 +11,7 @@ use broker::time::{Duration, Instant, earliest};
 use engine::client::{
     GroupMetadata, NewRecord, Producer, ProducerConfig, SendError, TransactionStage as Stage,
 };
-use engine::history::{HistoryEvent, Value};
+use engine::history::{ExternalEvent, HistoryEvent, RecordContent, Value};
 use engine::world::Outputs;
 use scenarios::catalogue::Section;
 use scenarios::model::ClientLibrary;
@@ -126,9 +127,9 @@ impl Sender {
             };
             match result {
                 Ok(()) => {}
-                Err(Some(code)) => self.complete(id, Err(code)),
+                Err(Some(code)) => self.complete(id, Err(code), out),
                 Err(None) => match self.expiry(sent_at) {
-                    (at, code) if at <= now => self.complete(id, Err(code)),
+                    (at, code) if at <= now => self.complete(id, Err(code), out),
                     _ => {
                         unknown.insert(topic);
                         self.unpartitioned.push_back((id, sent_at));
@@ -153,7 +154,7 @@ impl Sender {
                 HistoryEvent::Acked { partition, base_offset, values, .. } => {
                     for (id, index) in values.into_iter().zip(0..) {
                         let offset = base_offset.map_or(NO_OFFSET, |base| base + index);
-                        self.complete(id, Ok((partition.partition, offset)));
+                        self.complete(id, Ok((partition.partition, offset)), out);
                     }
                 }
                 HistoryEvent::Failed { error, setting, values, .. } => {
@@ -162,20 +163,32 @@ impl Sender {
                     // An error that is not Kafka's belongs to the end of a transaction.
                     let code = Code::of_name(&error).unwrap_or(Code::PurgeQueue);
                     let code = if has_expired { Code::MessageTimedOut } else { code };
-                    values.into_iter().for_each(|id| self.complete(id, Err(code)));
+                    values.into_iter().for_each(|id| self.complete(id, Err(code), out));
                 }
+                HistoryEvent::External(_) => out.history.push(event),
                 _ => {}
             }
         }
         let is_fenced = self.producer.transaction() == Some(Stage::Fenced);
         self.fatal = self.fatal.or(Code::fatal_in(out)).or(is_fenced.then_some(Code::Fenced));
         if self.fatal.is_some() {
-            self.purge();
+            self.purge(out);
         }
     }
 
-    fn complete(&mut self, id: Value, result: Result<(i32, i64), Code>) {
+    /// Reports the result of a send to the checks. In a transaction, an error makes the commit fail instead.
+    pub fn report(&self, message: &OwnedMessage, error: Option<Code>, out: &mut Outputs) {
+        if self.config.transactional_id.is_none() {
+            let (key, value) = (message.key().map(Vec::from), message.payload().map(Vec::from));
+            let record = Arc::new(RecordContent { topic: message.place.topic.clone(), key, value });
+            let error = error.map(|code| format!("{code:?}"));
+            out.history.push(HistoryEvent::External(ExternalEvent::SendCompleted { record, error }));
+        }
+    }
+
+    fn complete(&mut self, id: Value, result: Result<(i32, i64), Code>, out: &mut Outputs) {
         let Some((message, receiver)) = self.pending.remove(&id) else { return };
+        self.report(&message, result.err(), out);
         self.transaction_error = self.transaction_error.or(result.err());
         let timestamp = message.timestamp();
         let result = result.map(|(partition, offset)| Delivery { partition, offset, timestamp });
@@ -184,10 +197,10 @@ impl Sender {
     }
 
     /// Fails all records without a result.
-    fn purge(&mut self) {
+    fn purge(&mut self, out: &mut Outputs) {
         self.unpartitioned.clear();
         while let Some(id) = self.pending.keys().next().copied() {
-            self.complete(id, Err(Code::PurgeQueue));
+            self.complete(id, Err(Code::PurgeQueue), out);
         }
     }
 
@@ -273,7 +286,7 @@ impl Sender {
                 self.ending = Some(false);
                 std::mem::take(&mut self.unpartitioned)
                     .iter()
-                    .for_each(|(id, _)| self.complete(*id, Err(Code::PurgeQueue)));
+                    .for_each(|(id, _)| self.complete(*id, Err(Code::PurgeQueue), out));
                 self.producer.abort(now, out);
             }
             _ => {}
@@ -331,7 +344,7 @@ impl Client for Sender {
         earliest(expiry, self.producer.next_deadline()).filter(|_| self.is_started && self.fatal.is_none())
     }
 
-    fn close(&mut self, _now: Instant, _out: &mut Outputs) {
-        self.purge();
+    fn close(&mut self, _now: Instant, out: &mut Outputs) {
+        self.purge(out);
     }
 }

@@ -100,6 +100,7 @@ fn bad_configs_and_records_are_refused() {
         producer.flush_and_wait(TIMEOUT).await.unwrap();
         assert_eq!(producer.in_flight_count(), 0);
     })
+    .set("checks.writes-succeed", "'off'")
     .run();
 }
 

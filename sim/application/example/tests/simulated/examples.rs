@@ -26,9 +26,13 @@ fn invoices(version: Version) -> Test {
 }
 
 #[test]
-#[should_panic(expected = "group-reads-all")]
 fn buggy_billing_skips_an_order() {
-    billing(Version::Buggy).seeds(1..=100).run();
+    let failure = billing(Version::Buggy).seeds(1..=100).try_run().unwrap_err();
+    assert_eq!(failure.checks, ["group-reads-all"]);
+    let text = failure.to_string();
+    let steps =
+        [" receives orders/", " commits orders/", "crash", " from offset "].map(|step| text.find(step));
+    assert!(steps[0].is_some() && steps.is_sorted(), "{text}");
 }
 
 #[test]

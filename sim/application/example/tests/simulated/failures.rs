@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use kafkasim_application::{Failure, Test};
 use rdkafka::consumer::{Consumer, StreamConsumer};
+use rdkafka::ext::ProducerExt;
+use rdkafka::producer::{FutureProducer, FutureRecord};
 use tokio::time::sleep;
 
 use crate::host::{job, with_fault};
@@ -29,6 +31,7 @@ fn a_panic_is_the_failure_of_the_application() {
 fn an_application_that_never_finishes_fails() {
     let failure = fails_with(job(|_| std::future::pending::<()>()), "job-0 has not finished");
     assert_eq!(failure.checks, ["liveness"]);
+    assert!(!failure.to_string().contains("is unfenced"), "expected no events of the startup: {failure}");
 }
 
 #[test]
@@ -50,11 +53,57 @@ fn stuck_consumer(group: &'static str) -> Test {
 #[test]
 fn a_subscription_must_be_declared() {
     let reading = |group, topics| stuck_consumer(group).set("application.job.reads", topics);
-    for test in [stuck_consumer("job"), stuck_consumer("other"), reading("job", "['own']")] {
+    for test in [stuck_consumer("job"), reading("other", "[]"), reading("job", "['own']")] {
         fails_with(test, r#"add "t" to `reads`"#);
     }
     fails_with(reading("other", "['t']"), r#"set group = "other""#);
-    reading("other", "['own']").run();
+    fails_with(reading("other", "['own']"), "application job reads own, but no record was written there");
+}
+
+#[test]
+fn a_send_that_is_buffered_at_the_exit_fails() {
+    let sending = |is_flushed: bool| {
+        job(move |app| async move {
+            let producer: FutureProducer = config(&app).create().unwrap();
+            for value in ["a", "b"] {
+                drop(producer.send_result(FutureRecord::<(), _>::to("own").payload(value)));
+            }
+            if is_flushed {
+                producer.flush_and_wait(Duration::from_secs(20)).await.unwrap();
+            }
+        })
+    };
+    sending(true).run();
+    let expected =
+        "2 records for own failed and had no successful retry; the first is of job-0, with PurgeQueue";
+    assert_eq!(fails_with(sending(false), expected).checks, ["writes-succeed"]);
+}
+
+#[test]
+fn a_failed_send_must_be_retried() {
+    let sending = |second: &'static str| {
+        let test = job(move |app| async move {
+            let producer: FutureProducer = config(&app).set("message.timeout.ms", "2000").create().unwrap();
+            let send =
+                |value| producer.send(FutureRecord::<(), str>::to("own").payload(value), Duration::ZERO);
+            sleep(Duration::from_secs(2)).await;
+            send("a").await.unwrap_err();
+            sleep(Duration::from_secs(15)).await;
+            send(second).await.unwrap();
+        });
+        test.set("fault", "[{ at = '1s', for = '5s', partition = { isolate = 'client(job-0)' } }]")
+    };
+    sending("a").run();
+    fails_with(sending("b"), "1 record for own failed and had no successful retry");
+}
+
+#[test]
+fn a_refused_record_fails() {
+    let test = job(|app| async move {
+        let producer: FutureProducer = config(&app).create().unwrap();
+        drop(producer.send_result(FutureRecord::<(), _>::to("own").payload(&vec![0; 2 << 20])));
+    });
+    fails_with(test, "with MessageSizeTooLarge");
 }
 
 #[test]

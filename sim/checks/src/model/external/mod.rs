@@ -4,8 +4,10 @@
 //! |---|---|
 //! | `writes.rs` | which of the records that they sent are in the logs, how often and in which order |
 //! | `reads.rs` | which offsets they fetched, committed and processed |
+//! | `sends.rs` | which sends of applications under test have failed |
 
 mod reads;
+mod sends;
 mod writes;
 
 use std::collections::BTreeMap;
@@ -16,6 +18,7 @@ use engine::trace::{EventData, TraceEvent};
 use reports::model::{ExternalClient, ExternalClients};
 
 pub use reads::{ExternalReads, GroupProgress};
+pub use sends::ApplicationSends;
 pub use writes::{Affected, ExternalWrites};
 
 use super::{Model, Step};
@@ -27,6 +30,8 @@ pub struct ExternalModel {
     pub writes: ExternalWrites,
     /// The offsets that they fetched, committed and processed.
     pub reads: ExternalReads,
+    /// The results of the sends of applications under test.
+    pub sends: ApplicationSends,
     totals: BTreeMap<String, ExternalClient>,
 }
 
@@ -74,6 +79,7 @@ impl Model {
                 external.count(data);
                 external.writes.observe(event, data, model);
                 external.reads.observe(event, data, model);
+                external.sends.observe(event, data);
             }),
             (EventData::Node(Observation::BatchRestamped { received_crc, crc }), _) => {
                 self.external.writes.on_restamped(*received_crc, *crc)
