@@ -1,7 +1,7 @@
 //! The modules of rdkafka, on top of the simulated clients.
 //!
 //! The public modules hold rdkafka's types. Behind them, `member.rs` (a group consumer) and `sender.rs` (a
-//! producer) adapt the clients of the engine to the calls of an application.
+//! producer) adapt the clients of the engine to the calls of an application. `results.rs` reports sends to the checks.
 
 pub mod admin;
 mod codes;
@@ -11,6 +11,7 @@ pub mod error;
 mod member;
 pub mod message;
 pub mod producer;
+mod results;
 mod sender;
 pub mod topic_partition_list;
 

@@ -159,7 +159,7 @@ impl<C: ClientContext> FutureProducer<C> {
         match queued.await.unwrap_or(Err(Code::QueueFull)) {
             Ok(result) => DeliveryFuture(result).await.unwrap_or(Err((KafkaError::Canceled, message))),
             Err(code) => {
-                self.sender().call(|sender, _, out| sender.report(&message, Some(code), out));
+                self.sender().call(|sender, now, out| sender.on_refused(&message, code, now, out));
                 Err((KafkaError::MessageProduction(code), message))
             }
         }
@@ -174,7 +174,7 @@ impl<C: ClientContext> FutureProducer<C> {
         let queued = self.sender().call(|sender, now, out| {
             let message = record.to_message(now);
             let Some(code) = sender.refusal(&message) else { return Ok(sender.send(message, now, out)) };
-            sender.report(&message, Some(code), out);
+            sender.on_refused(&message, code, now, out);
             Err(code)
         });
         queued.map(DeliveryFuture).map_err(|code| (KafkaError::MessageProduction(code), record))

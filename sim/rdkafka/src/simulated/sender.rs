@@ -2,7 +2,6 @@
 //! transaction.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
 
 use application::client::Client;
 use broker::ids::TopicPartition;
@@ -11,7 +10,7 @@ use broker::time::{Duration, Instant, earliest};
 use engine::client::{
     GroupMetadata, NewRecord, Producer, ProducerConfig, SendError, TransactionStage as Stage,
 };
-use engine::history::{ExternalEvent, HistoryEvent, RecordContent, Value};
+use engine::history::{HistoryEvent, Value};
 use engine::world::Outputs;
 use scenarios::catalogue::Section;
 use scenarios::model::ClientLibrary;
@@ -22,6 +21,7 @@ use super::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code, Recovery};
 use super::member::Position;
 use super::message::{Headers, OwnedMessage};
 use super::producer::future_producer::{Delivery, OwnedDeliveryResult};
+use super::results::ResultReporter;
 use super::{ClientConfig, Message};
 
 /// The offset of a record that was sent with `acks=0` (`RD_KAFKA_OFFSET_INVALID`).
@@ -43,6 +43,8 @@ pub(crate) struct Sender {
     ending: Option<bool>,
     /// The first error of a record in the current transaction.
     transaction_error: Option<Code>,
+    /// `None` for a transactional producer.
+    reporter: Option<ResultReporter>,
 }
 
 impl Sender {
@@ -62,6 +64,7 @@ impl Sender {
         producer.allow_topic_creation(given.get("allow.auto.create.topics").is_none_or(|on| on == "true"));
         Ok(Sender {
             is_started: config.transactional_id.is_none(),
+            reporter: config.transactional_id.is_none().then(ResultReporter::default),
             producer,
             config,
             pending: BTreeMap::new(),
@@ -90,6 +93,11 @@ impl Sender {
         }
     }
 
+    /// Notes that the application gets this error for a [refused](Sender::refusal) record.
+    pub fn on_refused(&mut self, message: &OwnedMessage, code: Code, now: Instant, out: &mut Outputs) {
+        self.reporter.iter_mut().for_each(|reporter| reporter.on_refused(message, code, now, out));
+    }
+
     /// Queues a record that is not [refused](Sender::refusal).
     pub fn send(
         &mut self,
@@ -99,6 +107,7 @@ impl Sender {
     ) -> oneshot::Receiver<OwnedDeliveryResult> {
         let ((result, receiver), id) = (oneshot::channel(), Value(self.next_id));
         self.next_id += 1;
+        self.reporter.iter_mut().for_each(|reporter| reporter.on_queued(&message));
         self.pending.insert(id, (message, result));
         self.unpartitioned.push_back((id, now));
         self.pump(now, out);
@@ -176,19 +185,9 @@ impl Sender {
         }
     }
 
-    /// Reports the result of a send to the checks. In a transaction, an error makes the commit fail instead.
-    pub fn report(&self, message: &OwnedMessage, error: Option<Code>, out: &mut Outputs) {
-        if self.config.transactional_id.is_none() {
-            let (key, value) = (message.key().map(Vec::from), message.payload().map(Vec::from));
-            let record = Arc::new(RecordContent { topic: message.place.topic.clone(), key, value });
-            let error = error.map(|code| format!("{code:?}"));
-            out.history.push(HistoryEvent::External(ExternalEvent::SendCompleted { record, error }));
-        }
-    }
-
     fn complete(&mut self, id: Value, result: Result<(i32, i64), Code>, out: &mut Outputs) {
         let Some((message, receiver)) = self.pending.remove(&id) else { return };
-        self.report(&message, result.err(), out);
+        self.reporter.iter().for_each(|reporter| reporter.on_completed(&message, result.err(), out));
         self.transaction_error = self.transaction_error.or(result.err());
         let timestamp = message.timestamp();
         let result = result.map(|(partition, offset)| Delivery { partition, offset, timestamp });
@@ -330,6 +329,7 @@ fn append(
 
 impl Client for Sender {
     fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
+        self.reporter.iter_mut().for_each(|reporter| reporter.expire(now, out));
         if self.fatal.is_none() {
             self.producer.step(now, input, out);
             self.read_results(out);
@@ -341,10 +341,13 @@ impl Client for Sender {
 
     fn next_deadline(&self) -> Option<Instant> {
         let expiry = self.unpartitioned.front().map(|(_, sent_at)| self.expiry(*sent_at).0);
-        earliest(expiry, self.producer.next_deadline()).filter(|_| self.is_started && self.fatal.is_none())
+        let sending = earliest(expiry, self.producer.next_deadline())
+            .filter(|_| self.is_started && self.fatal.is_none());
+        earliest(sending, self.reporter.as_ref().and_then(ResultReporter::next_deadline))
     }
 
     fn close(&mut self, _now: Instant, out: &mut Outputs) {
+        self.reporter.iter_mut().for_each(|reporter| reporter.expire(Instant::NEVER, out));
         self.purge(out);
     }
 }

@@ -98,6 +98,29 @@ fn a_failed_send_must_be_retried() {
 }
 
 #[test]
+fn a_full_queue_fails_only_if_the_record_is_dropped() {
+    let service = |count: u32, is_retried: bool| {
+        let test = job(move |app| async move {
+            let mut config = config(&app);
+            config.set("queue.buffering.max.messages", "2").set("linger.ms", "1000");
+            let producer: FutureProducer = config.create().unwrap();
+            for value in (0..count).map(|number| number.to_string()) {
+                let record = || FutureRecord::<(), _>::to("own").payload(&value);
+                while producer.send_result(record()).is_err() && is_retried {
+                    sleep(Duration::from_millis(100)).await;
+                }
+            }
+            std::future::pending::<()>().await
+        });
+        test.set("application.job.finishes", "false")
+    };
+    service(u32::MAX, true).run();
+    let expected =
+        "1 record for own failed and had no successful retry; the first is of job-0, with QueueFull";
+    fails_with(service(3, false), expected);
+}
+
+#[test]
 fn a_refused_record_fails() {
     let test = job(|app| async move {
         let producer: FutureProducer = config(&app).create().unwrap();
