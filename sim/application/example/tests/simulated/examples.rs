@@ -31,7 +31,7 @@ fn buggy_billing_skips_an_order() {
     assert_eq!(failure.checks, ["group-reads-all"]);
     let text = failure.to_string();
     let steps =
-        [" receives orders/", " commits orders/", "crash", " from offset "].map(|step| text.find(step));
+        [" receives orders/", " commits orders/", "crash", " fetches orders/"].map(|step| text.find(step));
     assert!(steps[0].is_some() && steps.is_sorted(), "{text}");
 }
 
