@@ -1,6 +1,8 @@
 //! Discarded branches of logs that the fault budget allows, tracked from the fork until no replica or client
 //! can still observe them.
 
+use std::ops::Range;
+
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset};
 use broker::time::Instant;
@@ -15,7 +17,7 @@ use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::EndOfRun;
 use crate::anomaly::{Observer, Scope, Subject};
-use crate::model::{Fork, LogModel, Model};
+use crate::model::{Fork, LogModel, Model, Replica};
 
 /// A leader change after which later commits by the previous leaders may be discarded.
 #[derive(Debug)]
@@ -32,6 +34,14 @@ struct Branch {
     taint: TaintId,
     /// The time at which the last replica truncated the divergent records.
     truncated: Option<Instant>,
+    /// The offsets of the branch, and why they could be discarded.
+    offsets: Range<Offset>,
+    allowance: LossAllowance,
+    /// The replicas that still have records of the branch.
+    holders: Vec<HostId>,
+    /// Once a holder has become the leader, the branch is committed again. These members of the ISR had
+    /// truncated it, and have not fetched it again yet.
+    lacking: Vec<HostId>,
 }
 
 #[derive(Debug, Default)]
@@ -62,6 +72,9 @@ impl Forks {
             step.log.filter(|_| step.takeover.is_some()).and_then(|log| self.leader_changes.get_mut(&log))
         {
             leader_changes.iter_mut().for_each(|leader_change| leader_change.is_pending = false);
+        }
+        if !self.branches.is_empty() {
+            self.track_returned_branches(observed);
         }
         match &event.data {
             _ if step.started_serving.is_some() => {
@@ -107,7 +120,31 @@ impl Forks {
     fn allowance(&self, log: usize, host: HostId, from: Offset, model: &Model) -> Option<LossAllowance> {
         let mut leader_changes = self.leader_changes.get(&log).into_iter().flatten().rev();
         let pending = leader_changes.find(|one| one.is_pending).map(|one| one.allowance.clone());
-        pending.or_else(|| budget::replica_allowance(model.log(log), host, from, model))
+        let truncated = || {
+            let mut branches = self.branches.get(&log)?.iter();
+            let branch = branches.find(|one| one.lacking.contains(&host) && one.offsets.contains(&from))?;
+            Some(branch.allowance.clone())
+        };
+        pending.or_else(|| budget::replica_allowance(model.log(log), host, from, model)).or_else(truncated)
+    }
+
+    /// Updates [`Branch::lacking`] for the log of this event.
+    fn track_returned_branches(&mut self, Observed { event, step, model }: Observed<'_>) {
+        let Some((index, branches)) = step.log.and_then(|log| Some((log, self.branches.get_mut(&log)?)))
+        else {
+            return;
+        };
+        let log = model.log(index);
+        let isr =
+            || log.partition.iter().flat_map(|state| &state.isr).filter_map(|node| model.host_of(*node));
+        let is_complete = |host| log.replica(host).is_some_and(|one| one.chain.contains(&log.committed));
+        let new_leader = event.host.filter(|_| step.takeover.is_some());
+        for branch in branches {
+            if new_leader.is_some_and(|leader| branch.holders.contains(&leader)) {
+                branch.lacking = isr().filter(|host| !branch.holders.contains(host)).collect();
+            }
+            branch.lacking.retain(|host| isr().any(|member| member == *host) && !is_complete(*host));
+        }
     }
 
     fn open(
@@ -135,10 +172,11 @@ impl Forks {
                 .or(of_leader)?,
         };
         let scope = Scope { epoch: Some(fork.epoch), ..Subject::Branch(log).over(fork.offsets.clone()) };
-        let id = taints.add(taint(allowance, scope, event.event))?;
+        let id = taints.add(taint(allowance.clone(), scope, event.event))?;
         let branches = self.branches.entry(log).or_default();
         if branches.iter().all(|branch| branch.taint != id) {
-            branches.push(Branch { taint: id, truncated: None });
+            let (offsets, holders, lacking) = (fork.offsets.clone(), Vec::new(), Vec::new());
+            branches.push(Branch { taint: id, truncated: None, offsets, allowance, holders, lacking });
         }
         Some(id)
     }
@@ -150,6 +188,7 @@ impl Forks {
         let is_pending =
             self.leader_changes.get(&index).is_some_and(|all| all.iter().any(|one| one.is_pending));
         if !is_pending
+            && self.branches.get(&index).into_iter().flatten().all(|one| one.lacking.is_empty())
             && log.committed_under_old_min_isr.is_none()
             && log.committed_without.is_empty()
             && log.replicas.values().all(|one| one.lost.is_none())
@@ -192,7 +231,9 @@ impl Forks {
             if taint.closed.is_some() && step.reopened.is_none() {
                 continue;
             }
-            if is_on_any_replica(log, &taint.scope) {
+            let holders = log.replicas.iter().filter(|(_, replica)| has_branch(replica, log, &taint.scope));
+            branch.holders = holders.map(|(host, _)| *host).collect();
+            if !branch.holders.is_empty() {
                 (branch.truncated, taint.closed) = (None, None);
                 taint.closed_for.clear();
                 continue;
@@ -208,13 +249,10 @@ impl Forks {
     }
 }
 
-/// Returns whether some replica still has a record of the branch.
-fn is_on_any_replica(log: &LogModel, branch: &Scope) -> bool {
-    log.replicas.values().any(|replica| {
-        let first = replica.chain.divergence_offset(&log.committed).max(branch.range.start);
-        first < branch.range.end
-            && replica.chain.epoch_at(first).is_some_and(|epoch| Some(epoch) <= branch.epoch)
-    })
+/// Returns whether a replica still has a record of the branch.
+fn has_branch(replica: &Replica, log: &LogModel, branch: &Scope) -> bool {
+    let first = replica.chain.divergence_offset(&log.committed).max(branch.range.start);
+    first < branch.range.end && replica.chain.epoch_at(first).is_some_and(|epoch| Some(epoch) <= branch.epoch)
 }
 
 /// Returns the client that, after this event, can get no more responses from a branch that was truncated at

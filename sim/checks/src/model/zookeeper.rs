@@ -164,7 +164,7 @@ impl Model {
     }
 
     /// Returns [`Step::diverged_at`]: a follower appends beyond a rewritten offset at which it differs, its leader
-    /// counts it as caught up beyond that offset, or a new leader has other records there in the same epoch.
+    /// counts it as caught up beyond that offset, or a new leader has the follower's epoch beyond that offset.
     fn divergence(&self, event: &TraceEvent, data: &Observation, step: &Step) -> Option<Offset> {
         let index = step.log.filter(|index| self.logs[*index].has_rewritten_epoch)?;
         let offset_of = |node: &NodeId| self.rewritten_offset(index, self.host_of(*node)?);
@@ -180,11 +180,12 @@ impl Model {
             }
             Observation::BecameLeader { .. } => {
                 let replicas = &self.logs[index].replicas;
-                let epoch_at = |host, offset| replicas.get(&host)?.chain.epoch_at(offset);
-                let (leader, mut hosts) = (event.host?, replicas.keys().copied());
-                hosts.find_map(|host| {
-                    self.rewritten_offset(index, host)
-                        .filter(|at| epoch_at(host, *at) == epoch_at(leader, *at))
+                let leader = &replicas.get(&event.host?)?.chain;
+                replicas.iter().find_map(|(host, replica)| {
+                    let offset = self.rewritten_offset(index, *host)?;
+                    let epoch = replica.chain.epoch_at(offset)?;
+                    let end = leader.epoch_end(epoch);
+                    (end > offset && leader.epoch_at(end - 1) == Some(epoch)).then_some(offset)
                 })
             }
             _ => None,

@@ -3,7 +3,7 @@
 
 use broker::ids::{LogId, NodeId, TopicId, TopicPartition};
 use broker::node::SHUTTING_DOWN;
-use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot};
+use broker::trace::{AppendRole, Election, MetadataEvent, Observation, PartitionSnapshot};
 use engine::trace::{CrashMode, WorldEvent};
 
 use super::tests::started;
@@ -83,6 +83,32 @@ fn a_lossy_restart_is_unnoticed_only_if_it_ends_before_a_new_controller_reads_th
         for check in ["unclean-exclusion", "candidates-complete"] {
             assert_eq!(trace().outcome(check) != Violated, is_permitted, "{check}, takeover {takeover}");
         }
+    }
+}
+
+#[test]
+fn a_follower_that_truncated_for_a_lossy_leader_may_lack_the_records_that_the_next_leader_brings_back() {
+    let cases =
+        [("nothing", PermittedLoss), ("fetches and loses them", Violated), ("rejoins the ISR", Violated)];
+    for (next_step, expected) in cases {
+        let mut trace = committed();
+        trace
+            .high_watermark(1, 0, 2, 2, None)
+            .crash(0, CrashMode::Power)
+            .expire_session(0)
+            .open(0, 1, &[])
+            .register(0);
+        trace.active(1, 2, true).control_request(0, 2, 0).lead(0, 0, 0).truncate(2, 2, 0);
+        trace.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 2).isr_committed(1, 1, &[0, 1, 2]);
+        match next_step {
+            "nothing" => &mut trace,
+            "rejoins the ISR" => trace.elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]),
+            _ => trace
+                .append(2, AppendRole::Follower, batch(0, 2, 0, 1))
+                .isr_committed(1, 1, &[0, 1, 2])
+                .truncate(2, 2, 0),
+        };
+        assert_eq!(trace.outcome("candidates-complete"), expected, "{next_step}");
     }
 }
 
@@ -184,6 +210,19 @@ fn the_checks_stop_only_where_a_follower_differs_in_rewritten_offsets() {
         let violated =
             results.findings.iter().any(|one| one.check == "log-matching" && one.result == Violated);
         assert_eq!((results.stopped_at.is_some(), violated), (is_rewritten, !is_rewritten));
+    }
+}
+
+/// Found by the random plan migration-2026123100379.
+#[test]
+fn the_checks_stop_if_a_new_leader_has_a_rewritten_epoch_at_other_offsets() {
+    for leader_has_epoch in [true, false] {
+        let mut trace = committed();
+        trace.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 2);
+        trace.write(0, if leader_has_epoch { &[1] } else { &[] }, batch(2, 2, 1, 2));
+        trace.crash(0, CrashMode::Power).open(0, 1, &[]).register(0).control_request(0, 1, 0).lead(0, 1, 0);
+        trace.write(0, &[], batch(0, 2, 1, 7)).elect(Some(1), 2, &[1, 2]).lead(1, 2, 4);
+        assert_eq!(trace.finish().stopped_at.is_some(), leader_has_epoch);
     }
 }
 
