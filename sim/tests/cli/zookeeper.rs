@@ -2,7 +2,7 @@
 
 use crate::applications::assert_caught;
 use crate::summary::{assert_has, run};
-use crate::support::{directory, kafkasim};
+use crate::support::{directory, kafkasim, read, root};
 
 /// Returns a scenario in ZooKeeper mode in which broker 0 leads the partition. The first fault is at 8 s.
 fn twin(brokers: u32, fault: &str) -> String {
@@ -75,6 +75,23 @@ fn a_high_watermark_that_ignores_min_insync_replicas_is_still_caught() {
     assert_caught(&text, "R11", "high-watermark-on-quorum");
 }
 
+/// Returns a scenario in which a reassignment removes the leader while it has no session.
+fn removed_leader() -> String {
+    read(&root(), "scenarios/regressions/298-removed-leader-keeps-its-role.toml")
+}
+
+#[test]
+fn consumers_of_a_removed_leader_continue_after_a_metadata_refresh() {
+    let out = run(&removed_leader(), 0);
+    assert_has(&out, &["PASS", "broker-0, which a reassignment had removed", "metadata.max.age.ms=5000"]);
+}
+
+#[test]
+fn the_wait_for_a_metadata_refresh_does_not_hide_a_group_that_skips_records() {
+    let slow = "processing = '1s'\nconfig = { max.poll.records = 20, auto";
+    assert_caught(&removed_leader().replace("config = { auto", slow), "C05", "group-reads-all");
+}
+
 #[test]
 fn what_only_kraft_has_is_refused() {
     let text = twin(3, "admin = { remove_voter = 'controller(0)' }");
@@ -107,4 +124,17 @@ fn random_search_exits_with_0_when_it_prints_pass() {
     let arguments = ["explore", "--kind", "zookeeper", "--runs", "1", "--first", "2026123000021"];
     let ended = kafkasim(directory(&[]).path(), &arguments);
     assert!(ended.out.starts_with("PASS") && ended.code == Some(0), "{ended:?}");
+}
+
+/// Each plan once failed: a discarded branch returns, the only replica is called a stale leader, and replicas
+/// diverge in an epoch that starts at two offsets.
+#[test]
+fn rare_races_of_random_plans_are_explained() {
+    for (kind, seed) in
+        [("zookeeper", "2026123101035"), ("zookeeper", "2026123101135"), ("migration", "2026123100379")]
+    {
+        let ended =
+            kafkasim(directory(&[]).path(), &["explore", "--kind", kind, "--runs", "1", "--first", seed]);
+        assert_eq!(ended.code, Some(0), "{ended:?}");
+    }
 }

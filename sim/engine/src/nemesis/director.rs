@@ -3,6 +3,7 @@
 mod backoffs;
 mod migration;
 mod processing;
+mod removed_leaders;
 mod requests;
 mod restarts;
 mod results;
@@ -49,8 +50,8 @@ pub struct Director {
     /// The hosts that have a restart policy.
     supervisors: VecMap<HostId, Supervisor>,
     backoffs: backoffs::LongBackoffs,
-    /// The time until which the settle phase waits for the abort of a transaction.
-    abort_deadline: Instant,
+    /// The time until which the settle phase waits for the abort of a transaction or a metadata refresh.
+    extended_deadline: Instant,
     /// The brokers without a restart policy whose start has just failed because of ZooKeeper.
     failed_starts: Vec<HostId>,
     probe_kills: u32,
@@ -119,7 +120,7 @@ impl Director {
             migration: Migration::default(),
             supervisors: Supervisor::all(plan),
             backoffs: backoffs::LongBackoffs::new(plan),
-            abort_deadline: Instant::ZERO,
+            extended_deadline: Instant::ZERO,
             failed_starts: Vec::new(),
             probe_kills: 0,
             exits: ExitLog::default(),
@@ -238,7 +239,7 @@ impl Director {
             self.is_unsettled_by_cause |=
                 settle.is_some_and(|settle| now < self.settle_deadline(settle.start));
             self.ended_while_progressing = settle.is_some_and(|settle| {
-                now < self.progress_deadline().max(self.abort_deadline)
+                now < self.progress_deadline().max(self.extended_deadline)
                     || now.0 < settle.start.0.saturating_add(self.plan.long_session_us())
                     || !self.awaited_backoffs(settle.start, now).is_empty()
             });
@@ -354,6 +355,7 @@ impl Director {
             self.is_delivering = self.plan.producers.iter().any(|one| view.is_delivering(one.host));
             self.wait_for_backoffs(view, record.start, now);
             self.wait_for_aborts(view, record.start, control);
+            self.wait_for_metadata_refresh(view, record.start, now);
         }
         let passed = now.saturating_since(record.start);
         let is_past = |micros: u64| passed >= Duration::from_micros(micros);

@@ -267,7 +267,10 @@ impl Diagnosis<'_> {
         if let Some(timeout) = self.awaited_timeout(owner, broker, self.log()) {
             return Some(Reason::LostFetch(broker, timeout));
         }
-        is_stale_leader(broker, self.log(), model).then_some(Reason::StaleLeader(broker))
+        if is_stale_leader(broker, log, model) {
+            return Some(Reason::StaleLeader(broker));
+        }
+        is_removed_leader(broker, log, model).then_some(Reason::RemovedLeader(broker))
     }
 
     /// Returns the reason if a replica's broker lost power less than a request timeout ago. Its restart closes no
@@ -328,11 +331,21 @@ fn slow_poll_reason(slow: &SlowPoll) -> Reason {
     Reason::SlowPoll(slow.setting.reason.clone(), (&slow.setting.fix).into())
 }
 
-/// Returns whether a running broker is fenced and still acts as the leader of a partition.
+/// Returns whether a running broker is fenced and replaced, and still acts as the leader of a partition.
 fn is_stale_leader(broker: HostId, log: &LogModel, model: &Model) -> bool {
     model.is_running(broker)
+        && model.leader_of(log) != Some(broker)
         && log.replica(broker).is_some_and(|replica| replica.led_until == u64::MAX)
         && model.node_of(broker).and_then(|node| model.cluster().is_fenced(node)) == Some(true)
+}
+
+/// Returns whether a running broker in ZooKeeper mode acts as the leader of a partition of which it is no replica.
+fn is_removed_leader(broker: HostId, log: &LogModel, model: &Model) -> bool {
+    let assignment = model.node_of(broker).zip(log.partition.as_ref());
+    model.is_running(broker)
+        && model.cluster().is_zookeeper_broker(broker)
+        && log.replica(broker).is_some_and(|replica| replica.led_until == u64::MAX)
+        && assignment.is_some_and(|(node, state)| !state.replicas.contains(&node))
 }
 
 /// Returns whether the leader of a partition has records that are not committed yet.

@@ -81,6 +81,8 @@ pub(super) enum Reason {
     NoTransactionCoordinator,
     /// The owner fetches from this fenced broker, which has not learned that it no longer leads.
     StaleLeader(HostId),
+    /// The owner fetches from this broker, which is no longer a replica but has missed StopReplica.
+    RemovedLeader(HostId),
     LaggingFollower(NodeId),
     /// A quota throttles this consumer.
     Throttled(HostId),

@@ -141,6 +141,15 @@ impl Subject<'_> {
                 self.fresher_metadata()
                     .map_or("stopping that broker".into(), |one| one.and(", or stopping that broker")),
             ),
+            Reason::RemovedLeader(broker) => advised(
+                format!(
+                    "it kept fetching from {}, which a reassignment had removed; it missed StopReplica and still \
+                     acted as the leader",
+                    name(broker)
+                ),
+                self.fresher_metadata()
+                    .map_or("restarting that broker".into(), |one| one.and(", or restarting that broker")),
+            ),
             Reason::LaggingFollower(node) => self.lagging_follower(*node),
             Reason::Throttled(host) => self.quota(*host),
             Reason::Network(fault) => plain(format!("during the fault: {fault}")),

@@ -132,13 +132,13 @@ impl Director {
 
     /// Returns the deadline of the settle phase that began at `start`.
     pub(super) fn settle_deadline(&self, start: Instant) -> Instant {
-        self.ordinary_deadline(start).max(self.backoffs.deadline).max(self.abort_deadline)
+        self.ordinary_deadline(start).max(self.backoffs.deadline).max(self.extended_deadline)
     }
 
-    /// Returns the settle deadline without the waits for backoffs and aborts. It is extended while clients and
-    /// replicas make progress, until producers' delivery timeouts expire, and until a broker whose controlled
-    /// shutdown is not approved exits on its own. It counts from the last restart by a restart policy or a
-    /// migration.
+    /// Returns the settle deadline without the waits for backoffs, aborts and metadata refreshes. It is extended
+    /// while clients and replicas make progress, until producers' delivery timeouts expire, and until a broker
+    /// whose controlled shutdown is not approved exits on its own. It counts from the last restart by a restart
+    /// policy or a migration.
     pub(super) fn ordinary_deadline(&self, start: Instant) -> Instant {
         let start = start.max(self.last_shutdown_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT));
         let start = start.max(self.migration.last_progress());

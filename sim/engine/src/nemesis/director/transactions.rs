@@ -20,7 +20,7 @@ impl Director {
                 && (!control.state(*host).is_running() || view.is_out_of_service(*host))
         });
         if let Some(due) = abandoned.map(|(.., time)| start + time).filter(|due| *due > now).min() {
-            self.abort_deadline = due + PROGRESS_WINDOW;
+            self.extended_deadline = due + PROGRESS_WINDOW;
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::group::OFFSETS_TOPIC;
-use broker::ids::{Offset, TopicPartition};
+use broker::ids::{NodeId, Offset, TopicPartition};
 
 use scenarios::model::NodeState;
 
@@ -83,6 +83,29 @@ impl ClusterView {
             blocked.clients.extend(group.members.iter().copied());
         }
         self.is_drained(&blocked)
+    }
+
+    /// Like [`ClusterView::drained_except_blocked`], but also ignores the unread records of these partitions.
+    pub fn drained_except_reads_of(&self, partitions: Vec<TopicPartition>) -> bool {
+        let mut blocked = self.blocked[1].clone();
+        blocked.unreadable.extend(partitions);
+        self.is_drained(&blocked)
+    }
+
+    /// Returns the partitions that a running broker in ZooKeeper mode has led, and still has a log of, although
+    /// it is no longer a replica.
+    pub fn partitions_with_removed_leader(&self) -> Vec<TopicPartition> {
+        let is_removed_leader =
+            |partition: &TopicPartition, replicas: &[NodeId], (node, host): (NodeId, HostId)| {
+                !replicas.contains(&node)
+                    && self.cluster.is_zookeeper_broker(host)
+                    && self.state(host) == NodeState::Running
+                    && self.replicas.get(partition).is_some_and(|all| all[host.0 as usize].leads.is_some())
+            };
+        let affected = self.named_partitions().filter(|(partition, state)| {
+            self.cluster.nodes().any(|node| is_removed_leader(partition, &state.replicas, node))
+        });
+        affected.map(|(partition, _)| partition.clone()).collect()
     }
 
     /// Sets the clients, groups and partitions that the end of the run does not wait for: those blocked
