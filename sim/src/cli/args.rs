@@ -65,7 +65,7 @@ pub struct SymptomArgs {
 }
 
 /// The `-j` option of every command that runs simulations in parallel.
-#[derive(Debug, Clone, Copy, Args)]
+#[derive(Debug, Clone, Copy, Default, Args)]
 pub struct Jobs {
     /// Number of simulations to run in parallel [default: the number of cores].
     #[arg(short = 'j', long, value_name = "N", value_parser = job_count)]

@@ -6,17 +6,21 @@ use std::sync::atomic::Ordering;
 use broker::time::Duration;
 use clap::Args;
 use reports::json::Document;
-use reports::model::{Certificate, scenario_key};
+use reports::model::Certificate;
+use serde::{Deserialize, Serialize};
 
 use super::args::{Format, Jobs, Selection};
 use super::certificate_line::{LineBuilder, TaskResult};
 use super::screen::Screen;
+use super::sharding::{Conflict, RecordedScenario, Sharding};
 use super::{Exit, Failure, findings, interrupt};
 use crate::explore::{
     BranchMode, EnumerationQuery, FaultTypeInfo, InjectionPoints, Merging, RENAMED_LABELS, SearchSpace, With,
     WorkerPool,
 };
+use crate::report::ScenarioSource;
 use crate::seed::Seed;
+use crate::suite::{ShardedCommand, Shards};
 
 const HELP: &str = "\
 Writes a certificate with the worst result of each fault type. An anomaly that the configuration permits \
@@ -24,7 +28,11 @@ is a result, not a failure (exit code 0). After Ctrl-C, repeat the command to re
 
 Examples:
   kafkasim certify quickstart
-  kafkasim certify quickstart --set topic.orders.config.min.insync.replicas=1 --expect certificate.json";
+  kafkasim certify quickstart --set topic.orders.config.min.insync.replicas=1 --expect certificate.json
+  kafkasim certify quickstart --twice --shard 3/16";
+
+/// The default of `--out`.
+pub const OUT: &str = "kafkasim-out/certify";
 
 /// The arguments of `certify`.
 #[derive(Debug, Args)]
@@ -32,6 +40,29 @@ Examples:
 pub struct CertifyArgs {
     #[command(flatten)]
     selection: Selection,
+    #[command(flatten)]
+    coverage: Coverage,
+    /// Stop after about this much CPU time per job, e.g. `5m`. Incomplete results are marked.
+    #[arg(long, alias = "budget", value_name = "T")]
+    time: Option<String>,
+    /// Compare with this earlier certificate, and exit with 1 if any result is worse.
+    #[arg(long, value_name = "FILE")]
+    expect: Option<PathBuf>,
+    #[command(flatten)]
+    jobs: Jobs,
+    #[command(flatten)]
+    sharding: Sharding,
+    /// Write the certificate, and scenarios that reproduce its results, to `<DIR>/<scenario>/`.
+    #[arg(long, value_name = "DIR", default_value = OUT)]
+    out: PathBuf,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    format: Format,
+}
+
+/// The options that select which faults are injected, when and for how long.
+#[derive(Debug, Clone, Args, Serialize, Deserialize)]
+struct Coverage {
     /// Inject only the fault types whose name contains this text (repeatable).
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
@@ -46,20 +77,16 @@ pub struct CertifyArgs {
     /// The duration of each fault [default: 1.25 times broker.session.timeout.ms].
     #[arg(long, value_name = "T")]
     outage: Option<String>,
-    /// Stop after about this much CPU time per job, e.g. `5m`. Incomplete results are marked.
-    #[arg(long, alias = "budget", value_name = "T")]
-    time: Option<String>,
-    /// Compare with this earlier certificate, and exit with 1 if any result is worse.
-    #[arg(long, value_name = "FILE")]
-    expect: Option<PathBuf>,
-    #[command(flatten)]
-    jobs: Jobs,
-    /// Write the certificate, and scenarios that reproduce its results, to `<DIR>/<scenario>/`.
-    #[arg(long, value_name = "DIR", default_value = "kafkasim-out/certify")]
-    out: PathBuf,
-    /// The output format.
-    #[arg(long, value_enum, default_value_t = Format::Human)]
-    format: Format,
+}
+
+/// The inputs that the shards of `certify` record for their merge.
+#[derive(Serialize, Deserialize)]
+struct Parameters {
+    scenario: RecordedScenario,
+    seed: u64,
+    coverage: Coverage,
+    /// The certificate of `--expect`.
+    expected: Option<Certificate>,
 }
 
 /// The separator between the names of two fault types in a pair.
@@ -72,67 +99,157 @@ const AS_WRITTEN: &str = "the file's faults as written";
 /// distinct state. `None` runs the unmodified scenario.
 type Task = (usize, Option<EnumerationQuery>);
 
-/// Runs all tasks, prints the certificate and compares it with the one of `--expect`.
+/// Runs all tasks, prints the certificate and compares it with the one of `--expect`. A shard only runs its
+/// tasks.
 pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
+    let conflicts = [
+        args.time.is_some().then_some(Conflict::Time("--only or --window")),
+        (args.format != Format::Human).then_some(Conflict::Output("--format")),
+    ];
+    let shard = args.sharding.begin(&args.out, args.jobs, &conflicts)?;
     let (origin, seed) = args.selection.choice()?.load()?;
     screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
-    let scenario = &origin.parsed.scenario;
-    let out = args.out.join(scenario_key(&scenario.name, scenario.variant.as_deref()));
-    let expected = args.expect.as_deref().map(|path| expected_certificate(path, args, &out)).transpose()?;
-    let default_window = if scenario.has_migration() { "1h" } else { "30s" };
-    let window = parse_duration("--window", args.window.as_deref().unwrap_or(default_window))?;
-    let outage = args.outage.as_deref().map(|text| parse_duration("--outage", text)).transpose()?;
-    if scenario.producers.is_empty() {
-        let message = "this scenario writes no records, so none can be lost: add a [[producer]]";
-        return Err(Failure::new(Exit::Inconclusive, message));
+    let out = findings::directory(&args.out, &origin);
+    let expected =
+        args.expect.as_deref().map(|path| expected_certificate(path, &args.coverage, &out)).transpose()?;
+    let budget_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
+    let budget_us = budget_us.map(|budget| budget.saturating_mul(args.jobs.count() as u64));
+    let certification = Certification::new(&origin, Seed(seed), &args.coverage, budget_us)?;
+    if let Some(shard) = shard {
+        let parameters = Parameters {
+            scenario: RecordedScenario::of(&origin),
+            seed,
+            coverage: args.coverage.clone(),
+            expected,
+        };
+        let work = |index| certification.run_task(index);
+        return shard.run(ShardedCommand::Certify, &parameters, certification.tasks.len(), work, screen);
     }
-    let seed = Seed(seed);
-    let search_space = SearchSpace::of(&origin.parsed)
-        .and_then(SearchSpace::with_limits)
-        .map_err(Failure::explore)?
-        .with_outage(outage);
-    let outage = search_space.outage(seed).map_err(Failure::explore)?;
-    let fault_types = search_space.certified_faults(seed).map_err(Failure::explore)?;
-    let has_faults = search_space.has_faults(seed).map_err(Failure::explore)?;
-    let kinds = kinds(args, &fault_types, has_faults)?;
-    let tasks = tasks(args, window, &kinds)?;
     findings::prepare(&out)?;
+    let tried = run_tasks(&certification, args.jobs.count(), &certification.checkpoint(&out))?;
+    certification.publish(tried, expected, &out, args.format, screen)
+}
 
-    let file = origin.parsed.to_toml(|_| true);
-    let digest = blake3::hash(format!("{file} {seed} {outage:?} {tasks:?}").as_bytes()).to_hex();
-    let checkpoint = out.join(format!("interrupted-{}-{}.json", search_space.id(), &digest[..12]));
-    let tried = run_tasks(&search_space, seed, &tasks, args.jobs.count(), &checkpoint)?;
-    let is_interrupted = tried.len() < tasks.len();
-    let mut builders: Vec<LineBuilder> =
-        kinds.iter().map(|one| LineBuilder::new(&one.name, one.count, one.is_own)).collect();
-    tasks[tried.len()..].iter().for_each(|(line, _)| builders[*line].mark_incomplete("interrupted"));
-    for ((line, query), tried) in tasks.iter().zip(tried) {
-        builders[*line].add(query.as_ref(), tried);
+/// Writes and prints the certificate from the results of all shards.
+pub fn merge(shards: &Shards, out: &Path, format: Format, screen: &Screen) -> Result<Exit, Failure> {
+    let Parameters { scenario, seed, coverage, expected } = shards.parameters()?;
+    let origin = scenario.parse()?;
+    let certification = Certification::new(&origin, Seed(seed), &coverage, None)?;
+    let tried = shards.results(certification.tasks.len())?;
+    screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
+    let out = findings::directory(out, &origin);
+    findings::prepare(&out)?;
+    certification.publish(tried, expected, &out, format, screen)
+}
+
+/// The lines of a certificate, and the tasks that fill them.
+struct Certification<'a> {
+    origin: &'a ScenarioSource,
+    seed: Seed,
+    search_space: SearchSpace,
+    outage: Duration,
+    kinds: Vec<LineSpec>,
+    tasks: Vec<Task>,
+}
+
+impl<'a> Certification<'a> {
+    /// Lists the tasks for a scenario. `budget_us` is the CPU time for all of them.
+    fn new(
+        origin: &'a ScenarioSource,
+        seed: Seed,
+        coverage: &Coverage,
+        budget_us: Option<u64>,
+    ) -> Result<Certification<'a>, Failure> {
+        let scenario = &origin.parsed.scenario;
+        let default_window = if scenario.has_migration() { "1h" } else { "30s" };
+        let window = parse_duration("--window", coverage.window.as_deref().unwrap_or(default_window))?;
+        let outage = coverage.outage.as_deref().map(|text| parse_duration("--outage", text)).transpose()?;
+        if scenario.producers.is_empty() {
+            let message = "this scenario writes no records, so none can be lost: add a [[producer]]";
+            return Err(Failure::new(Exit::Inconclusive, message));
+        }
+        let search_space = SearchSpace::of(&origin.parsed)
+            .and_then(SearchSpace::with_limits)
+            .map_err(Failure::explore)?
+            .with_outage(outage);
+        let outage = search_space.outage(seed).map_err(Failure::explore)?;
+        let fault_types = search_space.certified_faults(seed).map_err(Failure::explore)?;
+        let has_faults = search_space.has_faults(seed).map_err(Failure::explore)?;
+        let kinds = kinds(coverage, &fault_types, has_faults)?;
+        let tasks = tasks(window, budget_us, &kinds);
+        Ok(Certification { origin, seed, search_space, outage, kinds, tasks })
     }
-    let lines = builders
-        .into_iter()
-        .map(|builder| builder.finish(&out, &search_space, seed))
-        .collect::<Result<_, _>>()?;
-    let outage_us = outage.as_micros() as u64;
-    let certificate = Certificate {
-        is_migration: scenario.has_migration(),
-        unmodelled: origin.parsed.unmodelled_configs.clone(),
-        ..Certificate::new(&scenario.name, reports::model::Seed(seed.0), outage_us, lines)
-    };
-    let (path, _) = reports::write::write_document(&out, &certificate)?;
-    let weaker = expected.map(|expected| certificate.weaker_than(&expected)).unwrap_or_default();
-    match args.format {
-        Format::Json => {
-            weaker.iter().for_each(|how| eprintln!("kafkasim: weaker than expected: {how}"));
-            screen.print_document(&certificate)?
+
+    /// Returns the file in `out` that holds the progress after Ctrl-C.
+    fn checkpoint(&self, out: &Path) -> PathBuf {
+        let Certification { origin, seed, search_space, outage, tasks, .. } = self;
+        let file = origin.parsed.to_toml(|_| true);
+        let digest = blake3::hash(format!("{file} {seed} {outage:?} {tasks:?}").as_bytes()).to_hex();
+        out.join(format!("interrupted-{}-{}.json", search_space.id(), &digest[..12]))
+    }
+
+    fn run_task(&self, index: usize) -> Result<TaskResult, String> {
+        let tried = match &self.tasks[index].1 {
+            Some(query) => self
+                .search_space
+                .enumeration(self.seed, query, BranchMode::BEST)
+                .map(|(tree, points)| (tree.leaves, points)),
+            None => self
+                .search_space
+                .as_written(self.seed)
+                .map(|leaf| (vec![leaf], InjectionPoints::default()))
+                .map_err(Into::into),
+        };
+        tried.map_err(|error| error.to_string())
+    }
+
+    /// Builds the certificate from the results of the first tasks, and writes the scenarios that it names.
+    fn certificate(&self, tried: Vec<TaskResult>, out: &Path) -> Result<Certificate, Failure> {
+        let mut builders: Vec<LineBuilder> =
+            self.kinds.iter().map(|one| LineBuilder::new(&one.name, one.count, one.is_own)).collect();
+        self.tasks[tried.len()..].iter().for_each(|(line, _)| builders[*line].mark_incomplete("interrupted"));
+        for ((line, query), tried) in self.tasks.iter().zip(tried) {
+            builders[*line].add(query.as_ref(), tried);
         }
-        Format::Human => {
-            let written = reports::render::written(&path.display().to_string(), &screen.style);
-            screen.print(&(reports::render::certificate(&certificate, &weaker, &screen.style) + &written))?
-        }
-    };
-    let exit = exit_code(&certificate, &weaker);
-    Ok(if is_interrupted { exit.and(Exit::Interrupted) } else { exit })
+        let lines = builders
+            .into_iter()
+            .map(|builder| builder.finish(out, &self.search_space, self.seed))
+            .collect::<Result<_, _>>()?;
+        let (parsed, outage_us) = (&self.origin.parsed, self.outage.as_micros() as u64);
+        Ok(Certificate {
+            is_migration: parsed.scenario.has_migration(),
+            unmodelled: parsed.unmodelled_configs.clone(),
+            ..Certificate::new(&parsed.scenario.name, reports::model::Seed(self.seed.0), outage_us, lines)
+        })
+    }
+
+    /// Writes and prints the certificate, and returns the exit code.
+    fn publish(
+        &self,
+        tried: Vec<TaskResult>,
+        expected: Option<Certificate>,
+        out: &Path,
+        format: Format,
+        screen: &Screen,
+    ) -> Result<Exit, Failure> {
+        let is_interrupted = tried.len() < self.tasks.len();
+        let certificate = self.certificate(tried, out)?;
+        let (path, _) = reports::write::write_document(out, &certificate)?;
+        let weaker = expected.map(|expected| certificate.weaker_than(&expected)).unwrap_or_default();
+        match format {
+            Format::Json => {
+                weaker.iter().for_each(|how| eprintln!("kafkasim: weaker than expected: {how}"));
+                screen.print_document(&certificate)?
+            }
+            Format::Human => {
+                let written = reports::render::written(&path.display().to_string(), &screen.style);
+                screen
+                    .print(&(reports::render::certificate(&certificate, &weaker, &screen.style) + &written))?
+            }
+        };
+        let exit = exit_code(&certificate, &weaker);
+        Ok(if is_interrupted { exit.and(Exit::Interrupted) } else { exit })
+    }
 }
 
 fn parse_duration(option: &str, text: &str) -> Result<Duration, Failure> {
@@ -144,15 +261,14 @@ fn parse_duration(option: &str, text: &str) -> Result<Duration, Failure> {
 
 /// Runs the tasks until all are done or Ctrl-C is pressed. Resumes from the checkpoint, if there is one.
 fn run_tasks(
-    search_space: &SearchSpace,
-    seed: Seed,
-    tasks: &[Task],
+    certification: &Certification<'_>,
     jobs: usize,
     checkpoint: &Path,
 ) -> Result<Vec<TaskResult>, Failure> {
+    let tasks = &certification.tasks;
     let mut tried: Vec<TaskResult> = findings::load_checkpoint(checkpoint).unwrap_or_default();
     tried.truncate(tasks.len());
-    let rest = &tasks[tried.len()..];
+    let resumed = tried.len();
     if !tried.is_empty() {
         eprintln!(
             "kafkasim: resuming after {} of {} faults, from {}",
@@ -161,19 +277,8 @@ fn run_tasks(
             checkpoint.display()
         );
     }
-    let work = |index: usize| {
-        let tried = match &rest[index].1 {
-            Some(query) => search_space
-                .enumeration(seed, query, BranchMode::BEST)
-                .map(|(tree, points)| (tree.leaves, points)),
-            None => search_space
-                .as_written(seed)
-                .map(|leaf| (vec![leaf], InjectionPoints::default()))
-                .map_err(Into::into),
-        };
-        tried.map_err(|error| error.to_string())
-    };
-    let pool = WorkerPool::new(rest.len(), jobs, work).map_err(Failure::explore)?;
+    let work = |index: usize| certification.run_task(resumed + index);
+    let pool = WorkerPool::new(tasks.len() - resumed, jobs, work).map_err(Failure::explore)?;
     let (interrupted, mut failure) = (interrupt::listen(), None);
     let is_over = || interrupted.load(Ordering::Relaxed);
     pool.receive(is_over, |one: Result<TaskResult, String>| {
@@ -192,7 +297,7 @@ fn run_tasks(
 }
 
 /// Reads the certificate of `--expect`, and keeps the lines that `--only` selects.
-fn expected_certificate(path: &Path, args: &CertifyArgs, out: &Path) -> Result<Certificate, Failure> {
+fn expected_certificate(path: &Path, coverage: &Coverage, out: &Path) -> Result<Certificate, Failure> {
     let failed = |exit, error: &str| Failure::new(exit, format!("--expect {}: {error}", path.display()));
     let text = std::fs::read_to_string(path).map_err(|error| failed(Exit::Io, &error.to_string()))?;
     let text = RENAMED_LABELS.iter().fold(text, |text, (former, current)| text.replace(former, current));
@@ -201,16 +306,16 @@ fn expected_certificate(path: &Path, args: &CertifyArgs, out: &Path) -> Result<C
     if path.canonicalize().ok() == out.join(Certificate::FILE_NAME).canonicalize().ok() {
         return Err(failed(Exit::Usage, "this run would overwrite the certificate; copy it elsewhere first"));
     }
-    expected.results.retain(|line| is_wanted(args, &line.fault_type));
+    expected.results.retain(|line| is_wanted(coverage, &line.fault_type));
     match expected.results.is_empty() {
         true => Err(failed(Exit::NothingSelected, "none of its lines matches --only")),
         false => Ok(expected),
     }
 }
 
-fn is_wanted(args: &CertifyArgs, line_name: &str) -> bool {
-    let is_named = |name: &str| args.only.iter().any(|only| label_contains(name, only));
-    args.only.is_empty() || line_name.split(PAIR_SEPARATOR).all(is_named)
+fn is_wanted(coverage: &Coverage, line_name: &str) -> bool {
+    let is_named = |name: &str| coverage.only.iter().any(|only| label_contains(name, only));
+    coverage.only.is_empty() || line_name.split(PAIR_SEPARATOR).all(is_named)
 }
 
 /// Returns whether a fault type's label, or its former label, contains `text`.
@@ -232,7 +337,7 @@ struct LineSpec {
 
 /// Returns the lines that the certificate will have.
 fn kinds(
-    args: &CertifyArgs,
+    coverage: &Coverage,
     fault_types: &[FaultTypeInfo],
     has_faults: bool,
 ) -> Result<Vec<LineSpec>, Failure> {
@@ -251,31 +356,29 @@ fn kinds(
         with,
     }));
     if let Some(only) =
-        args.only.iter().find(|only| kinds.iter().all(|kind| !label_contains(&kind.name, only)))
+        coverage.only.iter().find(|only| kinds.iter().all(|kind| !label_contains(&kind.name, only)))
     {
         let names: Vec<&str> = kinds.iter().map(|kind| kind.name.as_str()).collect();
         let message =
             format!("--only {only} matches no fault type; the fault types are: {}", names.join(", "));
         return Err(Failure::new(Exit::NothingSelected, message));
     }
-    kinds.retain(|kind| is_wanted(args, &kind.name));
+    kinds.retain(|kind| is_wanted(coverage, &kind.name));
     let pair = |first: &LineSpec, second: &LineSpec| {
         let (name, with) =
             (format!("{}{PAIR_SEPARATOR}{}", first.name, second.name), vec![With::Another(second.kind?)]);
         Some(LineSpec { name, with, ..*first })
     };
-    let parts = || kinds.iter().filter(|one| args.twice && one.kind.is_some() && one.count > 0);
+    let parts = || kinds.iter().filter(|one| coverage.twice && one.kind.is_some() && one.count > 0);
     let pairs = parts().flat_map(|first| parts().filter_map(|second| pair(first, second)));
     Ok(kinds.iter().cloned().chain(pairs).collect())
 }
 
 /// Returns the tasks for all lines.
-fn tasks(args: &CertifyArgs, window: Duration, kinds: &[LineSpec]) -> Result<Vec<Task>, Failure> {
+fn tasks(window: Duration, budget_us: Option<u64>, kinds: &[LineSpec]) -> Vec<Task> {
     // Each task gets an equal share of the time limit.
     let count: usize = kinds.iter().map(|kind| kind.count * kind.with.len()).sum();
-    let budget_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
-    let budget_us =
-        budget_us.map(|budget| budget.saturating_mul(args.jobs.count() as u64) / count.max(1) as u64);
+    let budget_us = budget_us.map(|budget| budget / count.max(1) as u64);
     let mut tasks = Vec::new();
     for (line, one) in kinds.iter().enumerate() {
         for (number, with) in
@@ -286,7 +389,7 @@ fn tasks(args: &CertifyArgs, window: Duration, kinds: &[LineSpec]) -> Result<Vec
             tasks.push((line, one.kind.map(query)));
         }
     }
-    Ok(tasks)
+    tasks
 }
 
 /// Returns the exit code. A violation or a result worse than expected fails; an incomplete certificate

@@ -58,7 +58,7 @@ pub enum Command {
     Run(run::RunArgs),
     /// Run every scenario in a directory, with all variants.
     Suite(suite::SuiteArgs),
-    /// Merge the shards of a suite into one report.
+    /// Merge the shards of a suite, search or sweep into one result.
     Merge(merge::MergeArgs),
     /// Compare configurations by data loss, unavailability and latency.
     Sweep(sweep::SweepArgs),

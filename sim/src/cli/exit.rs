@@ -20,7 +20,7 @@ pub enum Exit {
     Nondeterminism,
     /// Nothing was selected to run.
     NothingSelected,
-    /// The shards to merge do not form one complete suite.
+    /// The shards to merge do not form one complete result.
     Incomplete,
     /// The command line is invalid.
     Usage,
@@ -78,7 +78,7 @@ impl Exit {
             Exit::Nondeterminism => "nondeterminism: the same seed gave two different runs",
             Exit::NothingSelected => "nothing was selected to run",
             Exit::Incomplete => {
-                "incomplete merge: a shard or seed is missing, duplicated or from another suite"
+                "incomplete merge: a shard or seed is missing, duplicated or from another command"
             }
             Exit::Usage => "the command line is invalid",
             Exit::ScenarioInvalid => "the scenario file is invalid",

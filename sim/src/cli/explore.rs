@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use clap::Args;
-use reports::model::scenario_key;
 use reports::render::counted;
 use serde::{Deserialize, Serialize};
 
@@ -16,11 +15,13 @@ use super::findings::{self, Findings};
 use super::progress::LINE_EVERY_US;
 use super::screen::Screen;
 use super::select::RunSelector;
+use super::sharding::{Conflict, RecordedScenario, Sharding};
 use super::soak::{self, PlanKind};
 use super::{Exit, Failure, interrupt};
 use crate::bench::Stopwatch;
 use crate::explore::{BranchMode, Branching, Leaf, SearchSpace, WorkerPool};
 use crate::seed::Seed;
+use crate::suite::{ShardedCommand, Shards};
 
 const HELP: &str = "\
 With a scenario, searches for data loss by injecting short fault sequences during state transitions; \
@@ -31,7 +32,8 @@ Examples:
   kafkasim explore quickstart --time 5m
   kafkasim explore recipes/P01-acks-one --runs 1000
   kafkasim explore --time 10m
-  kafkasim explore --kind safe --runs 1000 --first 5000";
+  kafkasim explore --kind safe --runs 1000 --first 5000
+  kafkasim explore --runs 100000 --shard 3/16";
 
 /// The arguments of `explore`.
 #[derive(Debug, Args)]
@@ -49,23 +51,47 @@ pub struct ExploreArgs {
     /// Stop after this many runs; with a scenario there may be a few more [default: no limit with --time,
     /// else 1000 with a scenario and 500 without].
     #[arg(long, alias = "plans", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    pub runs: Option<u64>,
+    runs: Option<u64>,
     /// Start no run after this much wall-clock time, e.g. `10m`.
     #[arg(long, value_name = "T")]
-    pub time: Option<String>,
+    time: Option<String>,
     /// The first of the consecutive seeds that the search uses [default: 1].
     #[arg(long, value_name = "SEED")]
     first: Option<u64>,
     /// Without a scenario: generate only this kind of random scenario [default: safe and any, alternating].
     #[arg(long, value_enum, conflicts_with = "scenario")]
-    pub kind: Option<PlanKind>,
+    kind: Option<PlanKind>,
     #[command(flatten)]
-    pub jobs: Jobs,
+    jobs: Jobs,
+    #[command(flatten)]
+    sharding: Sharding,
     /// Write the scenarios that reproduce failures to this directory; with a scenario, to
     /// `<DIR>/<scenario>/` [default: kafkasim-out/explore, or kafkasim-out/soak without a scenario].
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }
+
+impl ExploreArgs {
+    fn limits(&self, default_runs: u64) -> Result<Limits, Failure> {
+        let time_us = self.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
+        let runs = self.runs.unwrap_or(if time_us.is_some() { u64::MAX } else { default_runs });
+        Ok(Limits { runs, time_us, jobs: self.jobs })
+    }
+}
+
+/// The limits of a search or a soak test.
+#[derive(Debug, Clone, Copy)]
+pub struct Limits {
+    /// The number of runs after which it stops.
+    pub runs: u64,
+    /// The wall-clock time after which it stops, in microseconds.
+    pub time_us: Option<u64>,
+    /// The number of parallel workers.
+    pub jobs: Jobs,
+}
+
+/// The default of `--out` with a scenario.
+pub const OUT: &str = "kafkasim-out/explore";
 
 /// The number of runs if neither `--runs` nor `--time` is given.
 const RUNS: u64 = 1_000;
@@ -73,33 +99,84 @@ const RUNS: u64 = 1_000;
 /// The default of `--first`.
 const FIRST_SEED: u64 = 1;
 
+/// The inputs that the shards of a search record for their merge.
+#[derive(Serialize, Deserialize)]
+struct Parameters {
+    scenario: RecordedScenario,
+    first: u64,
+    runs: u64,
+}
+
+impl Parameters {
+    /// Returns the number of seeds that the shards run. A seed's number of runs is not known in advance, so
+    /// the merge ignores surplus seeds and runs any further ones itself.
+    fn seeds(&self) -> usize {
+        usize::try_from(self.runs.div_ceil(Branching::DEFAULT.usual_runs())).unwrap_or(usize::MAX)
+    }
+}
+
 /// Searches until the run limit, the time limit or Ctrl-C. Saves a scenario file for each distinct
-/// failure.
+/// failure. A shard only runs its seeds.
 pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let out = |default| args.out.as_deref().unwrap_or(Path::new(default));
+    let out = args.out.as_deref().unwrap_or(Path::new(if args.scenario.is_some() { OUT } else { soak::OUT }));
+    let shard =
+        args.sharding.begin(out, args.jobs, &[args.time.is_some().then_some(Conflict::Time("--runs"))])?;
     let Some(name) = &args.scenario else {
-        return soak::soak(args, args.first.unwrap_or(FIRST_SEED), out("kafkasim-out/soak"), screen);
+        let (first, limits) = (args.first.unwrap_or(FIRST_SEED), args.limits(soak::RUNS)?);
+        return soak::soak(args.kind, first, limits, shard, out, screen);
     };
     let choice = RunSelector::parse(name, &args.modifiers)?;
     if args.first.is_some() {
         choice.reject_seed("--first")?;
     }
-    let first = args.first.or(choice.seed).unwrap_or(FIRST_SEED);
+    let (first, limits) = (args.first.or(choice.seed).unwrap_or(FIRST_SEED), args.limits(RUNS)?);
     let (origin, _) = choice.load()?;
     screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
     let search_space = SearchSpace::of(&origin.parsed).map_err(Failure::explore)?;
     // Reject an unsuitable scenario once, instead of in each worker.
     search_space.certified_faults(Seed(first)).map_err(Failure::explore)?;
-    let scenario = &origin.parsed.scenario;
-    let out = out("kafkasim-out/explore").join(scenario_key(&scenario.name, scenario.variant.as_deref()));
+    if let Some(shard) = shard {
+        let parameters = Parameters { scenario: RecordedScenario::of(&origin), first, runs: limits.runs };
+        let work = |index| walk(&search_space, first, index);
+        return shard.run(ShardedCommand::Explore, &parameters, parameters.seeds(), work, screen);
+    }
+    let out = findings::directory(out, &origin);
     findings::prepare(&out)?;
     let checkpoint = out.join(format!("interrupted-{}-{first}.json", search_space.id()));
     let mut search = Search::resume(&checkpoint).unwrap_or_else(Search::new);
-    let is_interrupted = search.run(&search_space, args, first, &out, screen)?;
+    let is_interrupted = search.run(&search_space, limits, first, &out, screen)?;
     findings::save_checkpoint(&checkpoint, is_interrupted.then_some(&search))?;
-    let exit = if is_interrupted { search.found.exit().and(Exit::Interrupted) } else { search.found.exit() };
-    screen.print(&search.found.to_string())?;
-    Ok(exit)
+    search.publish(is_interrupted, screen)
+}
+
+/// Records the seeds of all shards up to the run limit, and prints the result.
+pub fn merge(shards: &Shards, out: &Path, screen: &Screen) -> Result<Exit, Failure> {
+    let parameters: Parameters = shards.parameters()?;
+    let seeds: Vec<Vec<Leaf>> = shards.results(parameters.seeds())?;
+    let Parameters { scenario, first, runs } = parameters;
+    let origin = scenario.parse()?;
+    screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
+    let search_space = SearchSpace::of(&origin.parsed).map_err(Failure::explore)?;
+    let out = findings::directory(out, &origin);
+    findings::prepare(&out)?;
+    let mut search = Search::new();
+    for leaves in seeds {
+        search.record(&leaves, &search_space, first, &out, screen)?;
+        if search.found.runs >= runs {
+            return search.publish(false, screen);
+        }
+    }
+    eprintln!("kafkasim: the shards have {} of {runs} runs; running the rest here", search.found.runs);
+    let limits = Limits { runs, time_us: None, jobs: Jobs::default() };
+    let is_interrupted = search.run(&search_space, limits, first, &out, screen)?;
+    search.publish(is_interrupted, screen)
+}
+
+/// Runs all branches of the seed that is `offset` after `first`.
+fn walk(search_space: &SearchSpace, first: u64, offset: usize) -> Result<Vec<Leaf>, String> {
+    let tree =
+        search_space.walk(Seed(first.wrapping_add(offset as u64)), Branching::DEFAULT, BranchMode::BEST);
+    tree.map(|tree| tree.leaves).map_err(|error| error.to_string())
 }
 
 /// The progress of a search, which is saved on Ctrl-C.
@@ -134,26 +211,17 @@ impl Search {
     fn run(
         &mut self,
         search_space: &SearchSpace,
-        args: &ExploreArgs,
+        Limits { runs, time_us, jobs }: Limits,
         first: u64,
         out: &Path,
         screen: &Screen,
     ) -> Result<bool, Failure> {
-        let limit_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
-        let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
         let (next, before_us, clock) = (first.wrapping_add(self.starts), self.spent_us, Stopwatch::start());
-        let walk = |start: usize| {
-            let tree = search_space.walk(
-                Seed(next.wrapping_add(start as u64)),
-                Branching::DEFAULT,
-                BranchMode::BEST,
-            );
-            tree.map(|tree| tree.leaves).map_err(|error| error.to_string())
-        };
-        let pool = WorkerPool::new(usize::MAX, args.jobs.count(), walk).map_err(Failure::explore)?;
+        let work = |offset| walk(search_space, next, offset);
+        let pool = WorkerPool::new(usize::MAX, jobs.count(), work).map_err(Failure::explore)?;
         let interrupted = interrupt::listen();
         let (is_done, mut recorded) = (Cell::new(self.found.runs >= runs), Ok(()));
-        let is_late = || limit_us.is_some_and(|limit| before_us + clock.wall_us() >= limit);
+        let is_late = || time_us.is_some_and(|limit| before_us + clock.wall_us() >= limit);
         let is_over = || is_done.get() || is_late() || interrupted.load(Ordering::Relaxed);
         let mut reported = (before_us, self.states.len());
         pool.receive(is_over, |leaves: Result<Vec<Leaf>, String>| {
@@ -168,6 +236,12 @@ impl Search {
         })
         .map_err(Failure::explore)?;
         recorded.map(|()| interrupted.load(Ordering::Relaxed))
+    }
+
+    /// Prints the summary and returns the exit code.
+    fn publish(&self, is_interrupted: bool, screen: &Screen) -> Result<Exit, Failure> {
+        screen.print(&self.found.to_string())?;
+        Ok(if is_interrupted { self.found.exit().and(Exit::Interrupted) } else { self.found.exit() })
     }
 
     /// Returns a progress line. The argument is the time and the number of states at the previous line.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use broker::collections::sort_by_key;
+use reports::model::scenario_key;
 use reports::render::counted;
 use reports::write::WriteError;
 use serde::de::DeserializeOwned;
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::screen::Screen;
 use super::{Exit, Failure, until};
+use crate::report::ScenarioSource;
 use crate::run::Until;
 use crate::soak::Problem;
 
@@ -130,6 +132,12 @@ pub fn duration_us(option: &str, text: &str) -> Result<u64, Failure> {
             Err(Failure::new(Exit::Usage, message))
         }
     }
+}
+
+/// Returns the directory below `out` for the results of a scenario.
+pub fn directory(out: &Path, origin: &ScenarioSource) -> PathBuf {
+    let scenario = &origin.parsed.scenario;
+    out.join(scenario_key(&scenario.name, scenario.variant.as_deref()))
 }
 
 /// Creates the output directory.

@@ -18,6 +18,7 @@
 //! | `built_in.rs` | the shipped scenarios, embedded in the binary |
 //! | `until.rs` | parses simulated times and event numbers |
 //! | `batch.rs` | runs plans on workers and writes their reports |
+//! | `sharding.rs` | `--shard` for `certify`, `explore` and `sweep` |
 //! | `reruns.rs` | `run`: the reruns with the advised settings |
 //! | `impact.rs` | `run --seeds`: the summary of anomalies and unavailability |
 //! | `publish.rs` | outputs a suite's report: terminal, HTML, JUnit, GitHub |
@@ -71,6 +72,7 @@ mod screen;
 mod security;
 mod select;
 mod serve;
+mod sharding;
 mod show;
 mod shrink;
 mod soak;

@@ -15,11 +15,14 @@ use super::screen::Screen;
 use super::{Exit, Failure, page};
 use crate::suite::{self, Entry, SuiteHeader};
 
+/// The default of `--out`.
+pub const OUT: &str = "kafkasim-out";
+
 /// The output options of a suite.
 #[derive(Debug, Args)]
 pub struct Publish {
     /// Write reports to this directory.
-    #[arg(long, value_name = "DIR", default_value = "kafkasim-out")]
+    #[arg(long, value_name = "DIR", default_value = OUT)]
     pub out: PathBuf,
     /// The output format.
     #[arg(long, value_enum, default_value_t = Format::Human)]

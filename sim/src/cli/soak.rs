@@ -5,23 +5,28 @@ use std::sync::atomic::Ordering;
 
 use clap::ValueEnum;
 use reports::render::counted;
+use serde::{Deserialize, Serialize};
 
-use super::explore::ExploreArgs;
+use super::explore::Limits;
 use super::findings::{self, Findings};
 use super::screen::Screen;
+use super::sharding::ShardRunner;
 use super::{Exit, Failure, interrupt};
 use crate::bench::Stopwatch;
 use crate::run::suite;
 use crate::soak::{self, Kind, Trial};
+use crate::suite::{ShardedCommand, Shards};
 
+/// The default of `--out`.
+pub const OUT: &str = "kafkasim-out/soak";
 /// The number of runs if neither `--runs` nor `--time` is given.
-const RUNS: u64 = 500;
+pub const RUNS: u64 = 500;
 /// The number of runs in a batch. Failures are reported after each batch, in seed order, so the output
 /// does not depend on the number of workers.
-const BATCH: u64 = 32;
+const BATCH: usize = 32;
 
 /// A kind of random scenario.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 pub enum PlanKind {
     /// A safe configuration, with faults that it must survive.
     Safe,
@@ -35,55 +40,104 @@ pub enum PlanKind {
     Migration,
 }
 
+/// The random scenarios of a soak test. Shards record them for their merge.
+#[derive(Serialize, Deserialize)]
+struct Parameters {
+    kind: Option<PlanKind>,
+    first: u64,
+    runs: usize,
+}
+
+impl Parameters {
+    /// Runs the n-th scenario. Without a kind, `safe` and `any` alternate.
+    fn run(&self, n: usize) -> Result<Trial, String> {
+        let (kind, offset) = match self.kind {
+            Some(PlanKind::Safe) => (Kind::Safe, n),
+            Some(PlanKind::Any) => (Kind::Any, n),
+            Some(PlanKind::Deployments) => (Kind::Deployments, n),
+            Some(PlanKind::Zookeeper) => (Kind::ZooKeeper, n),
+            Some(PlanKind::Migration) => (Kind::Migration, n),
+            None => ([Kind::Safe, Kind::Any][n % 2], n / 2),
+        };
+        Trial::run(kind, self.first.wrapping_add(offset as u64))
+            .map_err(|error| format!("generated an invalid scenario: {error}"))
+    }
+}
+
 /// Runs random scenarios until the run limit, the time limit or Ctrl-C. Saves a scenario file for each
-/// distinct failure.
-pub fn soak(args: &ExploreArgs, first: u64, out: &Path, screen: &Screen) -> Result<Exit, Failure> {
-    findings::prepare(out)?;
-    let limit_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
-    let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
+/// distinct failure. A shard only runs its scenarios.
+pub fn soak(
+    kind: Option<PlanKind>,
+    first: u64,
+    limits: Limits,
+    shard: Option<ShardRunner<'_>>,
+    out: &Path,
+    screen: &Screen,
+) -> Result<Exit, Failure> {
+    let runs = usize::try_from(limits.runs).unwrap_or(usize::MAX);
+    let parameters = Parameters { kind, first, runs };
+    if let Some(shard) = shard {
+        return shard.run(ShardedCommand::Soak, &parameters, runs, |n| parameters.run(n), screen);
+    }
+    let (mut summary, mut begun) = (Summary::new(out, screen)?, 0);
     let (clock, interrupted) = (Stopwatch::start(), interrupt::listen());
-    let is_over =
-        || interrupted.load(Ordering::Relaxed) || limit_us.is_some_and(|limit| clock.wall_us() >= limit);
-    let (mut found, mut begun, mut exit) = (Findings::new("PASS"), 0, Exit::AsExpected);
+    let is_over = || {
+        interrupted.load(Ordering::Relaxed) || limits.time_us.is_some_and(|limit| clock.wall_us() >= limit)
+    };
     while begun < runs && !is_over() {
         let count = BATCH.min(runs - begun);
-        let one = |index: usize| {
-            let (kind, seed) = plan(args.kind, first, begun + index as u64);
-            (!is_over()).then(|| Trial::run(kind, seed))
-        };
-        let trials = suite::parallel_map(count as usize, args.jobs.count(), interrupted, one);
+        let one = |index: usize| (!is_over()).then(|| parameters.run(begun + index));
+        let trials = suite::parallel_map(count, limits.jobs.count(), interrupted, one);
         for trial in trials.into_iter().flatten().flatten() {
-            let trial = trial.map_err(|error| {
-                Failure::new(Exit::Internal, format!("generated an invalid scenario: {error}"))
-            })?;
-            exit = exit.and(Exit::from_code(i32::from(trial.exit_code)));
-            let name = format!("{}-{}", trial.kind, trial.seed);
-            let novelty = found.add(trial.problem.as_ref(), &trial.permitted, || name.clone());
-            if let Some(find) = trial.problem.filter(|_| novelty.has_new_failure) {
-                let text = soak::file(trial.kind, trial.seed);
-                findings::save_failure(out, &name, &find, &text, screen)?;
-            }
+            summary.record(trial.map_err(|error| Failure::new(Exit::Internal, error))?)?;
         }
         begun += count;
         eprintln!(
             "kafkasim: {}, {}",
-            counted(found.runs, "run"),
-            counted(found.len() as u64, "distinct failure")
+            counted(summary.found.runs, "run"),
+            counted(summary.found.len() as u64, "distinct failure")
         );
     }
-    screen.print(&found.to_string())?;
-    let exit = exit.and(found.exit());
+    let exit = summary.publish()?;
     Ok(if interrupted.load(Ordering::Relaxed) { exit.and(Exit::Interrupted) } else { exit })
 }
 
-/// Returns the kind and the seed of the n-th run. Without `kind`, `safe` and `any` alternate.
-fn plan(kind: Option<PlanKind>, first: u64, n: u64) -> (Kind, u64) {
-    match kind {
-        Some(PlanKind::Safe) => (Kind::Safe, first + n),
-        Some(PlanKind::Any) => (Kind::Any, first + n),
-        Some(PlanKind::Deployments) => (Kind::Deployments, first + n),
-        Some(PlanKind::Zookeeper) => (Kind::ZooKeeper, first + n),
-        Some(PlanKind::Migration) => (Kind::Migration, first + n),
-        None => ([Kind::Safe, Kind::Any][n as usize % 2], first + n / 2),
+/// Records the runs of all shards, and prints the result.
+pub fn merge(shards: &Shards, out: &Path, screen: &Screen) -> Result<Exit, Failure> {
+    let trials: Vec<Trial> = shards.results(shards.parameters::<Parameters>()?.runs)?;
+    let mut summary = Summary::new(out, screen)?;
+    trials.into_iter().try_for_each(|trial| summary.record(trial))?;
+    summary.publish()
+}
+
+/// The results of a soak test so far.
+struct Summary<'a> {
+    found: Findings,
+    /// The most severe exit code of a run.
+    exit: Exit,
+    out: &'a Path,
+    screen: &'a Screen,
+}
+
+impl<'a> Summary<'a> {
+    /// Creates an empty summary, and the directory for its scenario files.
+    fn new(out: &'a Path, screen: &'a Screen) -> Result<Summary<'a>, Failure> {
+        findings::prepare(out)?;
+        Ok(Summary { found: Findings::new("PASS"), exit: Exit::AsExpected, out, screen })
+    }
+
+    /// Counts a run, and saves its scenario if its failure is new.
+    fn record(&mut self, trial: Trial) -> Result<(), Failure> {
+        self.exit = self.exit.and(Exit::from_code(i32::from(trial.exit_code)));
+        let name = format!("{}-{}", trial.kind, trial.seed);
+        let novelty = self.found.add(trial.problem.as_ref(), &trial.permitted, || name.clone());
+        let Some(find) = trial.problem.filter(|_| novelty.has_new_failure) else { return Ok(()) };
+        findings::save_failure(self.out, &name, &find, &soak::file(trial.kind, trial.seed), self.screen)
+    }
+
+    /// Prints the summary and returns the exit code.
+    fn publish(&self) -> Result<Exit, Failure> {
+        self.screen.print(&self.found.to_string())?;
+        Ok(self.exit.and(self.found.exit()))
     }
 }

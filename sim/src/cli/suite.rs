@@ -13,10 +13,13 @@ use super::args::{Jobs, SeedRange};
 use super::batch::{Batch, Item};
 use super::publish::Publish;
 use super::screen::Screen;
+use super::sharding::{COUNT_MAX, parse_shard};
 use super::{Exit, Failure, interrupt, regress, select};
 use crate::report::ScenarioSource;
 use crate::run::RunOptions;
-use crate::suite::{Entry, Journal, PreviousResults, ShardAssignment, Times, build, shard};
+use crate::suite::{
+    Entry, Journal, PreviousResults, ShardAssignment, Times, build, remove_journal_if_complete,
+};
 
 const HELP: &str = "\
 An interrupted or killed suite resumes when you repeat the command.
@@ -26,9 +29,6 @@ Examples:
   kafkasim suite ./scenarios --seeds 1..100 --shard 3/16
   kafkasim suite ./scenarios --changed-since kafkasim-out/suite.json
   kafkasim suite --regressions";
-
-/// The maximum number of runs in a suite. Every shard holds the list of all runs in memory.
-const RUNS_MAX: u128 = 10_000_000;
 
 /// The arguments of `suite`.
 #[derive(Debug, Args)]
@@ -45,7 +45,7 @@ pub struct SuiteArgs {
     jobs: Jobs,
     /// Run only shard M of N, balanced by duration; combine the results with `kafkasim merge`. `auto/N`
     /// takes M from Slurm, Kubernetes or GitLab.
-    #[arg(long, value_name = "M/N", value_parser = |text: &str| shard::parse(text, |name| std::env::var(name).ok()))]
+    #[arg(long, value_name = "M/N", value_parser = parse_shard)]
     shard: Option<Shard>,
     /// The duration of each scenario, for balancing shards; all shards need the same file [default:
     /// times.json in --out, if it exists].
@@ -109,7 +109,7 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     if args.regressions {
         return regress::run(args.dir(), args.jobs, screen);
     }
-    Journal::remove_if_complete(out, args.shard)?;
+    remove_journal_if_complete(out, args.shard)?;
     args.publish.prepare()?;
     let times = args.times.as_deref().map_or_else(|| Times::of_last_run(out), Times::read)?;
     let assignment = assignment(args, origins(args, screen)?, &times)?;
@@ -147,9 +147,9 @@ fn assignment(
 ) -> Result<ShardAssignment, Failure> {
     let count =
         origins.len() as u128 * args.seeds.map_or(1, |seeds| u128::from(seeds.last - seeds.first) + 1);
-    if count > RUNS_MAX {
+    if count > COUNT_MAX as u128 {
         let message =
-            format!("--seeds: {count} runs exceed the limit of {RUNS_MAX} per suite; use fewer seeds");
+            format!("--seeds: {count} runs exceed the limit of {COUNT_MAX} per suite; use fewer seeds");
         return Err(Failure::new(Exit::Usage, message));
     }
     let with_seeds = |origin: Arc<ScenarioSource>| {

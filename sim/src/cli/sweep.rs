@@ -1,17 +1,22 @@
 //! `kafkasim sweep`: compares configurations on the same seeds.
 
-use std::path::PathBuf;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use reports::{render, write};
+use serde::{Deserialize, Serialize};
 
 use super::args::{Jobs, Modifiers, PageArgs, SeedRange};
 use super::progress::Progress;
 use super::screen::Screen;
 use super::select::RunSelector;
+use super::sharding::{Conflict, RecordedScenario, Sharding};
 use super::{Exit, Failure, batch, findings, interrupt, page, select};
 use crate::bench::Stopwatch;
+use crate::report::ScenarioSource;
 use crate::run::suite::parallel_map;
+use crate::suite::{ShardedCommand, Shards};
 use crate::sweep::{Grid, Sample, axes};
 
 const HELP: &str = "\
@@ -21,7 +26,11 @@ beats. An anomaly that the configuration permits is a result, not a failure (exi
 Examples:
   kafkasim sweep sweeps/durability --html durability.html
   kafkasim sweep quickstart --set controller.config.broker.session.timeout.ms=3000,9000
-  kafkasim sweep replaced-disk --set variant=two-in-sync,old-disk-first --seeds 1..1000 --time 1m";
+  kafkasim sweep replaced-disk --set variant=two-in-sync,old-disk-first --seeds 1..1000 --time 1m
+  kafkasim sweep sweeps/durability --seeds 1..1000 --shard 3/16";
+
+/// The default of `--out`.
+pub const OUT: &str = "kafkasim-out";
 
 /// The number of seeds if neither the command line nor the scenario gives one.
 const SEEDS: u32 = 20;
@@ -49,8 +58,10 @@ pub struct SweepArgs {
     time: Option<String>,
     #[command(flatten)]
     jobs: Jobs,
+    #[command(flatten)]
+    sharding: Sharding,
     /// Write sweep.json and sweep.csv to `<DIR>/<scenario>/`.
-    #[arg(long, value_name = "DIR", default_value = "kafkasim-out")]
+    #[arg(long, value_name = "DIR", default_value = OUT)]
     out: PathBuf,
     /// The output format.
     #[arg(long, value_enum, default_value_t = TableFormat::Human)]
@@ -59,18 +70,45 @@ pub struct SweepArgs {
     page: PageArgs,
 }
 
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum TableFormat {
+/// The output format of a result that may be a table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum TableFormat {
     /// Text for the terminal.
     Human,
-    /// One JSON document, with the measurements of every seed.
+    /// One JSON document, which for a sweep has the measurements of every seed.
     Json,
-    /// One row per combination.
+    /// One row per combination of a sweep.
     Csv,
 }
 
-/// Runs the combinations within the time limit, then writes and prints the table.
+/// The inputs of a sweep. Shards record them for their merge.
+#[derive(Serialize, Deserialize)]
+struct Parameters {
+    scenario: RecordedScenario,
+    /// The values of `--set`.
+    set: Vec<String>,
+    seeds: RangeInclusive<u64>,
+}
+
+impl Parameters {
+    /// Builds the grid of the scenario `base`, and prints its warnings.
+    fn grid(&self, base: &ScenarioSource) -> Result<Grid, Failure> {
+        let axes = axes(&base.parsed.scenario, &select::parse_overrides(&self.set)?)?;
+        let grid = Grid::new(base, axes, self.seeds.clone())?;
+        grid.warnings().iter().for_each(|warning| eprintln!("kafkasim: warning: {warning}"));
+        Ok(grid)
+    }
+}
+
+/// Runs the combinations within the time limit, then writes and prints the table. A shard only executes its
+/// runs.
 pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
+    let conflicts = [
+        args.time.is_some().then_some(Conflict::Time("--seeds")),
+        (args.format != TableFormat::Human).then_some(Conflict::Output("--format")),
+        args.page.html.is_some().then_some(Conflict::Output("--html")),
+    ];
+    let shard = args.sharding.begin(&args.out, args.jobs, &conflicts)?;
     let budget_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
     let modifiers = Modifiers { variant: args.variant.clone(), ..Modifiers::default() };
     let choice = RunSelector::parse(&args.scenario, &modifiers)?;
@@ -81,25 +119,60 @@ pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (base, _) = choice.load()?;
     let scenario = &base.parsed.scenario;
     let seeds = range.map_or(1..=u64::from(scenario.sweep.seeds.unwrap_or(SEEDS)), SeedRange::seeds);
-    let grid = Grid::new(&base, axes(scenario, &select::parse_overrides(&args.set)?)?, seeds)?;
-    let dir = args.out.join(&scenario.name);
+    let parameters = Parameters { scenario: RecordedScenario::of(&base), set: args.set.clone(), seeds };
+    let grid = parameters.grid(&base)?;
+    if let Some(shard) = shard {
+        let work = |index| {
+            let (_, origin, seed) = grid.run(index);
+            Ok(Sample::take(origin, seed))
+        };
+        return shard.run(ShardedCommand::Sweep, &parameters, grid.runs(), work, screen);
+    }
     page::validate_output("--html", args.page.html.as_deref())?;
-    findings::prepare(&dir)?;
-    grid.warnings().iter().for_each(|warning| eprintln!("kafkasim: warning: {warning}"));
-    let (samples, exit) = run(&grid, args.jobs.count(), budget_us);
-    let report = grid.report(&samples);
+    findings::prepare(&args.out.join(&scenario.name))?;
+    let (samples, stop) = run(&grid, args.jobs.count(), budget_us);
+    Ok(publish(&base, grid, &samples, &args.out, args.format, &args.page, screen)?.and(stop))
+}
+
+/// Writes and prints the table from the runs of all shards.
+pub fn merge(
+    shards: &Shards,
+    out: &Path,
+    format: TableFormat,
+    page_args: &PageArgs,
+    screen: &Screen,
+) -> Result<Exit, Failure> {
+    let parameters: Parameters = shards.parameters()?;
+    let base = parameters.scenario.parse()?;
+    let grid = parameters.grid(&base)?;
+    let samples: Vec<Sample> = shards.results(grid.runs())?;
+    publish(&base, grid, &samples, out, format, page_args, screen)
+}
+
+/// Writes and prints the table, and returns the most severe exit code of the samples.
+fn publish(
+    base: &ScenarioSource,
+    grid: Grid,
+    samples: &[Sample],
+    out: &Path,
+    format: TableFormat,
+    page_args: &PageArgs,
+    screen: &Screen,
+) -> Result<Exit, Failure> {
+    let scenario = &base.parsed.scenario;
+    let (dir, report) = (out.join(&scenario.name), grid.report(samples));
     let csv = render::csv(&report);
     let places = [
         write::write_document(&dir, &report)?.0,
         write::write_atomically(&dir, "sweep.csv", csv.as_bytes())?,
     ];
-    if let Some(file) = &args.page.html {
+    if let Some(file) = &page_args.html {
         page::open_in_browser(
-            &args.page,
+            page_args,
             &page::write(file, &reports::page::sweep(&report, &scenario.about))?,
         )?;
     }
-    match args.format {
+    match format {
         TableFormat::Json => screen.print_document(&report)?,
         TableFormat::Csv => screen.print(&csv)?,
         TableFormat::Human => {
@@ -107,11 +180,11 @@ pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
             screen.print(&(render::sweep(&report, &screen.style) + &places.concat()))?
         }
     };
-    Ok(exit)
+    Ok(Exit::from_code(i32::from(batch::worst(samples.iter().map(|sample| sample.exit_code)))))
 }
 
 /// Executes the runs of the grid in order until the time limit. At least one runs, unless Ctrl-C is
-/// pressed.
+/// pressed, in which case the exit code is that of an interruption.
 fn run(grid: &Grid, workers: usize, budget_us: Option<u64>) -> (Vec<Sample>, Exit) {
     let (clock, interrupted) = (Stopwatch::start(), interrupt::listen());
     let progress = Progress::start(grid.runs());
@@ -127,7 +200,5 @@ fn run(grid: &Grid, workers: usize, budget_us: Option<u64>) -> (Vec<Sample>, Exi
     });
     progress.finish();
     let stop = if results.iter().any(Option::is_none) { Exit::Interrupted } else { Exit::AsExpected };
-    let samples: Vec<Sample> = results.into_iter().map_while(Option::flatten).collect();
-    let exit = Exit::from_code(i32::from(batch::worst(samples.iter().map(|sample| sample.exit_code))));
-    (samples, exit.and(stop))
+    (results.into_iter().map_while(Option::flatten).collect(), stop)
 }

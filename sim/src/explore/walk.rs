@@ -66,6 +66,12 @@ impl Branching {
     /// would save little and reduce variety.
     pub const DEFAULT: Branching = Branching { first_steps: 3, sequences: 8, near_loss: 2, steps: 10 };
 
+    /// Returns the number of runs of a seed in which no run comes near data loss, and none ends before its
+    /// second step.
+    pub fn usual_runs(self) -> u64 {
+        u64::from(self.first_steps * self.sequences)
+    }
+
     /// Returns the branching factors for a search that has tried `starts` seeds: one run at first, doubling
     /// each time, so that easy bugs are found cheaply.
     pub fn after(starts: u32) -> Branching {

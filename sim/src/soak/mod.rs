@@ -39,6 +39,7 @@ mod zookeeper;
 use std::fmt;
 
 use scenarios::model::Fault;
+use serde::{Deserialize, Serialize};
 
 use crate::seed::Seed;
 pub(crate) use actions::messages;
@@ -47,7 +48,7 @@ pub(crate) use rng::SimRng;
 pub use trial::{Problem, Trial, permitted};
 
 /// The class of random plans to generate.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Kind {
     /// At least three replicas, `min.insync.replicas=2`, `acks=all`, idempotence, and no more concurrent
     /// failures than Kafka guarantees to survive. No record may be lost, duplicated or reordered unless an

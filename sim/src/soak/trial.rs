@@ -12,7 +12,7 @@ use crate::run::Outcome;
 use crate::seed::Seed;
 
 /// The result of running one random plan.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trial {
     /// The class of the plan.
     pub kind: Kind,

@@ -63,8 +63,15 @@ impl ShardAssignment {
         }
         let mut keys: Vec<String> = all.iter().map(|run| run.key.clone()).collect();
         keys.sort_unstable();
-        let head =
-            SuiteHeader { tool: tool(), build: build.to_owned(), inputs, plan_digest, shard: part, keys };
+        let head = SuiteHeader {
+            tool: tool(),
+            build: build.to_owned(),
+            inputs,
+            plan_digest,
+            shard: part,
+            keys,
+            ..SuiteHeader::default()
+        };
         ShardAssignment { head, runs: all }
     }
 }

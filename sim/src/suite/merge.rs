@@ -1,4 +1,4 @@
-//! Merges shards into one suite, or reports exactly what is missing.
+//! Merges the shards of any command, or reports exactly what is missing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -7,10 +7,13 @@ use std::path::{Component, Path, PathBuf};
 use broker::collections::sort_by;
 use reports::model::Shard;
 use reports::render::counted;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
-use super::journal::{self, Contents};
-use super::previous::{copy_report, has_report};
-use super::{Entry, SuiteError, SuiteHeader, keys_digest, shard};
+use super::journal::{self, Contents, Entries};
+use super::previous::copy_report;
+use super::{Entry, Record, ShardedCommand, SuiteError, SuiteHeader, TaskEntry, keys_digest, shard};
+use crate::report::tool;
 
 /// The maximum number of problems, shards or runs that are listed by name. The rest are only counted.
 const MAX_LISTED: usize = 10;
@@ -24,47 +27,111 @@ pub struct Merged {
     pub entries: Vec<Entry>,
 }
 
+/// The shards of one execution of a command. They have the same inputs, but may be incomplete.
+#[derive(Debug)]
+pub struct Shards {
+    /// The shards by index; at least one.
+    parts: Vec<ShardOutput>,
+}
+
 /// The output of one shard.
+#[derive(Debug)]
 struct ShardOutput {
     dir: PathBuf,
     shard: Shard,
     head: SuiteHeader,
-    entries: BTreeMap<String, Box<Entry>>,
 }
 
-/// Merges the shards found anywhere below these directories, and copies their reports into `out`.
-///
-/// # Errors
-///
-/// Returns [`SuiteError::Incomplete`], before anything is written, unless each run of one suite is present
-/// exactly once. Also fails if a file cannot be read or written.
-pub fn merge(dirs: &[PathBuf], out: &Path) -> Result<Merged, SuiteError> {
-    let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
-    dirs.iter().try_for_each(|dir| find(dir, &mut seen, &mut found))?;
-    let mut parts = found.into_iter().map(ShardOutput::read).collect::<Result<Vec<_>, _>>()?;
-    sort_by(&mut parts, |a, b| (a.shard.index, &a.dir).cmp(&(b.shard.index, &b.dir)));
-    let Some(reference) = majority_shard(&parts) else {
-        let dirs = abbreviate(dirs.iter().map(|dir| dir.display().to_string())).join(", ");
-        let message =
-            format!("no shard found under {dirs}: pass the --out directory of `kafkasim suite --shard M/N`");
-        return Err(SuiteError::Incomplete(vec![message]));
-    };
-    fail_if_any(parts.iter().filter_map(|part| part.mismatch_with(reference)))?;
-    fail_if_any(
-        missing_or_duplicated(&parts, reference.shard.count)
-            .chain(parts.iter().filter_map(ShardOutput::unfinished)),
-    )?;
-    fail_if_any(assignment_conflict(&parts, reference).into_iter())?;
-    let head = SuiteHeader { shard: None, keys: Vec::new(), ..reference.head.clone() };
-    let mut entries = Vec::with_capacity(parts.iter().map(|part| part.entries.len()).sum());
-    for part in parts {
-        let from = part.out();
-        if from.canonicalize().ok() != out.canonicalize().ok() {
-            part.entries.values().try_for_each(|entry| copy_report(&entry.item, &from, out))?;
-        }
-        entries.extend(part.entries.into_values().map(|entry| *entry));
+impl Shards {
+    /// Finds the shards anywhere below these directories.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`SuiteError::Incomplete`] if there are none, or if they differ in their command, inputs or
+    /// build. Also fails if a file cannot be read.
+    pub fn find(dirs: &[PathBuf]) -> Result<Shards, SuiteError> {
+        let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+        dirs.iter().try_for_each(|dir| find(dir, &mut seen, &mut found))?;
+        let mut parts = found.into_iter().map(ShardOutput::read).collect::<Result<Vec<_>, _>>()?;
+        sort_by(&mut parts, |a, b| (a.shard.index, &a.dir).cmp(&(b.shard.index, &b.dir)));
+        let Some(reference) = majority_shard(&parts) else {
+            let dirs = abbreviate(dirs.iter().map(|dir| dir.display().to_string())).join(", ");
+            let message = format!(
+                "no shard found under {dirs}: pass the --out directory of a command with --shard M/N"
+            );
+            return Err(SuiteError::Incomplete(vec![message]));
+        };
+        fail_if_any(parts.iter().filter_map(|part| part.mismatch_with(reference)))?;
+        Ok(Shards { parts })
     }
-    Ok(Merged { head, entries })
+
+    /// Returns the command that wrote the shards.
+    pub fn command(&self) -> ShardedCommand {
+        self.parts[0].head.command
+    }
+
+    /// Merges the shards of a suite, and copies their reports into `out`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`SuiteError::Incomplete`], before anything is written, unless each run is present exactly
+    /// once. Also fails if a file cannot be read or written.
+    pub fn merge_suite(&self, out: &Path) -> Result<Merged, SuiteError> {
+        let mut entries = Vec::new();
+        for (part, own) in self.parts.iter().zip(self.entries::<Entry>()?) {
+            let from = part.out();
+            if from.canonicalize().ok() != out.canonicalize().ok() {
+                own.values().try_for_each(|entry| copy_report(&entry.item, &from, out))?;
+            }
+            entries.extend(own.into_values().map(|entry| *entry));
+        }
+        let head = SuiteHeader { shard: None, keys: Vec::new(), ..self.parts[0].head.clone() };
+        Ok(Merged { head, entries })
+    }
+
+    /// Returns the parameters from which the shards derived their tasks.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`SuiteError::Incomplete`] if they are invalid, or if this program has another version than the
+    /// shards, and so might derive other tasks.
+    pub fn parameters<P: DeserializeOwned>(&self) -> Result<P, SuiteError> {
+        let ShardOutput { dir, head, .. } = &self.parts[0];
+        if head.tool != tool() {
+            return Err(SuiteError::Incomplete(vec![format!(
+                "{} is from another version ({}) than this program ({}): merge with the binary of the shards",
+                dir.display(),
+                head.tool.build(),
+                tool().build()
+            )]));
+        }
+        P::deserialize(&head.parameters).map_err(|_| invalid_header(dir))
+    }
+
+    /// Returns the results of all `count` tasks, in task order.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`SuiteError::Incomplete`] unless each task is present exactly once. Also fails if a file
+    /// cannot be read.
+    pub fn results<T: Serialize + DeserializeOwned>(&self, count: usize) -> Result<Vec<T>, SuiteError> {
+        let entries = self.entries::<TaskEntry<T>>()?.into_iter().flat_map(BTreeMap::into_values);
+        let by_index: BTreeMap<usize, T> = entries.map(|entry| (entry.index, entry.result)).collect();
+        if !by_index.keys().copied().eq(0..count) {
+            return Err(invalid_header(&self.parts[0].dir));
+        }
+        Ok(by_index.into_values().collect())
+    }
+
+    /// Returns the entries of each shard, if together they contain each run or task exactly once.
+    fn entries<E: Record>(&self) -> Result<Vec<Entries<E>>, SuiteError> {
+        let (parts, reference) = (&self.parts, &self.parts[0]);
+        let entries = parts.iter().map(ShardOutput::entries::<E>).collect::<Result<Vec<_>, _>>()?;
+        let unfinished = parts.iter().zip(&entries).filter_map(|(part, own)| part.unfinished(own));
+        fail_if_any(missing_or_duplicated(parts, reference).chain(unfinished))?;
+        fail_if_any(assignment_conflict(parts, reference).into_iter())?;
+        Ok(entries)
+    }
 }
 
 /// Finds shard directories recursively. One that is reachable by two paths is found once.
@@ -93,20 +160,24 @@ fn find(dir: &Path, seen: &mut BTreeSet<PathBuf>, found: &mut Vec<PathBuf>) -> R
 impl ShardOutput {
     fn read(dir: PathBuf) -> Result<ShardOutput, SuiteError> {
         let path = dir.join(journal::FILE_NAME);
-        let contents = File::open(&path).and_then(|file| Contents::read(&file));
-        let Contents { head, mut entries, .. } =
-            contents.map_err(|error| SuiteError::file(&path, error, "copy that shard again"))?;
-        let head = head.unwrap_or_default();
+        let head = journal::read_header(&path).map_err(|error| unreadable(&path, error))?.unwrap_or_default();
         // Keys are used as paths, so they must not escape the directory.
         let stays_inside =
             |key: &String| Path::new(key).components().all(|part| matches!(part, Component::Normal(_)));
         let is_legal = |one: &Shard| (1..=one.count).contains(&one.index) && one.count <= shard::COUNT_MAX;
         let Some(shard) = head.shard.filter(|one| is_legal(one) && head.keys.iter().all(stays_inside)) else {
-            let message = format!("{}:1 is not a valid shard header: run that shard again", path.display());
-            return Err(SuiteError::Incomplete(vec![message]));
+            return Err(invalid_header(&dir));
         };
-        entries.retain(|key, _| head.keys.binary_search(key).is_ok());
-        Ok(ShardOutput { dir, shard, head, entries })
+        Ok(ShardOutput { dir, shard, head })
+    }
+
+    /// Reads the entries that are assigned to this shard.
+    fn entries<E: Record>(&self) -> Result<Entries<E>, SuiteError> {
+        let path = self.dir.join(journal::FILE_NAME);
+        let contents = File::open(&path).and_then(|file| Contents::<E>::read(&file));
+        let mut entries = contents.map_err(|error| unreadable(&path, error))?.entries;
+        entries.retain(|key, _| self.head.keys.binary_search(key).is_ok());
+        Ok(entries)
     }
 
     /// Returns the directory that holds the shard's reports.
@@ -114,50 +185,67 @@ impl ShardOutput {
         self.dir.join("..")
     }
 
-    /// Returns the reason this shard does not belong to the same suite as `other`, if any.
+    /// Returns the reason this shard cannot be merged with `other`, if any.
     fn mismatch_with(&self, other: &ShardOutput) -> Option<String> {
         const ONE_BINARY: &str = "build once, and give every shard that binary";
         let (own, its) = (&self.head, &other.head);
-        let (what, remedy) = if own.tool != its.tool {
+        let command = own.command;
+        let (what, remedy) = if command != its.command {
+            (
+                format!("another command (a {command}, not a {})", its.command),
+                "name only the shard directories of one command",
+            )
+        } else if own.tool != its.tool {
             (format!("another version ({}, not {})", own.tool.build(), its.tool.build()), ONE_BINARY)
         } else if own.build != its.build {
             ("another build".to_owned(), ONE_BINARY)
         } else if own.plan_digest != its.plan_digest {
             (
-                "another suite (other scenarios or seeds)".to_owned(),
+                format!("another {command} (other scenarios or seeds)"),
                 "omit this shard, or run it with the same arguments as the other shards",
             )
-        } else if own.inputs != its.inputs {
+        } else if own.inputs != its.inputs || own.parameters != its.parameters {
             (
-                "another suite (files or options differ)".to_owned(),
+                format!("another {command} (files or options differ)"),
                 "run all shards on the same commit, with the same arguments",
             )
         } else if self.shard.count != other.shard.count {
-            ("another number of shards".to_owned(), "remove what is left of an earlier suite")
+            ("another number of shards".to_owned(), "remove what is left of an earlier run")
         } else {
             return None;
         };
         Some(format!("{} is from {what} than {}: {remedy}", self.dir.display(), other.dir.display()))
     }
 
-    /// Returns a message if the shard has unfinished runs or lacks the report of a failing run.
-    fn unfinished(&self) -> Option<String> {
+    /// Returns a message if the shard lacks an entry, or a file that belongs to one.
+    fn unfinished<E: Record>(&self, entries: &Entries<E>) -> Option<String> {
         let (dir, shard) = (self.dir.display(), self.shard);
-        let lacking: Vec<&String> =
-            self.head.keys.iter().filter(|key| !self.entries.contains_key(*key)).collect();
+        let lacking: Vec<&String> = self.head.keys.iter().filter(|key| !entries.contains_key(*key)).collect();
         if !lacking.is_empty() {
-            let (runs, keys) =
-                (counted(lacking.len() as u64, "run"), abbreviate(lacking.into_iter().cloned()).join(", "));
+            let (runs, keys) = (
+                counted(lacking.len() as u64, self.head.command.unit()),
+                abbreviate(lacking.into_iter().cloned()).join(", "),
+            );
             return Some(format!(
                 "shard {shard} in {dir} lacks {runs} ({keys}): run its command again to resume"
             ));
         }
-        let mut failing = self.entries.values().map(|entry| &entry.item).filter(|item| item.exit_code != 0);
-        let key = &failing.find(|item| !has_report(item, &self.out()))?.key;
-        Some(format!(
-            "shard {shard} in {dir} lacks the report of the failing run {key}: copy all of its --out"
-        ))
+        let out = self.out();
+        let file = entries.values().find_map(|entry| entry.missing_file(&out))?;
+        Some(format!("shard {shard} in {dir} lacks {file}: copy all of its --out"))
     }
+}
+
+fn unreadable(journal: &Path, error: std::io::Error) -> SuiteError {
+    SuiteError::file(journal, error, "copy that shard again")
+}
+
+fn invalid_header(dir: &Path) -> SuiteError {
+    let path = dir.join(journal::FILE_NAME);
+    SuiteError::Incomplete(vec![format!(
+        "{}:1 is not a valid shard header: run that shard again",
+        path.display()
+    )])
 }
 
 /// Returns a shard from the largest group of matching shards, so that errors name the outlier.
@@ -173,10 +261,11 @@ fn majority_shard(parts: &[ShardOutput]) -> Option<&ShardOutput> {
 }
 
 /// Returns a message for each shard that is missing or duplicated. `parts` must be sorted.
-fn missing_or_duplicated(parts: &[ShardOutput], count: u32) -> impl Iterator<Item = String> {
+fn missing_or_duplicated(parts: &[ShardOutput], reference: &ShardOutput) -> impl Iterator<Item = String> {
+    let (command, count) = (reference.head.command, reference.shard.count);
     let is_missing = |index: &u32| parts.binary_search_by_key(index, |part| part.shard.index).is_err();
     let missing = (1..=count).filter(is_missing).map(move |index| {
-        format!("shard {index}/{count} is missing: run the suite with --shard {index}/{count}, or name its directory")
+        format!("shard {index}/{count} is missing: run the {command} with --shard {index}/{count}, or name its directory")
     });
     let twice = parts.windows(2).filter(|pair| pair[0].shard == pair[1].shard).map(|pair| {
         let (one, other) = (pair[0].dir.display(), pair[1].dir.display());

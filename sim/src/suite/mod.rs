@@ -1,5 +1,6 @@
 //! Runs suites across machines and commits: assigns runs to shards, skips runs whose inputs are unchanged,
-//! and merges the results into one report.
+//! and merges the results into one report. The shards of `certify`, `explore` and `sweep` use the same journal
+//! and the same merge.
 //!
 //! ```text
 //! <out>/<scenario>[@variant]/seed-<N>/report.json     of each run, whichever shard ran it
@@ -19,7 +20,8 @@
 //! | `journal.rs` | [`Journal`]: the finished runs; survives `kill -9` |
 //! | `previous.rs` | [`PreviousResults`]: reusable results of an earlier run of the suite |
 //! | `item.rs` | the summary of each run, and the suite's verdict |
-//! | `merge.rs` | [`merge`](fn@merge): merges shards, or reports what is missing |
+//! | `tasks.rs` | [`TaskAssignment`]: the tasks of a shard of another command |
+//! | `merge.rs` | [`Shards`]: merges shards, or reports what is missing |
 
 mod assignment;
 mod item;
@@ -27,15 +29,17 @@ mod journal;
 mod merge;
 mod previous;
 pub mod shard;
+mod tasks;
 mod times;
 
 use std::path::{Path, PathBuf};
 
 pub use assignment::{Run, ShardAssignment, build, keys_digest};
 pub use item::{exit_code, item, report};
-pub use journal::{Entry, Journal, SuiteHeader};
-pub use merge::{Merged, merge};
+pub use journal::{Entry, Journal, Record, SuiteHeader, remove_journal_if_complete};
+pub use merge::{Merged, Shards};
 pub use previous::PreviousResults;
+pub use tasks::{ShardedCommand, TaskAssignment, TaskEntry};
 pub use times::Times;
 
 /// The reason a suite cannot be run or merged.
@@ -54,7 +58,7 @@ pub enum SuiteError {
     /// A result cannot be written.
     #[error(transparent)]
     Write(#[from] reports::write::WriteError),
-    /// The shards do not form one complete suite. Holds a message for each reason.
+    /// The shards do not form one complete result. Holds a message for each reason.
     #[error("nothing is merged:\n  {}", .0.join("\n  "))]
     Incomplete(Vec<String>),
 }

@@ -4,6 +4,7 @@ use broker::collections::VecMap;
 use reports::model::{Anomaly, CellState, Measure, Report, Unit, Verdict};
 use reports::render::is_about_records;
 use scenarios::model::Expect;
+use serde::{Deserialize, Serialize};
 
 use crate::plan::{HostId, Plan};
 use crate::report::{ScenarioSource, report};
@@ -11,7 +12,7 @@ use crate::run::{Outcome, RunOptions, RunSetup, simulate};
 use crate::seed::Seed;
 
 /// The measurements from running one seed with one of a sweep's combinations of settings.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Sample {
     /// The exit code for this run alone. It is 0 for any permitted anomaly.
     pub exit_code: u8,

@@ -35,6 +35,7 @@ mod recreated_topics;
 mod reruns;
 mod rollouts;
 mod serve;
+mod sharding;
 mod size_limits;
 mod slow_clients;
 mod slow_transforms;
