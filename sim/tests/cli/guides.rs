@@ -81,6 +81,9 @@ fn a_slurm_array_is_merged() {
         SHARDS=2 SEEDS=1..3 slurm.sh"#;
     let ended = bash(dir.path(), script);
     assert!(ended.out.starts_with("PASS  3 runs: "), "{ended:?}");
+    let sweep = "sweep scenarios/tiny.toml --seeds 1..1 --set 'cluster.racks={ a = [0, 1, 2] }'";
+    let ended = bash(dir.path(), &format!("{script} {sweep}"));
+    assert!(ended.out.starts_with("PASS") && ended.out.contains("tiny/sweep.json"), "{ended:?}");
 }
 
 #[test]
