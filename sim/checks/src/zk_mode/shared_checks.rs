@@ -89,7 +89,7 @@ fn a_lossy_restart_is_unnoticed_only_if_it_ends_before_a_new_controller_reads_th
 #[test]
 fn a_follower_that_truncated_for_a_lossy_leader_may_lack_the_records_that_the_next_leader_brings_back() {
     let cases =
-        [("nothing", PermittedLoss), ("fetches and loses them", Violated), ("rejoins the ISR", Violated)];
+        [("nothing", PermittedLoss), ("fetches and loses them", Violated), ("joins the ISR", Violated)];
     for (next_step, expected) in cases {
         let mut trace = committed();
         trace
@@ -99,10 +99,11 @@ fn a_follower_that_truncated_for_a_lossy_leader_may_lack_the_records_that_the_ne
             .open(0, 1, &[])
             .register(0);
         trace.active(1, 2, true).control_request(0, 2, 0).lead(0, 0, 0).truncate(2, 2, 0);
-        trace.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 2).isr_committed(1, 1, &[0, 1, 2]);
+        let isr = if next_step == "joins the ISR" { &[0, 1][..] } else { &[0, 1, 2] };
+        trace.elect(Some(1), 1, isr).lead(1, 1, 2).isr_committed(1, 1, isr);
         match next_step {
             "nothing" => &mut trace,
-            "rejoins the ISR" => trace.elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]),
+            "joins the ISR" => trace.elect(Some(1), 1, &[0, 1, 2]),
             _ => trace
                 .append(2, AppendRole::Follower, batch(0, 2, 0, 1))
                 .isr_committed(1, 1, &[0, 1, 2])
