@@ -3,8 +3,6 @@
 //! `replication-offset-checkpoint` and `recovery-point-offset-checkpoint` use this format. They may be stale
 //! after a crash, so readers must clamp the offsets to the log's range.
 
-use std::fmt::Write as _;
-
 use super::log_dir::LogDir;
 use crate::collections::VecMap;
 use crate::ids::*;
@@ -54,13 +52,21 @@ fn parse_line(line: &str) -> Option<(TopicPartition, Offset)> {
 /// Any disk error.
 pub fn write_offset_checkpoint(
     path: &str,
-    offsets: &VecMap<TopicPartition, Offset>,
+    offsets: &[(TopicPartition, Offset)],
     disk: &mut dyn Disk,
 ) -> Result<SyncToken, DiskError> {
     let mut text = format!("0\n{}\n", offsets.len());
+    text.reserve(offsets.iter().map(|(partition, _)| partition.topic.len() + 12).sum());
+    let (mut number, mut value) = (itoa::Buffer::new(), itoa::Buffer::new());
     for (partition, offset) in offsets {
-        // Writing to a String cannot fail.
-        let _ = writeln!(text, "{} {} {offset}", partition.topic, partition.partition);
+        text.extend([
+            &partition.topic,
+            " ",
+            number.format(partition.partition),
+            " ",
+            value.format(*offset),
+            "\n",
+        ]);
     }
     disk.replace(path, text.into())
 }
@@ -76,7 +82,7 @@ pub(super) fn remove_partition(
     for path in &[HIGH_WATERMARKS, RECOVERY_POINTS].map(|name| log_dir.path(name)) {
         let mut offsets = read_offset_checkpoint(path, disk);
         if offsets.remove(partition).is_some_and(|offset| offset > 0) {
-            write_offset_checkpoint(path, &offsets, disk)?;
+            write_offset_checkpoint(path, &Vec::from_iter(offsets), disk)?;
         }
     }
     Ok(())
@@ -90,14 +96,14 @@ mod tests {
     #[test]
     fn checkpoint_round_trips() {
         let mut disk = MemoryDisk::new();
-        let offsets: VecMap<_, _> =
-            [(TopicPartition::new("a", 0), 5), (TopicPartition::new("b-1", 12), i64::MAX)]
-                .into_iter()
-                .collect();
+        let offsets = [(TopicPartition::new("a", 0), 5), (TopicPartition::new("b-1", 12), i64::MAX)];
         write_offset_checkpoint("replication-offset-checkpoint", &offsets, &mut disk).unwrap();
         let content = disk.read_file("replication-offset-checkpoint").unwrap().unwrap();
         assert_eq!(content, "0\n2\na 0 5\nb-1 12 9223372036854775807\n");
-        assert_eq!(read_offset_checkpoint("replication-offset-checkpoint", &disk), offsets);
+        assert_eq!(
+            read_offset_checkpoint("replication-offset-checkpoint", &disk),
+            VecMap::from_iter(offsets)
+        );
     }
 
     #[test]

@@ -566,7 +566,7 @@ mod tests {
     #[test]
     fn a_deleted_log_leaves_nothing() {
         let Fixture { mut disk, log, mut out } = log();
-        write_offset_checkpoint("other", &Default::default(), &mut disk).unwrap();
+        write_offset_checkpoint("other", &[], &mut disk).unwrap();
         log.delete(&mut disk, &mut out).unwrap();
         assert_eq!(disk.list(""), ["other"]);
         assert_eq!(disk.list("orders-0"), Vec::<String>::new());

@@ -76,7 +76,7 @@ fn broker_epoch_in(marker: &[u8]) -> BrokerEpoch {
 #[derive(Debug)]
 pub struct Checkpoint {
     path: &'static str,
-    written: VecMap<LogDir, VecMap<TopicPartition, Offset>>,
+    written: VecMap<LogDir, Vec<(TopicPartition, Offset)>>,
 }
 
 impl Checkpoint {
@@ -94,7 +94,7 @@ impl Checkpoint {
     pub fn write(
         &mut self,
         log_dir: LogDir,
-        offsets: VecMap<TopicPartition, Offset>,
+        offsets: Vec<(TopicPartition, Offset)>,
         disk: &mut dyn Disk,
     ) -> Result<Option<SyncToken>, DiskError> {
         if self.written.get(&log_dir) == Some(&offsets) {
@@ -128,7 +128,7 @@ mod tests {
     fn checkpoint_is_written_only_if_changed() {
         let mut disk = MemoryDisk::new();
         let mut checkpoint = Checkpoint::new(HIGH_WATERMARKS);
-        let offsets = VecMap::from_iter([(TopicPartition::new("t", 0), 5)]);
+        let offsets = vec![(TopicPartition::new("t", 0), 5)];
         assert!(checkpoint.write(LogDir::FIRST, offsets.clone(), &mut disk).unwrap().is_some());
         assert!(checkpoint.write(LogDir::FIRST, offsets, &mut disk).unwrap().is_none());
         let left = PreviousRun::take(LogDir::FIRST, &mut disk).unwrap();

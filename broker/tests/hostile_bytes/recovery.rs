@@ -219,8 +219,7 @@ proptest! {
 #[test]
 fn a_damaged_checkpoint_is_whole_or_nothing() {
     let mut disk = MemoryDisk::new();
-    let offsets =
-        [(TopicPartition::new("orders", 0), 5), (TopicPartition::new("orders", 1), 7)].into_iter().collect();
+    let offsets = [(TopicPartition::new("orders", 0), 5), (TopicPartition::new("orders", 1), 7)];
     write_offset_checkpoint("checkpoint", &offsets, &mut disk).expect("a disk that works");
     let good = disk.read_file("checkpoint").expect("a disk that works").expect("just written");
     for at in 0..good.len() {
