@@ -219,7 +219,7 @@ fn explained(name: &str, workers: usize) -> Explanation {
     let outcome = run(&origin.parsed, 1);
     let symptom = Symptom::main(&origin.parsed.scenario, &outcome).unwrap();
     let effort = ExplainOptions { runs: 4, workers, interrupted: &AtomicBool::new(false), progress: &|_| () };
-    explain(&origin, &outcome, &symptom, &effort).unwrap()
+    explain(&origin, &outcome, &symptom, &effort)
 }
 
 #[test]

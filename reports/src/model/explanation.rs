@@ -42,6 +42,9 @@ pub struct Explanation {
     pub settings: Vec<Experiment>,
     /// The results of omitting each fault, in chronological order. These reruns start just before the fault.
     pub faults: Vec<Experiment>,
+    /// Whether the reruns were interrupted, so that the curve or some experiments are missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_incomplete: bool,
     /// The replay command. With `--at EVENT` it shows the cluster at any event of the explanation.
     pub replay: String,
 }

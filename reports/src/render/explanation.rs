@@ -1,7 +1,7 @@
 //! Renders the result of `kafkasim explain`.
 
 use super::style::{Style, Tone, columns, counted, left, printable};
-use crate::model::{CriticalEvent, Effect, Experiment, Explanation, Verdict};
+use crate::model::{CriticalEvent, Effect, Experiment, Explanation, Step, Verdict};
 use crate::time::seconds;
 
 /// Renders the first line for a permitted anomaly or a violation, regardless of what the scenario expects.
@@ -12,21 +12,22 @@ pub fn headline(verdict: Verdict, sentence: &str, style: &Style) -> String {
     }
 }
 
-/// Renders an explanation: the finding, its events, when it became inevitable, and what would have prevented
-/// it.
-pub fn explanation(explanation: &Explanation, style: &Style) -> String {
-    let Explanation { verdict, summary, check, events: lines, critical_event, replay, .. } = explanation;
-    let mut out = headline(*verdict, summary, style);
-    out += &format!("  {}   {check}\n\n", printable(&explanation.scenario.run_key(explanation.seed)));
-    let width = lines.iter().map(|line| columns(&line.node)).max().unwrap_or(0);
-    for line in lines {
-        let first = format!(
-            "  {:>6} {:>9}  {}  ",
-            line.event,
-            seconds(line.t_us),
-            left(&printable(&line.node), width)
-        );
-        out += &style.wrapped(&first, Tone::Plain, &line.description);
+/// Renders the part of an explanation that needs no reruns: the finding and its events.
+pub fn explanation_start(explanation: &Explanation, style: &Style) -> String {
+    let Explanation { verdict, summary, check, scenario, seed, .. } = explanation;
+    let run = format!("  {}   {check}\n\n", printable(&scenario.run_key(*seed)));
+    headline(*verdict, summary, style) + &run + &events(&explanation.events, style)
+}
+
+/// Renders what follows [`explanation_start`], which had the events `shown`. The reruns may have ruled out some
+/// of their faults.
+pub fn explanation_rest(explanation: &Explanation, shown: &[Step], style: &Style) -> String {
+    let Explanation { events: lines, critical_event, replay, .. } = explanation;
+    let mut out = String::new();
+    let further = Vec::from_iter(lines.iter().filter(|line| !shown.contains(line)).cloned());
+    if !further.is_empty() {
+        out += &style.title("further events, after the reruns have ruled out other faults");
+        out += &events(&further, style);
     }
     out += &experiments(explanation, style);
     if let Some(step) = critical_event.as_ref().map(|critical_event| &critical_event.step).or(lines.last()) {
@@ -35,13 +36,44 @@ pub fn explanation(explanation: &Explanation, style: &Style) -> String {
     out
 }
 
+fn events(lines: &[Step], style: &Style) -> String {
+    let width = lines.iter().map(|line| columns(&line.node)).max().unwrap_or(0);
+    let render = |line: &Step| {
+        let first = format!(
+            "  {:>6} {:>9}  {}  ",
+            line.event,
+            seconds(line.t_us),
+            left(&printable(&line.node), width)
+        );
+        style.wrapped(&first, Tone::Plain, &line.description)
+    };
+    lines.iter().map(render).collect()
+}
+
 /// Renders the results of the reruns: the failure curve and the effect of each change.
 pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
+    let mut out = String::new();
+    if !explanation.failure_curve.is_empty() {
+        out += &style.title("when the failure became inevitable: reruns that fail without a further fault");
+        out += &curve(explanation, style);
+        out += &style.wrapped("    ", Tone::Plain, &critical_event(explanation));
+    }
+    if !(explanation.is_incomplete && explanation.faults.is_empty() && explanation.settings.is_empty()) {
+        out += &changes(explanation, style);
+    }
+    if let Some(remedy) = &explanation.prevented_by {
+        out += &style.wrapped("    known remedy: ", Tone::Plain, remedy);
+    }
+    if explanation.is_incomplete {
+        let remedy = "interrupted before all reruns were done; for a faster result, run `kafkasim shrink` first or lower --runs";
+        out += &style.wrapped("  ? ", Tone::Warning, remedy);
+    }
+    out
+}
+
+fn changes(explanation: &Explanation, style: &Style) -> String {
     let Explanation { runs, baseline_failed: failed_as_it_is, .. } = explanation;
-    let mut out = style.title("when the failure became inevitable: reruns that fail without a further fault");
-    out += &curve(explanation, style);
-    out += &style.wrapped("    ", Tone::Plain, &critical_event(explanation));
-    out += &style
+    let mut out = style
         .title(&format!("what would have prevented it here (unchanged, {failed_as_it_is} of {runs} fail)"));
     if Effect::of(0, *failed_as_it_is, *runs) == Effect::Unknown {
         let remedy = "too few reruns fail to measure an effect, so no settings were tried; raise --runs";
@@ -59,9 +91,6 @@ pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
                 &format!("{words}: {} (-v)", counted(rest, "other change")),
             );
         }
-    }
-    if let Some(remedy) = &explanation.prevented_by {
-        out += &style.wrapped("    known remedy: ", Tone::Plain, remedy);
     }
     out
 }

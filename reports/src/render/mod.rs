@@ -13,7 +13,7 @@
 //! | terminal | [`guarantees`](fn@guarantees) in `guarantees.rs` | the guarantees of a configuration |
 //! | terminal | [`history`](fn@history) in `history.rs` | the anomalies in a history of real clients |
 //! | terminal | [`cluster_state`](fn@cluster_state) in `cluster_state.rs` | the cluster at one time |
-//! | terminal | [`explanation`](fn@explanation) in `explanation.rs` | the causes of a finding |
+//! | terminal | [`explanation_start`], [`explanation_rest`] in `explanation.rs` | the causes of a finding |
 //! | terminal | [`diff`](fn@diff) in `diff.rs` | the differences between two runs |
 //! | terminal, CSV | [`sweep`](fn@sweep), [`csv`] in `sweep.rs` | a comparison of configurations |
 //! | JUnit XML | [`junit`](fn@junit) in `junit.rs` | a suite for a CI server |
@@ -68,7 +68,7 @@ pub(crate) mod witness;
 pub use certificate::certificate;
 pub use cluster_state::cluster_state;
 pub use diff::diff;
-pub use explanation::{explanation, headline};
+pub use explanation::{explanation_rest, explanation_start, headline};
 pub use guarantees::guarantees;
 pub use history::history;
 pub use junit::junit;

@@ -13,7 +13,7 @@ use crate::triage::{self, ExplainOptions};
 const HELP: &str = "\
 Prints the events that led to the failure. Then it repeats the run from different times, with one \
 setting changed, and without each fault, to measure when the failure became inevitable and what prevents \
-it.
+it. Ctrl-C prints the results so far.
 
 Examples:
   kafkasim explain replaced-disk
@@ -59,14 +59,13 @@ pub fn explain(args: &ExplainArgs, screen: &Screen) -> Result<Exit, Failure> {
         interrupted: interrupt::listen(),
         progress: &progress,
     };
-    let explanation = triage::explain(&failing.origin, &failing.outcome, &failing.symptom, &effort);
+    let (FailingRun { origin, outcome, symptom }, style) = (&failing, screen.style(args.verbose));
+    let start = triage::chain_of_events(origin, outcome, symptom, &effort);
+    if args.format == Format::Human {
+        screen.print(&reports::render::explanation_start(&start, &style))?;
+    }
+    let explanation = triage::explain(origin, outcome, symptom, &effort);
     drop(status);
-    let Some(explanation) = explanation else {
-        return Err(Failure::new(
-            Exit::Interrupted,
-            "interrupted; for a faster result, run `kafkasim shrink` first or lower --runs",
-        ));
-    };
     if let Some((file, recording)) =
         args.page.html.as_ref().and_then(|file| Some((file, page::recording(&failing.outcome)?)))
     {
@@ -75,10 +74,11 @@ pub fn explain(args: &ExplainArgs, screen: &Screen) -> Result<Exit, Failure> {
         let html = reports::page::run(&report, &recording, about, Some(&explanation));
         page::open_in_browser(&args.page, &page::write(file, &html)?)?;
     }
-    match args.format {
-        Format::Json => screen.print_document(&explanation),
+    let exit = match args.format {
+        Format::Json => screen.print_document(&explanation)?,
         Format::Human => {
-            screen.print(&reports::render::explanation(&explanation, &screen.style(args.verbose)))
+            screen.print(&reports::render::explanation_rest(&explanation, &start.events, &style))?
         }
-    }
+    };
+    Ok(if explanation.is_incomplete { Exit::Interrupted } else { exit })
 }

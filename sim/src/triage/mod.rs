@@ -24,7 +24,7 @@ use scenarios::draft::Draft;
 use scenarios::model::Bound;
 
 pub use diff::diff;
-pub use explain::{ExplainOptions, explain};
+pub use explain::{ExplainOptions, chain_of_events, explain};
 pub use regression::{RegressionStatus, regression};
 pub use shrink::{Shrinker, Size};
 pub use symptom::Symptom;

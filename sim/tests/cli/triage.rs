@@ -1,13 +1,15 @@
 //! `shrink`, `explain`, `diff` and `suite --regressions`.
 
 use std::fs;
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
 
 use reports::json;
 use reports::model::RunDiff;
 use tempfile::TempDir;
 
 use super::applications::{group, scenario};
-use super::support::{TINY, directory, kafkasim, read, root};
+use super::support::{TINY, command, directory, kafkasim, read, root};
 
 const REPORT: &str = "kafkasim-out/tiny/seed-5/report.json";
 const COMMANDS: [&[&str]; 3] = [&["shrink"], &["explain"], &["shrink", "--save", "saved"]];
@@ -76,6 +78,21 @@ fn the_replaced_disk_is_explained_as_the_guide_shows() {
     let ended = kafkasim(&root(), &["explain", "replaced-disk", "--runs", "5"]);
     assert!(ended.code == Some(0) && ended.out.starts_with("PERMITTED: "), "{ended:?}");
     assert!(read(&root(), "docs/guides/debugging.md").contains(&ended.out), "{}", ended.out);
+}
+
+#[test]
+fn explain_prints_the_events_before_its_reruns_and_the_known_remedy_after_an_interrupt() {
+    let mut endless = command(&root(), &["explain", "replaced-disk", "--runs", "100000"]);
+    let mut child = endless.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.any(|line| line.contains("new, empty disk for broker-0")));
+    assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
+    let rest = Vec::from_iter(lines).join("\n");
+    assert!(
+        rest.contains("known remedy: min.insync.replicas=2") && rest.contains("interrupted before"),
+        "{rest}"
+    );
+    assert_eq!(child.wait().unwrap().code(), Some(130));
 }
 
 #[test]

@@ -45,38 +45,62 @@ pub struct ExplainOptions<'a> {
     pub progress: &'a (dyn Fn(&str) + Sync),
 }
 
-/// Finds the events, faults and settings behind a violation or permitted anomaly of a
-/// [`run_traced`](super::run_traced) run. Returns `None` if interrupted.
+/// Returns the part of an explanation that needs no reruns, for a violation or permitted anomaly of a
+/// [`run_traced`](super::run_traced) run: the events that led to it, and its known remedy.
+pub fn chain_of_events(
+    origin: &ScenarioSource,
+    outcome: &Outcome,
+    symptom: &Symptom,
+    effort: &ExplainOptions<'_>,
+) -> Explanation {
+    let report = report(outcome, origin);
+    Explanation {
+        schema: Explanation::SCHEMA.to_owned(),
+        verdict: symptom.verdict(),
+        check: symptom.check.to_owned(),
+        summary: symptom.summary(),
+        events: lines::choose(&ExplainContext { outcome, symptom, effort }, &report, &[]),
+        prevented_by: symptom.remedy().and_then(checks::Remedy::prevented_by),
+        runs: effort.runs,
+        failure_curve: Vec::new(),
+        critical_event: None,
+        baseline_failed: 0,
+        settings: Vec::new(),
+        faults: Vec::new(),
+        is_incomplete: true,
+        replay: format!("kafkasim replay {}", origin.cli_args(report.seed)),
+        scenario: report.scenario,
+        seed: report.seed,
+    }
+}
+
+/// Completes the [`chain_of_events`] by reruns, which find the faults and settings behind the symptom. After an
+/// interrupt, the explanation has the results until then.
 pub fn explain(
     origin: &ScenarioSource,
     outcome: &Outcome,
     symptom: &Symptom,
     effort: &ExplainOptions<'_>,
-) -> Option<Explanation> {
+) -> Explanation {
     let context = ExplainContext { outcome, symptom, effort };
-    let report = report(outcome, origin);
-    let (curve, turn) = curve::measure(&context)?;
-    let faults = what_if::faults(&context)?;
-    let baseline = context
-        .run_continuations(&outcome.plan, clients_start_event(outcome), SuppressedFaults::Nothing)?
-        .failed;
-    Some(Explanation {
-        schema: Explanation::SCHEMA.to_owned(),
-        verdict: symptom.verdict(),
-        check: symptom.check.to_owned(),
-        summary: symptom.summary(),
-        events: lines::choose(&context, &report, &faults),
-        prevented_by: symptom.remedy().and_then(checks::Remedy::prevented_by),
-        runs: effort.runs,
-        failure_curve: curve,
-        critical_event: turn,
-        baseline_failed: baseline,
-        settings: what_if::settings(&context, &origin.parsed, baseline)?,
-        faults,
-        replay: format!("kafkasim replay {}", origin.cli_args(report.seed)),
-        scenario: report.scenario,
-        seed: report.seed,
-    })
+    let mut explanation = chain_of_events(origin, outcome, symptom, effort);
+    explanation.is_incomplete = add_experiments(&context, origin, &mut explanation).is_none();
+    explanation.events = lines::choose(&context, &report(outcome, origin), &explanation.faults);
+    explanation
+}
+
+/// Adds the results of each kind of rerun. Returns `None` if interrupted.
+fn add_experiments(
+    context: &ExplainContext<'_>,
+    origin: &ScenarioSource,
+    explanation: &mut Explanation,
+) -> Option<()> {
+    (explanation.failure_curve, explanation.critical_event) = curve::measure(context)?;
+    let start = clients_start_event(context.outcome);
+    explanation.baseline_failed =
+        context.run_continuations(&context.outcome.plan, start, SuppressedFaults::Nothing)?.failed;
+    what_if::faults(context, &mut explanation.faults)?;
+    what_if::settings(context, &origin.parsed, explanation.baseline_failed, &mut explanation.settings)
 }
 
 /// The run and symptom that are being explained.

@@ -9,10 +9,9 @@ use crate::plan::{FaultScope, Plan, PlannedTrigger};
 use crate::triage::{clients_start_event, read, run_traced, without_labels};
 
 /// For each fault that fired before the symptom, compares continuations from just before it with and without
-/// the fault.
-pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<Experiment>> {
+/// the fault, and adds the result to `rows`. Returns `None` if interrupted.
+pub(super) fn faults(context: &ExplainContext<'_>, rows: &mut Vec<Experiment>) -> Option<()> {
     let plan = &context.outcome.plan;
-    let mut rows = Vec::new();
     for firing in context.firings().iter().filter(|firing| firing.occurrence == 1) {
         // A kill by a liveness probe is not in the plan.
         let Some(index) = plan.faults.iter().position(|fault| fault.id == firing.id) else { continue };
@@ -26,21 +25,21 @@ pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<Experiment>> {
             with_the_same_faults(context, plan.clone(), firing.event - 1, SuppressedFaults::Fault(index))?;
         rows.push(Experiment { event: Some(firing.event), ..row(context, change, with, without) });
     }
-    Some(rows)
+    Some(())
 }
 
 /// Tries each config change. A config applies from the start, so its runs are continued from when the clients
 /// start, like the baseline runs, of which `baseline` failed. Nothing is tried if too few failed to
-/// distinguish a fix from chance.
+/// distinguish a fix from chance. Adds each result to `rows`, and returns `None` if interrupted.
 pub(super) fn settings(
     context: &ExplainContext<'_>,
     parsed: &Parsed,
     baseline: u32,
-) -> Option<Vec<Experiment>> {
+    rows: &mut Vec<Experiment>,
+) -> Option<()> {
     let plan = &context.outcome.plan;
-    let mut rows = Vec::new();
     if Effect::of(0, baseline, context.effort.runs) == Effect::Unknown {
-        return Some(rows);
+        return Some(());
     }
     for setting in settings::alternatives(&parsed.scenario, plan, context.symptom.check) {
         let mut draft = without_labels(parsed);
@@ -53,7 +52,7 @@ pub(super) fn settings(
         let set = setting.values.iter().map(|(path, value)| format!("{path}={value}")).collect();
         rows.push(Experiment { set, ..row(context, setting.description, baseline, results) });
     }
-    Some(rows)
+    Some(())
 }
 
 /// Runs continuations in which a fault whose trigger no longer occurs fires at its original time. Otherwise a
