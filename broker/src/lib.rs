@@ -11,6 +11,7 @@
 //! | module | responsibility |
 //! |---|---|
 //! | [`io`] | the interface to the outside world: inputs, effects, the disk |
+//! | [`idle`] | the timers that a simulation suspends to skip steady state |
 //! | [`disk`] | an in-memory disk with power loss, for simulations, tests and models |
 //! | [`testing`] | configs and metadata for tests |
 //! | [`trace`] | typed events for checkers and traces |
@@ -69,6 +70,7 @@ pub mod coordinator;
 pub mod defects;
 pub mod disk;
 pub mod group;
+pub mod idle;
 pub mod ids;
 pub mod io;
 pub mod log;

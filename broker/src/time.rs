@@ -111,6 +111,15 @@ impl<K: Ord + Clone> TimerQueue<K> {
         self.by_key.get(key).map(|(at, _)| *at)
     }
 
+    /// Lets `change` move the deadline of each key. Ties still fire in the order of scheduling.
+    pub fn reschedule_each(&mut self, mut change: impl FnMut(&K, &mut Instant)) {
+        self.by_key.iter_mut().for_each(|(key, (at, _))| change(key, at));
+        self.by_time.clear();
+        for (key, slot) in &self.by_key {
+            self.by_time.insert(*slot, key.clone());
+        }
+    }
+
     /// Returns the earliest deadline.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.by_time.first_key_value().map(|((at, _), _)| *at)

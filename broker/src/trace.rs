@@ -560,4 +560,7 @@ pub enum Observation {
     /// The leader has set the timestamp in the header of a client's batch, which changes its CRC. Directly
     /// precedes [`Observation::Appended`].
     BatchRestamped { received_crc: u32, crc: u32 },
+    /// The simulator has skipped steady state until now. It reports this for the active controller, in place of the
+    /// no-op records that would have shown that the quorum works.
+    SteadyStateSkipped { duration_us: u64 },
 }

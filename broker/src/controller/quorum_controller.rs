@@ -5,6 +5,7 @@ use super::not_controller;
 use super::term::Term;
 use crate::config::NodeConfig;
 use crate::defects::Defect;
+use crate::idle::IdleTimers;
 use crate::ids::LeaderEpoch;
 use crate::io::ExitReason;
 use crate::metadata::{
@@ -147,6 +148,11 @@ impl Controller {
     /// Returns when [`Controller::handle_timer`] must next be called, or `None` on a standby controller.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.term.as_ref().and_then(Term::next_deadline)
+    }
+
+    /// Lists the active controller's idle timers.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.term.iter_mut().for_each(|term| term.idle_timers(idle));
     }
 
     /// Returns whether this node believes that it is the active controller.

@@ -3,6 +3,7 @@
 use super::brokers::BrokerState;
 use crate::collections::VecMap;
 use crate::config::NodeConfig;
+use crate::idle::IdleTimers;
 use crate::ids::{BrokerEpoch, NodeId, Offset};
 use crate::metadata::MetadataImage;
 use crate::time::{Duration, Instant, TimerQueue};
@@ -123,5 +124,10 @@ impl Sessions {
         self.expiry
             .next_deadline()
             .map(|at| Instant(first + at.0.saturating_sub(first).next_multiple_of(period)))
+    }
+
+    /// Lists the expiry of each session.
+    pub(super) fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.expiry.reschedule_each(|_, at| idle.timer(at));
     }
 }

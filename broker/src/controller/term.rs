@@ -17,6 +17,7 @@ use super::{
 };
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::defects::{Defect, DefectSet};
+use crate::idle::IdleTimers;
 use crate::ids::{LeaderEpoch, Offset};
 use crate::invariant;
 use crate::metadata::{
@@ -317,5 +318,11 @@ impl Term {
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let elections = earliest(self.next_balance, Some(self.next_unclean));
         earliest(elections, earliest(self.next_noop, self.sessions.next_deadline()))
+    }
+
+    /// Lists the next no-op record and the sessions of brokers.
+    pub(super) fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.next_noop.iter_mut().for_each(|at| idle.timer(at));
+        self.sessions.idle_timers(idle);
     }
 }

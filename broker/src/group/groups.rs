@@ -16,6 +16,7 @@ use crate::collections::VecMap;
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::coordinator::{CoordinatorRuntime, WriteBatch};
 use crate::defects::{Defect, DefectSet};
+use crate::idle::IdleTimers;
 use crate::ids::Offset;
 use crate::metadata::MetadataImage;
 use crate::rpc::ReplyTo;
@@ -111,6 +112,14 @@ impl Groups {
     /// Returns the earliest deadline of a pending write or a classic group's timer.
     pub fn next_deadline(&self) -> Option<Instant> {
         earliest(self.timers.next_deadline(), self.runtime.next_deadline())
+    }
+
+    /// Lists the sessions of the members of classic groups.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.timers.reschedule_each(|timer, at| match timer {
+            GroupTimer::Session(..) => idle.timer(at),
+            GroupTimer::Join(_) | GroupTimer::Sync(_) => idle.prevent_if(true),
+        });
     }
 
     /// Times out overdue writes and fires the classic groups' timers that are due.

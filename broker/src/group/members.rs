@@ -8,6 +8,7 @@ use rand_chacha::ChaCha8Rng;
 use super::consumer::MemberState;
 use super::context::{CoordinatorContext, group_duration_config};
 use super::groups::Groups;
+use crate::idle::IdleTimers;
 use crate::ids::{Offset, Uuid};
 use crate::time::{Duration, Instant, TimerQueue};
 
@@ -223,6 +224,14 @@ impl Members {
     /// Returns the earliest deadline of any member timer.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.timers.next_deadline()
+    }
+
+    /// Lists the sessions of the members.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.timers.reschedule_each(|timer, at| match timer.kind {
+            TimeoutKind::Session => idle.timer(at),
+            TimeoutKind::Rebalance | TimeoutKind::Join | TimeoutKind::Sync => idle.prevent_if(true),
+        });
     }
 
     /// Removes and returns a timer that is due at `now`, if there is one.

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::config::NodeConfig;
 use crate::defects::Defect;
+use crate::idle::IdleTimers;
 use crate::ids::{LeaderEpoch, Offset};
 use crate::rpc::{Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
@@ -196,8 +197,15 @@ impl GroupCoordinator {
 
     /// Returns when to call [`GroupCoordinator::handle_timer`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let retention = (!self.groups.is_empty()).then_some(self.retention_due);
-        earliest(earliest(self.groups.next_deadline(), self.members.next_deadline()), retention)
+        let own = earliest(self.groups.next_deadline(), self.members.next_deadline());
+        let is_retention_next = own.is_none_or(|at| self.retention_due < at) && !self.groups.is_empty();
+        if is_retention_next { Some(self.retention_due) } else { own }
+    }
+
+    /// Lists the sessions of members. A rebalance needs heartbeats, so it prevents skipping.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.groups.idle_timers(idle);
+        self.members.idle_timers(idle);
     }
 
     /// Fires all timers that are due: write timeouts, group and member timers, and offset expiration.

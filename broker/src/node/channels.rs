@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::collections::VecMap;
+use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::io::{Address, ConnectionId, Effect, Effects};
 use crate::rpc::{Call, CallError, CallResult, Caller};
@@ -193,6 +194,15 @@ impl Channels {
     /// Returns when the first in-flight call times out.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.next_deadline()
+    }
+
+    /// Lists the timeouts of Fetch requests.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        let is_fetch = |(key, id): &(ChannelKey, i32)| {
+            let mut calls = self.channels.get(key).into_iter().flat_map(|channel| &channel.in_flight);
+            calls.any(|call| call.correlation_id == *id && call.api_key == ApiKey::Fetch)
+        };
+        self.deadlines.reschedule_each(|call, at| idle.timer_if(at, || is_fetch(call)));
     }
 
     fn close(&mut self, key: ChannelKey, error: CallError, out: &mut Effects) -> Vec<CompletedCall> {

@@ -3,6 +3,7 @@
 use super::broker_role::BrokerRole;
 use super::channels::CompletedCall;
 use crate::config::NodeConfig;
+use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::io::{Address, Disk, DiskError, ExitReason, Input, SyncToken};
 use crate::rpc::{Outbox, ReplyTo};
@@ -59,6 +60,9 @@ pub(super) trait ControlPlane: Send {
 
     /// Returns when [`ControlPlane::handle_timer`] must next be called, apart from the broker's timers.
     fn next_deadline(&self) -> Option<Instant>;
+
+    /// Lists the timers that only run in steady state.
+    fn idle_timers(&mut self, idle: &mut IdleTimers);
 
     /// Returns whether the broker has started, so that it accepts clients.
     fn has_started(&self, broker: &BrokerRole) -> bool;

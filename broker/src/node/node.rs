@@ -12,6 +12,7 @@ use super::server::{NextRequest, Server};
 use super::slow_appends::SlowAppends;
 use super::zk_mode::ZooKeeperPlane;
 use crate::config::NodeConfig;
+use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::io::{Address, ConnectionId, Disk, DiskError, Effect, Effects, Input, Listener, SyncToken};
 use crate::log::LogError;
@@ -175,6 +176,17 @@ impl Node {
         let own = earliest(self.control.next_deadline(), self.channels.next_deadline());
         let own = earliest(own, earliest(self.server.next_deadline(), self.slow_appends.due_at));
         earliest(own, broker)
+    }
+
+    /// Lists the timers that only run in steady state. See [`crate::idle`].
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        idle.prevent_if(self.is_booting);
+        self.channels.idle_timers(idle);
+        self.control.idle_timers(idle);
+        if let Some(broker) = &mut self.broker {
+            broker.replica.idle_timers(idle);
+            broker.groups.idle_timers(idle);
+        }
     }
 
     /// Handles an incoming connection. A booting broker refuses clients, as its port is not open yet

@@ -4,6 +4,7 @@
 use super::messages::{metadata_topic, wire_id};
 use super::state::RaftState;
 use crate::collections::VecMap;
+use crate::idle::IdleTimers;
 use crate::ids::{METADATA_TOPIC, NodeId, Offset, Uuid};
 use crate::io::{Address, Listener};
 use crate::metadata::listener_name;
@@ -77,6 +78,14 @@ impl ReplicaProgress {
             caught_up_at,
         };
         self.replicas.insert(replica, progress);
+    }
+
+    /// Lists the times at which the replicas last fetched and were caught up.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        for replica in self.replicas.values_mut() {
+            idle.timer(&mut replica.fetched_at);
+            replica.caught_up_at.iter_mut().for_each(|at| idle.timer(at));
+        }
     }
 
     /// Returns a replica's progress, or `None` if it has not fetched in this epoch.

@@ -18,6 +18,7 @@ use super::voters::majority;
 use super::{Leadership, RaftError, RaftEvent};
 use crate::collections::{VecMap, VecSet, sort_by_key};
 use crate::defects::{Defect, DefectSet};
+use crate::idle::IdleTimers;
 use crate::ids::{LeaderEpoch, NodeId, Offset};
 use crate::io::Disk;
 use crate::rpc::ReplyTo;
@@ -200,6 +201,16 @@ impl Leader {
         let parked = self.fetches.next_deadline();
         let check = earliest(self.changes.next_deadline(), self.check_deadline());
         earliest(earliest(self.append_deadline, self.begin.next_deadline()), earliest(parked, check))
+    }
+
+    /// Lists the parked fetches, the check-quorum timeout and the times of the last fetches.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.fetches.idle_timers(idle);
+        self.quorum_check
+            .iter_mut()
+            .filter(|_| !self.end_offsets.is_empty())
+            .for_each(|check| idle.timer(&mut check.deadline));
+        self.progress.idle_timers(idle);
     }
 
     /// Returns whether call `id` to `peer` is one of this leader's in-flight BeginQuorumEpoch requests.

@@ -7,6 +7,7 @@ use super::state::{HeldOutputs, RaftState};
 use super::timing::MAX_FETCH_SIZE_BYTES;
 use super::{Leadership, RaftError};
 use crate::collections::VecMap;
+use crate::idle::IdleTimers;
 use crate::ids::{LeaderEpoch, NodeId, Offset};
 use crate::io::Disk;
 use crate::rpc::ReplyTo;
@@ -194,6 +195,11 @@ impl FetchPurgatory {
     /// Returns when the first parked fetch expires.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.parked.iter().map(|parked| parked.deadline).min()
+    }
+
+    /// Lists the deadline of each parked fetch.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.parked.iter_mut().for_each(|parked| idle.timer(&mut parked.deadline));
     }
 
     /// Fails all parked fetches with NOT_LEADER_OR_FOLLOWER, because this node is no longer the leader.

@@ -21,6 +21,7 @@ use super::{Leadership, RaftError, RaftEvent, describe, leader_fetch, voting};
 use crate::collections::VecMap;
 use crate::config::NodeConfig;
 use crate::defects::Defect;
+use crate::idle::IdleTimers;
 use crate::ids::{LeaderEpoch, NodeId, Offset};
 use crate::io::{Address, Disk, DiskError, ExitReason, SyncToken};
 use crate::metadata::{MetadataSnapshot, NotLeader};
@@ -171,6 +172,15 @@ impl Raft {
         };
         let fetch = self.role.fetcher().and_then(|fetcher| fetcher.ready_at(&self.state));
         earliest(earliest(role, self.state.shutdown_deadline), fetch)
+    }
+
+    /// Lists the timers of the fetches between the leader and its followers.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        match &mut self.role {
+            Role::Leader(leader) => leader.idle_timers(idle),
+            Role::Follower(follower) => idle.timer(&mut follower.fetch_deadline),
+            _ => idle.prevent_if(true),
+        }
     }
 
     /// Removes and returns the events since the last call, in order.

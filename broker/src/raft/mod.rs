@@ -92,6 +92,7 @@ mod voting;
 
 pub use machine::Raft;
 pub use quorum_state::{QUORUM_STATE_PATH, QuorumState};
+pub use timing::MAX_FETCH_WAIT;
 
 use crate::ids::{LeaderEpoch, NodeId, Offset};
 use crate::io::DiskError;

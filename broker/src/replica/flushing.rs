@@ -24,6 +24,16 @@ pub(super) struct FlushManager {
     owners: VecMap<SyncToken, PartitionKey>,
     /// Whether the final flush of a shutdown has completed and the clean shutdown marker was written.
     is_marker_written: bool,
+    /// The [`sum`] of the high watermarks at their last checkpoint.
+    checkpointed_sum: Offset,
+    /// The [`sum`] of the log end offsets at the last flush of all logs.
+    flushed_sum: Offset,
+}
+
+/// Returns the sum of an offset over all logs. Offsets only grow in steady state, so an equal sum means that none
+/// has changed.
+fn sum(partitions: &Partitions, offset: impl Fn(&PartitionLog) -> Offset) -> Offset {
+    partitions.logs().map(|(_, log)| offset(log)).fold(0, Offset::wrapping_add)
 }
 
 impl Default for FlushManager {
@@ -36,6 +46,8 @@ impl Default for FlushManager {
             ends: VecMap::new(),
             owners: VecMap::new(),
             is_marker_written: false,
+            checkpointed_sum: -1,
+            flushed_sum: -1,
         }
     }
 }
@@ -111,6 +123,7 @@ impl FlushManager {
     /// system's writeback.
     pub fn flush_all(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.ends.clear();
+        self.flushed_sum = sum(partitions, PartitionLog::log_end_offset);
         for (key, log) in partitions.logs_mut() {
             if log.flush(disk).is_some() {
                 self.ends.insert(*key, log.log_end_offset());
@@ -146,7 +159,18 @@ impl FlushManager {
 
     /// Writes the high watermark checkpoint if any high watermark has changed.
     pub fn write_high_watermarks(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
+        self.checkpointed_sum = sum(partitions, PartitionLog::high_watermark);
         self.files.write(&mut self.high_watermarks, |log| Some(log.high_watermark()), partitions, disk, out);
+    }
+
+    /// Returns whether no high watermark has advanced since the last checkpoint.
+    pub fn has_written_high_watermarks(&self, partitions: &Partitions) -> bool {
+        self.checkpointed_sum == sum(partitions, PartitionLog::high_watermark)
+    }
+
+    /// Returns whether no log has grown since the last flush of all logs.
+    pub fn has_flushed_all(&self, partitions: &Partitions) -> bool {
+        self.flushed_sum == sum(partitions, PartitionLog::log_end_offset)
     }
 
     /// Writes the cleaner offset checkpoint if it has changed.

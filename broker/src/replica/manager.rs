@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use crate::config::NodeConfig;
 use crate::defects::Defect;
+use crate::idle::IdleTimers;
 use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId};
 use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
 use crate::log::{LogDir, LogError, PartitionLog};
@@ -429,6 +430,24 @@ impl ReplicaManager {
         let own = earliest(self.timers.next_deadline(), self.cleaner.next_deadline());
         let own = earliest(own, earliest(self.moves.next_deadline(), self.assignments.next_deadline()));
         earliest(own, earliest(writes, self.reads.next_deadline()))
+    }
+
+    /// Lists the fetches that wait in vain, and the periodic tasks that have nothing to do.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        let (partitions, flushing) = (&self.partitions, &self.flushing);
+        let config = partitions.config();
+        let (checkpoint, flush) =
+            (config.high_watermark_checkpoint_interval, config.flush_offset_checkpoint_interval);
+        let shrink = partitions.rules().lag_time_max / 2;
+        self.timers.reschedule_each(|timer, at| match timer {
+            Timer::IsrShrink => idle.task(at, shrink, || !partitions.has_lagging_follower()),
+            Timer::HighWatermarkCheckpoint => {
+                idle.task(at, checkpoint, || flushing.has_written_high_watermarks(partitions))
+            }
+            Timer::RecoveryPointCheckpoint => idle.task(at, flush, || flushing.has_flushed_all(partitions)),
+            Timer::Fetcher(_) | Timer::AlterPartition | Timer::Retention | Timer::CatchUp => {}
+        });
+        self.reads.idle_timers(partitions, idle);
     }
 
     /// Runs the timers that are due and expires delayed requests.

@@ -366,6 +366,13 @@ impl Partition {
         }
     }
 
+    /// Returns whether this broker is the leader, and a member of the ISR lacks some of its records.
+    pub fn has_lagging_follower(&self) -> bool {
+        let Role::Leader(LeaderState { remotes, isr, .. }) = &self.role else { return false };
+        let end = Some(self.log.log_end_offset());
+        remotes.iter().any(|remote| remote.log_end != end && isr.committed().contains(&remote.id))
+    }
+
     /// Returns an ISR shrink proposal that removes the lagging followers, if there are any (REP-7).
     pub fn maybe_shrink_isr(
         &mut self,

@@ -322,6 +322,11 @@ impl Partitions {
             .collect()
     }
 
+    /// Returns whether a member of an ISR that this broker leads lacks some of the leader's records.
+    pub fn has_lagging_follower(&self) -> bool {
+        self.hosted.values().any(Partition::has_lagging_follower)
+    }
+
     /// Returns the stray logs: those found at boot that the metadata does not assign to this broker.
     pub fn strays(&self, image: &MetadataImage) -> Vec<PartitionKey> {
         let is_mine = |registration: &PartitionRegistration| registration.replicas.contains(&self.rules.me);

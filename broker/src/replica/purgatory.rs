@@ -56,6 +56,15 @@ impl<T> Purgatory<T> {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
+    /// Lets `change` move the deadline of each waiting request.
+    pub fn reschedule_each(&mut self, mut change: impl FnMut(&T, &mut Instant)) {
+        self.deadlines.clear();
+        for (id, (request, deadline)) in self.waiting.iter_mut() {
+            change(request, deadline);
+            self.deadlines.insert((*deadline, *id));
+        }
+    }
+
     /// Returns the ids of the expired requests, earliest first.
     pub fn due(&self, now: Instant) -> Vec<OperationId> {
         self.deadlines.iter().take_while(|(at, _)| *at <= now).map(|(_, id)| *id).collect()

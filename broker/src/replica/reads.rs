@@ -5,6 +5,7 @@
 
 use crate::config::{BrokerConfig, ThrottleSide};
 use crate::defects::{Defect, DefectSet};
+use crate::idle::IdleTimers;
 use crate::ids::{LogId, TopicPartition};
 use crate::io::ConnectionId;
 use crate::metadata::{MetadataImage, QuotaKey};
@@ -119,6 +120,17 @@ impl FetchManager {
         self.delayed.next_deadline()
     }
 
+    /// Lists the delayed fetches whose response would tell the fetcher nothing new.
+    pub fn idle_timers(&mut self, partitions: &Partitions, idle: &mut IdleTimers) {
+        self.delayed.reschedule_each(|job, deadline| {
+            let Some(session) = self.sessions.get_mut(job.session) else { return };
+            let is_idle = !session
+                .any_dirty(|key| session.reader.is_follower() || has_more_for(session, partitions, key));
+            idle.timer_if(deadline, || is_idle);
+            idle.timer_if(&mut session.used_at, || is_idle);
+        });
+    }
+
     /// Completes the expired fetches with whatever data is available.
     pub fn expire(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) {
         for id in self.delayed.due(scope.now) {
@@ -157,13 +169,8 @@ impl FetchManager {
 
     /// Returns whether the partition has readable records at or beyond a delayed fetch's offset.
     fn has_more(&self, partitions: &Partitions, id: OperationId, key: &PartitionKey) -> bool {
-        let Some(session) = self.delayed.get(id).and_then(|job| self.sessions.get(job.session)) else {
-            return false;
-        };
-        let (Some(requested), Some(partition)) = (session.requested(key), partitions.get(key)) else {
-            return false;
-        };
-        readable_end(partition, session.reader) > requested.fetch_offset
+        let session = self.delayed.get(id).and_then(|job| self.sessions.get(job.session));
+        session.is_some_and(|session| has_more_for(session, partitions, key))
     }
 
     fn complete_if(
@@ -349,6 +356,14 @@ impl FetchManager {
             self.sessions.end(session);
         }
     }
+}
+
+/// Returns whether a partition has records that a session may read and has not requested past.
+fn has_more_for(session: &FetchSession, partitions: &Partitions, key: &PartitionKey) -> bool {
+    let both = session.requested(key).zip(partitions.get(key));
+    both.is_some_and(|(requested, partition)| {
+        readable_end(partition, session.reader) > requested.fetch_offset
+    })
 }
 
 /// Makes the fetch session read a partition again. If it was being skipped as unchanged and the leader epoch

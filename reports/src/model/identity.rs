@@ -109,8 +109,15 @@ pub struct Checkpoint {
 pub struct TimeSpan {
     /// When the run ended.
     pub end_us: u64,
+    /// How much of that time was skipped as steady state, in which only heartbeats and empty fetches occur.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub skipped_us: u64,
     /// The phases of the run, in order.
     pub phases: Vec<Phase>,
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// One phase of a run, such as `start`, `run` or `settle` (recovery after all faults are healed).

@@ -43,10 +43,12 @@ pub enum EndReason {
     Settled,
     /// The scenario's `time_limit` of simulated time was reached before the cluster settled.
     TimeLimit,
-    /// The run exceeded the maximum number of simulation events, which suggests a livelock.
+    /// The run exceeded its `event_budget`: it is very long, or has a livelock.
     EventBudget,
-    /// The wall-clock watchdog stopped the run. This is the only end reason that depends on the machine.
+    /// The wall-clock watchdog stopped a run whose simulated time had stopped advancing. This depends on the machine.
     WallWatchdog,
+    /// The process exceeded its memory budget. This depends on the machine.
+    MemoryBudget,
     /// A node panicked.
     Panic,
     /// The run reached the time or event given by `--until`.
@@ -83,6 +85,7 @@ impl fmt::Display for EndReason {
             EndReason::TimeLimit => "time-limit",
             EndReason::EventBudget => "event-budget",
             EndReason::WallWatchdog => "wall-watchdog",
+            EndReason::MemoryBudget => "memory-budget",
             EndReason::Panic => "panic",
             EndReason::StopRequested => "stop-requested",
             EndReason::Fatal => "fatal",
@@ -107,6 +110,7 @@ mod tests {
             EndReason::TimeLimit,
             EndReason::EventBudget,
             EndReason::WallWatchdog,
+            EndReason::MemoryBudget,
             EndReason::Panic,
             EndReason::StopRequested,
             EndReason::Fatal,

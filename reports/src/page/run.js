@@ -230,7 +230,8 @@ function show(data) {
   const variant = report.scenario.variant ? `@${report.scenario.variant}` : '';
   const reproduce = report.reproduce;
   return [
-    header(data.verdict, data.summary, [`${report.scenario.name}${variant}`, `seed ${report.seed}`, `${seconds(report.time.end_us)} simulated`]),
+    header(data.verdict, data.summary, [`${report.scenario.name}${variant}`, `seed ${report.seed}`, `${seconds(report.time.end_us)} simulated`,
+      ...(report.time.skipped_us ? [`${seconds(report.time.skipped_us)} of steady state skipped`] : [])]),
     data.notes.map(note => make('p', {}, note)),
     data.about ? make('p', { class: 'about' }, data.about) : null,
     make('section', { class: 'run' }, make('h2', {}, 'Timeline'), run.controls.element, run.timeline.element, run.controls.slider, legend()),

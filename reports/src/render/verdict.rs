@@ -25,6 +25,10 @@ pub(super) fn section(report: &Report, style: &Style) -> String {
     let variant = report.scenario.variant.as_ref().map(|name| format!("@{name}")).unwrap_or_default();
     let (name, end) = (printable(&format!("{}{variant}", report.scenario.name)), seconds(report.time.end_us));
     out.push_str(&format!("  {name}   seed {}   {end} simulated\n", report.seed));
+    if report.time.skipped_us > 0 {
+        let skipped = seconds(report.time.skipped_us);
+        out.push_str(&format!("  {skipped} of steady state skipped (skip_steady_state)\n"));
+    }
     out.push_str(&violations(report, style));
     out.push_str(&operations::section(report, style));
     out.push_str(&permitted(report, style));
@@ -511,7 +515,10 @@ fn inconclusive_reasons(report: &Report, style: &Style) -> String {
     let cut_short = match report.end_reason {
         EndReason::Settled | EndReason::Panic | EndReason::StopRequested | EndReason::Fatal => None,
         EndReason::TimeLimit => Some("raise time_limit, or find out what keeps the cluster from settling"),
-        EndReason::EventBudget => Some("look for a livelock, or shorten the run"),
+        EndReason::EventBudget => Some("raise event_budget, shorten the run, or look for a livelock"),
+        EndReason::MemoryBudget => {
+            Some("lower the rates, shorten the run, use fewer workers (-j), or raise KAFKASIM_MEMORY_MB")
+        }
         EndReason::WallWatchdog => Some("try again on an idle machine"),
     };
     let cut = report.operations.cut_short.first().filter(|_| !report.expected.accepts_unfired);

@@ -115,6 +115,10 @@ pub struct Scenario {
     /// The simulated time after which the run ends in any case. Default: enough for the phases, and at
     /// least 10 minutes.
     pub time_limit: Micros,
+    /// The number of messages and timers after which the run ends in any case. Default: none (20 million).
+    pub event_budget: Option<u64>,
+    /// Whether heartbeats and empty fetches are skipped in long quiet periods. Default: true.
+    pub skip_steady_state: bool,
     /// Canonical names of the injected defects ([`crate::Language::defects`]). Default: none.
     pub defects: Vec<String>,
     /// `[params]` as text, after overrides. They have already been substituted everywhere. Default: none.

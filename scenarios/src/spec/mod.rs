@@ -212,6 +212,18 @@ pub(crate) static ROOT: TableSpec = TableSpec {
             "enough for the phases, at least 10m",
             "Simulated time after which the run ends in any case.",
         ),
+        optional(
+            "event_budget",
+            Kind::Int,
+            "20000000",
+            "The number of messages and timers after which the run ends in any case.",
+        ),
+        optional(
+            "skip_steady_state",
+            Kind::Bool,
+            "true",
+            "Whether heartbeats and empty fetches are skipped in quiet periods of 10 minutes or more.",
+        ),
         optional("defects", Kind::Texts, "[]", "Injected defects, by museum id or name."),
         optional("allow", Kind::Texts, "[]", "Warnings to suppress for this file."),
         optional("params", Kind::Map, "{}", "Values that \"${name}\" stands for."),

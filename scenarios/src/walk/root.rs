@@ -58,6 +58,11 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         refs: fields.node("refs").map(|node| walk.texts(node)).unwrap_or_default(),
         seed: fields.node("seed").and_then(|node| walk.seed(node)),
         time_limit: Micros::default(),
+        event_budget: fields.node("event_budget").and_then(|node| walk.int(node, 1, u64::MAX)),
+        skip_steady_state: fields
+            .node("skip_steady_state")
+            .and_then(|node| walk.boolean(node))
+            .unwrap_or(true),
         defects: fields.node("defects").map(|node| walk.defects(node)).unwrap_or_default(),
         params,
         cluster: walk.table_or_defaults(fields.node("cluster"), &CLUSTER),

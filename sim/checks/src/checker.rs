@@ -3,6 +3,7 @@
 
 use broker::ids::{LogId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
+use broker::trace::Observation;
 use engine::plan::MetadataQuorum;
 use engine::trace::Blocked;
 use engine::trace::{EventData, TraceEvent};
@@ -224,7 +225,10 @@ impl Checker {
             return;
         }
         let is_working = match self.model.cluster().quorum() {
-            MetadataQuorum::KRaft => step.is_current_leader && step.log.is_some_and(is_metadata),
+            MetadataQuorum::KRaft => {
+                step.is_current_leader && step.log.is_some_and(is_metadata)
+                    || matches!(event.data, EventData::Node(Observation::SteadyStateSkipped { .. }))
+            }
             MetadataQuorum::ZooKeeper => {
                 matches!(event.data, EventData::Node(_)) && self.model.has_zookeeper_quorum()
             }

@@ -6,6 +6,7 @@ use super::BenchError;
 use super::benchmarks::run_plan;
 use super::history;
 use super::workloads::BENCH_SCENARIOS;
+use crate::run::bytes_in;
 
 /// Returns the peak memory, in bytes, of a child process that runs one seed of the named benchmark scenario.
 pub fn measure_peak_rss(name: &str) -> Result<u64, BenchError> {
@@ -27,21 +28,5 @@ pub fn run_and_get_peak_rss(name: &str) -> Result<u64, BenchError> {
     }
     let status = std::fs::read_to_string("/proc/self/status")
         .map_err(|error| BenchError::Memory(format!("/proc/self/status: {error}")))?;
-    peak_rss(&status).ok_or_else(|| BenchError::Memory("/proc/self/status has no VmHWM".to_owned()))
-}
-
-fn peak_rss(status: &str) -> Option<u64> {
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
-    line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1_024)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn memory_is_read_in_bytes() {
-        assert_eq!(peak_rss("Name:\tx\nVmHWM:\t   12 kB\nVmRSS:\t 4 kB\n"), Some(12_288));
-        assert_eq!(peak_rss("VmRSS:\t 4 kB\n"), None);
-    }
+    bytes_in(&status, "VmHWM").ok_or_else(|| BenchError::Memory("/proc/self/status has no VmHWM".to_owned()))
 }

@@ -128,8 +128,10 @@ impl Batch<'_> {
         let (_, digest) = write::write_document(&dir, &report)?;
         write::write_document(&dir, &self.meta(&clock))?;
         let mut kept = crate::suite::item(&item.origin.parsed, &outcome, &report, digest);
-        kept.input_digest =
-            item.input_digest.clone().filter(|_| report.end_reason != EndReason::WallWatchdog);
+        kept.input_digest = item
+            .input_digest
+            .clone()
+            .filter(|_| !matches!(report.end_reason, EndReason::WallWatchdog | EndReason::MemoryBudget));
         let entry = Entry { item: kept, wall_us: Some(clock.wall_us()) };
         if let Some(journal) = self.journal {
             journal.add(&entry)?;

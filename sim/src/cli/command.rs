@@ -9,7 +9,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::screen::{Colour, Screen};
 use super::{
     Exit, Failure, bench, certify, check, completions, ctl, diff, drive, explain, explore, init, list, merge,
-    museum, promises, regress, replay, run, schema, serve, show, shrink, sql, suite, sweep,
+    museum, promises, regress, replay, run, schema, serve, show, shrink, skipping, sql, suite, sweep,
 };
 use crate::report::tool;
 
@@ -34,7 +34,7 @@ pub const GROUPS: [(&str, &[&str]); 6] = [
     ("Debug", &["replay", "explain", "shrink", "diff"]),
     ("Real systems", &["serve", "ctl", "init", "drive", "check"]),
     ("Reference", &["list", "show", "schema", "completions", "sql"]),
-    ("Development", &["dev museum", "dev bench"]),
+    ("Development", &["dev museum", "dev bench", "dev skipping"]),
 ];
 
 /// The parsed command line.
@@ -118,6 +118,8 @@ pub enum DevCommand {
     Museum(museum::MuseumArgs),
     /// Measure the speed and memory use of the simulator.
     Bench(bench::BenchArgs),
+    /// Verify that skipping steady state changes no result.
+    Skipping(skipping::SkippingArgs),
 }
 
 impl Cli {
@@ -155,6 +157,7 @@ impl Command {
             Command::Completions(args) => completions::completions(args, screen),
             Command::Sql(args) => sql::sql(args, screen),
             Command::Dev(DevCommand::Museum(args)) | Command::Museum(args) => museum::museum(args, screen),
+            Command::Dev(DevCommand::Skipping(args)) => skipping::skipping(args, screen),
             Command::Dev(DevCommand::Bench(args)) | Command::Bench(args) => bench::bench(args, screen),
             Command::Regress(args) => regress::regress(args, screen),
         }

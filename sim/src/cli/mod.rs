@@ -23,6 +23,7 @@
 //! | `impact.rs` | `run --seeds`: the summary of anomalies and unavailability |
 //! | `publish.rs` | outputs a suite's report: terminal, HTML, JUnit, GitHub |
 //! | `regress.rs` | `shrink --save` and `suite --regressions` |
+//! | `skipping.rs` | `dev skipping` |
 //! | `soak.rs` | `explore` without a scenario |
 //! | `findings.rs` | counts and saves the distinct failures of a search |
 //! | `certificate_line.rs` | aggregates the runs of one line of a certificate |
@@ -75,6 +76,7 @@ mod serve;
 mod sharding;
 mod show;
 mod shrink;
+mod skipping;
 mod soak;
 mod source;
 mod sql;

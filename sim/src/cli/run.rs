@@ -75,6 +75,7 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let options = RunOptions {
         until: stop,
         inert_faults: args.inert_faults,
+        shows_progress: args.seeds.is_none(),
         trace_until: has_page.then_some(u64::MAX),
         ..RunOptions::default()
     };

@@ -15,7 +15,7 @@ use crate::seed::Seed;
 
 /// The top-level keys that describe a scenario's faults, phases and expectations. They are left out of the
 /// base scenario.
-const OMITTED_KEYS: [&str; 12] = [
+const OMITTED_KEYS: [&str; 13] = [
     "about",
     "chaos",
     "expect",
@@ -24,6 +24,7 @@ const OMITTED_KEYS: [&str; 12] = [
     "phase",
     "refs",
     "seed",
+    "skip_steady_state",
     "sweep",
     "swarm",
     "tags",
@@ -145,8 +146,10 @@ impl BaseScenario {
 
     /// Returns a scenario file that injects these faults and heals everything after `length`.
     pub fn file(&self, name: &str, faults: &str, length: Micros) -> String {
+        // A search skips nothing, because it may add a fault at any event.
+        let no_skipping = if is_long(length) { "skip_steady_state = false\n" } else { "" };
         format!(
-            "name = \"{}/{name}\"\ntime_limit = \"1h\"\n{}\n{faults}\n[[phase]]\nname = \"run\"\nfor = \"{length}\"\n\n[[phase]]\nname = \"settle\"\nheal = \"all\"\n\n[expect]\nunfired = \"accepted\"\n{}",
+            "name = \"{}/{name}\"\ntime_limit = \"1h\"\n{no_skipping}{}\n{faults}\n[[phase]]\nname = \"run\"\nfor = \"{length}\"\n\n[[phase]]\nname = \"settle\"\nheal = \"all\"\n\n[expect]\nunfired = \"accepted\"\n{}",
             self.name, self.text, self.limits
         )
     }
@@ -157,9 +160,15 @@ impl BaseScenario {
         scenario.faults.extend_from_slice(faults);
         let run = scenario.phases.iter_mut().find(|phase| phase.kind == PhaseKind::Run);
         run.into_iter().for_each(|run| run.end = PhaseEnd::For { length: length.unwrap_or(UNBOUNDED) });
+        scenario.skip_steady_state = length.is_some_and(|length| !is_long(length));
         let mut plan = Plan::from_scenario(&scenario, &self.digest, seed)?;
         let every = LANGUAGE.checks.iter();
         plan.checks = every.map(|check| (check.id.to_owned(), scenario.checks.level(check.id))).collect();
         Ok(plan)
     }
+}
+
+/// Returns whether a run phase of this length could have steady state to skip.
+fn is_long(length: Micros) -> bool {
+    u128::from(length.0) >= Plan::MIN_QUIET_TIME.as_micros()
 }

@@ -27,7 +27,7 @@ pub(super) fn time(outcome: &Outcome) -> m::TimeSpan {
         start_us: phase.start.0,
         end_us: phase.end.unwrap_or(outcome.at).0,
     });
-    m::TimeSpan { end_us: outcome.at.0, phases: phases.collect() }
+    m::TimeSpan { end_us: outcome.at.0, skipped_us: outcome.skipped_us, phases: phases.collect() }
 }
 
 pub(super) fn elections(outcome: &Outcome) -> m::Elections {

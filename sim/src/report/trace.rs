@@ -347,6 +347,9 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         Observation::LoadEnded { load, is_finished: true } => (Info, format!("finishes {load}")),
         Observation::LoadEnded { load, is_finished: false } => (Info, format!("abandons {load}")),
         Observation::BrokerState { state } => (Debug, format!("broker {state}")),
+        Observation::SteadyStateSkipped { duration_us } => {
+            (Debug, format!("{} of steady state skipped", reports::time::seconds(*duration_us)))
+        }
         Observation::BrokerReplaced => {
             (Info, "STALE_BROKER_EPOCH: the broker stays fenced until it restarts".to_owned())
         }

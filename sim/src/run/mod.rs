@@ -2,7 +2,7 @@
 //!
 //! The [`recorder`](self) sits between the simulation and all its observers. It numbers every event, passes
 //! it to the fingerprint, the cluster view, the nemesis and the checker in a fixed order, and keeps what the
-//! report needs. This module uses no wall clock, files or signals.
+//! report needs. Only `monitor.rs` uses the wall clock and files, from outside the simulation.
 //!
 //! | file | contents |
 //! |---|---|
@@ -10,6 +10,7 @@
 //! | `serve.rs` | [`serve`]: runs a plan in real time, for external clients |
 //! | `session.rs` | [`Session`]: the observer of a served run, which a test steers |
 //! | `recorder.rs` | the observer that feeds the fingerprint, view, nemesis and checker |
+//! | `monitor.rs` | shows the progress of a long run, and stops it at the memory budget |
 //! | `strategy.rs` | [`SearchStrategy`]: a search strategy that steers a run in progress |
 //! | `branch_point.rs` | [`BranchPoint`]: a new seed and fewer faults from a given event on |
 //! | `checking.rs` | [`RunChecker`]: the interface between a run and its checker |
@@ -41,6 +42,7 @@ mod factory;
 mod fault_latency;
 mod final_logs;
 mod idle_limits;
+mod monitor;
 mod network_limits;
 mod outcome;
 mod producers;
@@ -65,6 +67,7 @@ pub(crate) use checker::topic_spec;
 pub use checking::{FinalState, NoChecker, RunChecker};
 pub use factory::{KafkaPrograms, ProgramFactory, RunError};
 pub(crate) use idle_limits::idle_spec;
+pub(crate) use monitor::bytes_in;
 pub use outcome::Outcome;
 pub use programs::node_program;
 pub use recorder::{EventLine, Until};

@@ -28,6 +28,8 @@ pub struct Outcome {
     pub failure: Option<String>,
     /// The simulated time at which the run ended.
     pub at: Instant,
+    /// The simulated time that was skipped as steady state, in microseconds.
+    pub skipped_us: u64,
     /// The number of inputs (frames, timers, connection and disk events) delivered to nodes and clients.
     pub inputs: u64,
     /// The number of network frames delivered to nodes and clients.

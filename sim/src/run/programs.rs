@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::config::{NodeConfig, SecurityConfig};
+use broker::idle::IdleTimers;
 use broker::ids::NodeId;
 use broker::io::{Address, Disk, Input, Listener};
 use broker::metadata::KRAFT_VERSION;
@@ -52,6 +53,10 @@ impl Machine for NodeMachine {
 
     fn next_deadline(&self) -> Option<Instant> {
         self.0.next_deadline()
+    }
+
+    fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.0.idle_timers(idle);
     }
 }
 

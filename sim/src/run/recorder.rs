@@ -13,7 +13,7 @@ use crate::history::{ExternalEvent, FrameDecoder, HistoryEvent};
 use crate::nemesis::{Change, ClusterView, Director, SuppressedFaults};
 use crate::plan::{HostId, Plan};
 use crate::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
-use crate::world::{Control, Observer};
+use crate::world::{Control, Observer, SkipWindow};
 
 /// The point at which a run is stopped early.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -337,6 +337,18 @@ impl Observer for Recorder {
         let change = self.view.take_change();
         self.step_nemesis(change, control);
         self.stop_if_requested(control);
+    }
+
+    /// A strategy may add a fault at any event, and the run must equal one that had this fault from the start.
+    fn skip_window(&self) -> Option<SkipWindow> {
+        self.nemesis.skip_window().filter(|_| self.strategy.is_none())
+    }
+
+    /// Lets the checks evaluate their deadlines, which they otherwise do at the quorum's commits.
+    fn skipped(&mut self, at: Instant, duration_us: u64) {
+        if let Some(host) = self.view.active_controller().and_then(|node| self.view.host_of(node)) {
+            self.record(at, Some(host), EventData::Node(Observation::SteadyStateSkipped { duration_us }));
+        }
     }
 
     fn alarm(&mut self, control: &mut dyn Control) {

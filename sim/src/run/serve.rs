@@ -76,6 +76,7 @@ pub fn serve(
     }
     let run = live.serve();
     let end = SimulationEnd {
+        skipped_us: 0,
         reason: run.reason.clone(),
         at: run.at,
         inputs: run.inputs,

@@ -144,7 +144,7 @@ impl Session {
         let mut checker = KafkaChecker::new(&recorder.plan);
         recorder.trace.iter().for_each(|event| checker.observe(event));
         let (reason, traffic, disks) = (EndReason::Ended, Vec::new(), Vec::new());
-        let end = SimulationEnd { reason, at: now, inputs: 0, frames: 0, traffic, disks };
+        let end = SimulationEnd { reason, at: now, skipped_us: 0, inputs: 0, frames: 0, traffic, disks };
         Outcome {
             trace: Some(recorder.trace.clone()),
             ..conclude(recorder, &mut checker, recorder.stats.clone(), end)

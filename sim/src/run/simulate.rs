@@ -9,6 +9,7 @@ use scenarios::model::PhaseKind;
 
 use super::checking::{FinalState, NoChecker, RunChecker};
 use super::final_logs;
+use super::monitor::Monitor;
 use super::outcome::Outcome;
 use super::recorder::{EventLine, Recorder, RecorderOptions, Until};
 use super::verdict::{Evidence, check_run};
@@ -33,8 +34,10 @@ pub struct RunOptions {
     pub inert_faults: bool,
     /// The event after which the run continues with another seed or fewer faults.
     pub branch_point: Option<BranchPoint>,
-    /// The wall-clock time after which the run is stopped, so that a livelock cannot hang a suite.
+    /// The wall-clock time after which a run that hardly advances is stopped, so that a livelock cannot hang a suite.
     pub wall_watchdog: Duration,
+    /// Whether a long run shows its progress on standard error.
+    pub shows_progress: bool,
 }
 
 impl Default for RunOptions {
@@ -47,6 +50,7 @@ impl Default for RunOptions {
             inert_faults: false,
             branch_point: None,
             wall_watchdog,
+            shows_progress: false,
         }
     }
 }
@@ -112,14 +116,17 @@ pub fn replay(
     };
     let recorder = Recorder::new(plan.clone(), options.inert_faults, (setup.checker)(plan), keep)
         .with_branch_point(options.branch_point);
-    run_recorded(recorder, setup, options, host::run)
+    let mut monitor = Monitor::new(plan, options.shows_progress);
+    run_recorded(recorder, setup, options, |spec, observer| {
+        host::run_monitored(spec, observer, &mut |now| monitor.check(now))
+    })
 }
 
 fn run_recorded(
     recorder: Recorder,
     setup: &RunSetup<'_>,
     options: RunOptions,
-    run: fn(WorldSpec, Box<dyn Observer>) -> host::RunEnd,
+    run: impl FnOnce(WorldSpec, Box<dyn Observer>) -> host::RunEnd,
 ) -> (Outcome, Vec<EventLine>) {
     let plan = recorder.plan.clone();
     let spec = match world_spec(&plan, setup.factory, options.wall_watchdog) {
@@ -129,6 +136,7 @@ fn run_recorded(
             let end = SimulationEnd {
                 reason,
                 at: Instant::ZERO,
+                skipped_us: 0,
                 inputs: 0,
                 frames: 0,
                 traffic: Vec::new(),
@@ -140,7 +148,15 @@ fn run_recorded(
     let mut run = run(spec, Box::new(recorder));
     let (reason, disks) = (run.reason.clone(), std::mem::take(&mut run.disks));
     let traffic = std::mem::take(&mut run.traffic);
-    let end = SimulationEnd { reason, at: run.at, inputs: run.inputs, frames: run.frames, traffic, disks };
+    let end = SimulationEnd {
+        reason,
+        at: run.at,
+        skipped_us: run.skipped_us,
+        inputs: run.inputs,
+        frames: run.frames,
+        traffic,
+        disks,
+    };
     match run.observer_as::<Recorder>() {
         Some(recorder) => build_outcome(*recorder, end, options),
         None => {
@@ -173,6 +189,7 @@ pub fn simulate_with_strategy(
 pub(super) struct SimulationEnd {
     pub reason: host::EndReason,
     pub at: Instant,
+    pub skipped_us: u64,
     pub inputs: u64,
     pub frames: u64,
     pub traffic: Vec<Traffic>,
@@ -188,6 +205,7 @@ fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Opti
         host::EndReason::Quiet => (EndReason::Fatal, Some("the event queue is empty".to_owned())),
         host::EndReason::EventBudget => (EndReason::EventBudget, None),
         host::EndReason::WallWatchdog => (EndReason::WallWatchdog, None),
+        host::EndReason::MemoryBudget => (EndReason::MemoryBudget, None),
         host::EndReason::Failed { message } | host::EndReason::LimitExceeded { message } => {
             (EndReason::Fatal, Some(message.clone()))
         }
@@ -272,6 +290,7 @@ pub(super) fn conclude(
         end_reason,
         failure,
         at: end.at,
+        skipped_us: end.skipped_us,
         inputs: end.inputs,
         frames: end.frames,
         traffic: end.traffic,

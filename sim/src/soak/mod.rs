@@ -18,6 +18,8 @@
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
+//! | `quiet.rs` | plans with long quiet periods |
+//! | `skipping.rs` | compares a plan with and without skipping steady state |
 //! | `second_opinion.rs` | compares the checks with the independent history checker |
 
 mod actions;
@@ -27,9 +29,11 @@ mod data;
 mod deployments;
 mod errors;
 mod migration;
+pub mod quiet;
 mod rng;
 mod script;
 mod second_opinion;
+pub mod skipping;
 mod targets;
 #[cfg(test)]
 mod tests;

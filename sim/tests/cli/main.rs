@@ -37,6 +37,7 @@ mod rollouts;
 mod serve;
 mod sharding;
 mod size_limits;
+mod skipping;
 mod slow_clients;
 mod slow_transforms;
 mod spellings;

@@ -11,6 +11,7 @@
 //! heartbeats, which fail with STALE_BROKER_EPOCH, until it is restarted.
 
 use crate::config::NodeConfig;
+use crate::idle::IdleTimers;
 use crate::ids::{BrokerEpoch, NodeId, Offset, Uuid};
 use crate::io::{ExitReason, Listener};
 use crate::metadata::{CORDONED_TAG, Endpoint, FEATURES};
@@ -201,6 +202,12 @@ impl LifecycleManager {
         let next_request_at = (self.in_flight.is_none() && self.controller.is_some() && !self.is_closing)
             .then_some(self.next_at);
         earliest(next_request_at, earliest(self.shutdown_deadline, self.log_dir_failure_deadline))
+    }
+
+    /// Lists the next heartbeat of a running broker.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        idle.prevent_if(self.state != State::Running || self.log_dirs_changed);
+        idle.timer(&mut self.next_at);
     }
 
     /// Sends a registration or heartbeat if one is due. `applied` is the last applied metadata offset.

@@ -22,6 +22,7 @@ use super::control_plane::{Context, ControlPlane, exit_reason};
 use super::node::BootError;
 use crate::config::NodeConfig;
 use crate::controller::Controller;
+use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::io::{Address, Disk, DiskError, Input, SyncToken};
 use crate::metadata::{MetadataImage, MetadataLog, NotLeader};
@@ -229,6 +230,13 @@ impl ControlPlane for KRaftPlane {
         let link = self.link.as_ref().and_then(BrokerLink::next_deadline);
         let driver = self.driver.as_ref().and_then(|driver| driver.next_deadline());
         earliest(earliest(self.raft.next_deadline(), driver), earliest(controller, link))
+    }
+
+    fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        idle.prevent_if(self.driver.is_some());
+        self.raft.idle_timers(idle);
+        self.controller.iter_mut().for_each(|controller| controller.idle_timers(idle));
+        self.link.iter_mut().for_each(|link| link.lifecycle.idle_timers(idle));
     }
 
     /// A broker has started once it has seen itself unfenced. Before that, it could report existing topics as

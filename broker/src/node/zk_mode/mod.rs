@@ -24,6 +24,7 @@ use super::control_plane::{Context, ControlPlane};
 use super::node::BootError;
 use crate::config::NodeConfig;
 use crate::controller::not_controller::not_controller;
+use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::io::{Address, Disk, DiskError, ExitReason, Input, SyncToken};
 use crate::metadata::MetadataDelta;
@@ -289,6 +290,11 @@ impl ControlPlane for ZooKeeperPlane {
         let quorum = self.quorum.as_ref().and_then(QuorumLink::next_deadline);
         let own = earliest(own, earliest(self.requests.next_deadline(), quorum));
         earliest(own, earliest(self.controller.next_deadline(), self.admin.next_deadline()))
+    }
+
+    /// The session's pings are not skipped.
+    fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        idle.prevent_if(self.quorum.is_some());
     }
 
     /// A broker accepts clients as soon as it has registered, before it has any metadata.

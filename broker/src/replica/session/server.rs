@@ -150,6 +150,11 @@ impl FetchSession {
         self.dirty.values().copied().collect()
     }
 
+    /// Returns whether a partition that must be read meets a condition.
+    pub fn any_dirty(&self, condition: impl Fn(&PartitionKey) -> bool) -> bool {
+        self.dirty.values().any(condition)
+    }
+
     /// Marks a partition as changed. If fetches were skipping it as unchanged, returns the leader epoch in
     /// which that started.
     pub fn mark_dirty(&mut self, key: &PartitionKey) -> Option<LeaderEpoch> {

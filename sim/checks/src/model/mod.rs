@@ -783,7 +783,8 @@ impl Model {
             | Observation::LoadStarted { .. }
             | Observation::LoadEnded { .. }
             | Observation::LogCopied { .. }
-            | Observation::BrokerReplaced => {}
+            | Observation::BrokerReplaced
+            | Observation::SteadyStateSkipped { .. } => {}
         }
     }
 }

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use broker::defects::DefectSet;
+use broker::idle::IdleTimers;
 use broker::ids::{LeaderEpoch, NodeId, TopicId, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
@@ -347,6 +348,11 @@ impl<T> Cluster<T> {
     pub fn next_deadline(&self) -> Option<Instant> {
         // A refresh that is due already waits for a connection, which has its own deadline.
         earliest(self.network.next_deadline(), self.next_refresh().filter(|at| *at > self.now))
+    }
+
+    /// See [`Network::idle_timers`].
+    pub fn idle_timers(&mut self, heartbeats_to: Option<NodeId>, idle: &mut IdleTimers) {
+        self.network.idle_timers(heartbeats_to, idle);
     }
 
     fn next_refresh(&self) -> Option<Instant> {

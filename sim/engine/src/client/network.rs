@@ -12,6 +12,7 @@
 use std::collections::VecDeque;
 
 use broker::collections::VecMap;
+use broker::idle::IdleTimers;
 use broker::ids::NodeId;
 use broker::io::{Address, ConnectionId, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
@@ -461,6 +462,19 @@ impl<T> Network<T> {
             };
             earliest(soonest, own)
         })
+    }
+
+    /// Lists the timeouts and connections of Fetch requests, and the connection to `heartbeats_to`.
+    pub fn idle_timers(&mut self, heartbeats_to: Option<NodeId>, idle: &mut IdleTimers) {
+        for (node, peer) in self.peers.iter_mut() {
+            let State::Up { connection } = peer.state else { continue };
+            let fetches = peer.in_flight.iter_mut().filter(|request| request.api_key == ApiKey::Fetch);
+            if fetches.map(|fetch| idle.timer(&mut fetch.deadline)).count() > 0
+                || heartbeats_to == Some(*node)
+            {
+                idle.connection(connection);
+            }
+        }
     }
 
     /// Picks a node for a request that any node can serve (`leastLoadedNode`): the connected one with the

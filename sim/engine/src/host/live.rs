@@ -128,6 +128,7 @@ impl<'a> Live<'a> {
         self.shut_down();
         self.clients.values().for_each(|respond| respond(None));
         RunEnd {
+            skipped_us: 0,
             observer,
             reason,
             at,

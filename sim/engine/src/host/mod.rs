@@ -17,4 +17,4 @@ mod step;
 
 pub use crate::world::{Boot, EndReason, Machine, Outputs, Program};
 pub use live::{ExternalInput, Live, ObserverCall, PersistentDisk, ResponseCallback};
-pub use run::{RunEnd, run, run_on_current_thread};
+pub use run::{RunEnd, run, run_monitored, run_on_current_thread};

@@ -4,10 +4,10 @@ use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 
 use broker::io::Disk;
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use madsim::plugin::simulator;
 use madsim::runtime::Runtime;
 
@@ -17,6 +17,11 @@ use crate::world::panics::install_hook;
 use crate::world::plugin::{Shared, Sim, WorldPlugin};
 use crate::world::{Observer, Outputs, Traffic, WorldSpec};
 
+/// The wall-clock time between two calls of a run's monitor.
+const MONITOR_INTERVAL: Duration = Duration::from_millis(100);
+/// The advance of simulated time that restarts the watchdog.
+const WATCHDOG_PROGRESS: Duration = Duration::from_secs(10);
+
 /// The result of one simulation run.
 pub struct RunEnd {
     /// The observer, with everything that it recorded.
@@ -25,6 +30,8 @@ pub struct RunEnd {
     pub reason: EndReason,
     /// The simulated time at which the run ended.
     pub at: Instant,
+    /// The simulated time that was skipped as steady state, in microseconds.
+    pub skipped_us: u64,
     /// The number of inputs (frames, timers, connection and disk events) delivered to all hosts.
     pub inputs: u64,
     /// The number of delivered inputs that were frames.
@@ -61,6 +68,16 @@ impl std::fmt::Debug for RunEnd {
 /// cannot interrupt a step that never returns. A machine's panic is an event of the run; a panic of the
 /// observer or the simulator ends the run as [`EndReason::Failed`]. Source: ours.
 pub fn run(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
+    run_monitored(spec, observer, &mut |_| None)
+}
+
+/// Like [`run`], but calls `monitor` with the simulated time about ten times a second. The run ends if it
+/// returns a reason.
+pub fn run_monitored(
+    spec: WorldSpec,
+    observer: Box<dyn Observer>,
+    monitor: &mut dyn FnMut(Instant) -> Option<EndReason>,
+) -> RunEnd {
     let watchdog = spec.wall_watchdog;
     let world = match World::new(spec, observer) {
         Ok(world) => world,
@@ -77,13 +94,34 @@ pub fn run(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
     let result = match thread {
         Err(error) => Err(format!("failed to start a thread: {error}")),
         Ok(thread) => {
-            if is_done.recv_timeout(watchdog) == Err(RecvTimeoutError::Timeout) {
-                world.shared.stop.store(true, Ordering::Relaxed);
+            if let Some(reason) = watch(&world.shared, &is_done, watchdog, monitor) {
+                let _ = world.shared.stop.set(reason);
             }
             thread.join().unwrap_or_else(|payload| Err(message_of(payload.as_ref())))
         }
     };
     finish(&world.shared, result)
+}
+
+/// Waits until a run is done. Returns early with a reason if the monitor has one, or if the run takes `watchdog`
+/// for [`WATCHDOG_PROGRESS`] of simulated time.
+fn watch(
+    shared: &Shared,
+    is_done: &Receiver<()>,
+    watchdog: Duration,
+    monitor: &mut dyn FnMut(Instant) -> Option<EndReason>,
+) -> Option<EndReason> {
+    let interval = MONITOR_INTERVAL.min(watchdog);
+    let (mut since, mut waited) = (Instant::ZERO, Duration::ZERO);
+    while is_done.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+        let now = Instant(shared.now.load(Ordering::Relaxed));
+        (since, waited) =
+            if now - since >= WATCHDOG_PROGRESS { (now, Duration::ZERO) } else { (since, waited + interval) };
+        if let Some(reason) = monitor(now).or((waited >= watchdog).then_some(EndReason::WallWatchdog)) {
+            return Some(reason);
+        }
+    }
+    None
 }
 
 /// Like [`run`], but on the current thread, which must not have run a world before, and without a watchdog.
@@ -113,6 +151,7 @@ impl World {
                 observer,
                 reason,
                 at: Instant::ZERO,
+                skipped_us: 0,
                 inputs: 0,
                 frames: 0,
                 traffic: Vec::new(),
@@ -150,7 +189,16 @@ fn finish(shared: &Shared, result: Result<(), String>) -> RunEnd {
     };
     let (at, inputs, frames) = (Instant(core.now), core.inputs, core.frames);
     let observer = sim.observer.take().unwrap_or_else(|| Box::new(NullObserver));
-    RunEnd { observer, reason, at, inputs, frames, traffic: sim.core.net.traffic(), disks }
+    RunEnd {
+        observer,
+        reason,
+        at,
+        skipped_us: sim.core.skipper.skipped_us,
+        inputs,
+        frames,
+        traffic: sim.core.net.traffic(),
+        disks,
+    }
 }
 
 fn message_of(payload: &(dyn Any + Send)) -> String {

@@ -10,6 +10,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use broker::time::Instant;
 use madsim::runtime::Handle;
 use madsim::time::{Sleep, TimeHandle, sleep};
 
@@ -53,6 +54,7 @@ impl Scheduler {
     fn lock(&self) -> std::sync::MutexGuard<'_, Sim> {
         let mut sim = self.shared.lock();
         sim.core.now = u64::try_from(self.time.elapsed().as_micros()).unwrap_or(u64::MAX);
+        self.shared.now.store(sim.core.now, Ordering::Relaxed);
         sim
     }
 
@@ -93,9 +95,14 @@ impl Scheduler {
     /// Processes all due events, stopping early when a machine must be started or stopped. Returns whether
     /// the run is over.
     fn process_due_events(&self, sim: &mut Sim) -> bool {
+        if let Some((duration_us, observer)) =
+            sim.core.skipper.take_report(sim.core.now).zip(sim.observer.as_mut())
+        {
+            observer.skipped(Instant(sim.core.now), duration_us);
+        }
         loop {
-            if self.shared.stop.load(Ordering::Relaxed) {
-                sim.core.end(EndReason::WallWatchdog);
+            if let Some(reason) = self.shared.stop.get() {
+                sim.core.end(reason.clone());
             }
             if sim.core.end.is_some() {
                 return true;
@@ -113,6 +120,7 @@ impl Scheduler {
                     }
                 }
                 None => {
+                    skip_steady_state(sim);
                     let is_quiet = sim.core.event_queue.next_at().is_none()
                         && !sim.core.hosts.iter().any(|host| host.is_ready());
                     if is_quiet {
@@ -126,10 +134,11 @@ impl Scheduler {
 
     fn poll_host(self: &Arc<Self>, host: u32, context: &mut Context<'_>) -> Poll<()> {
         let mut sim = self.lock();
-        if self.shared.stop.load(Ordering::Relaxed) {
-            sim.core.end(EndReason::WallWatchdog);
+        if let Some(reason) = self.shared.stop.get() {
+            sim.core.end(reason.clone());
         }
         let worked = step_machine(&mut sim, host);
+        skip_steady_state(&mut sim);
         let core = &mut sim.core;
         if core.event_queue.next_at().is_none_or(|at| at < core.pump_until) {
             core.wake_pump();
@@ -201,5 +210,14 @@ impl Scheduler {
         let changes = std::mem::take(&mut sim.core.lifecycle);
         drop(sim);
         self.apply_lifecycle(&changes);
+    }
+}
+
+/// Skips steady state if the observer allows it and an attempt is due.
+fn skip_steady_state(sim: &mut Sim) {
+    if sim.core.now >= sim.core.skipper.next_attempt
+        && let Some(window) = sim.observer.as_ref().and_then(|observer| observer.skip_window())
+    {
+        sim.core.skip_steady_state(window);
     }
 }

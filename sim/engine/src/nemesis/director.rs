@@ -8,6 +8,8 @@ mod requests;
 mod restarts;
 mod results;
 mod settle;
+mod skipping;
+mod timeouts;
 mod transactions;
 mod unfinished;
 
@@ -50,6 +52,7 @@ pub struct Director {
     /// The hosts that have a restart policy.
     supervisors: VecMap<HostId, Supervisor>,
     backoffs: backoffs::LongBackoffs,
+    skipping: skipping::Skipping,
     /// The time until which the settle phase waits for the abort of a transaction or a metadata refresh.
     extended_deadline: Instant,
     /// The brokers without a restart policy whose start has just failed because of ZooKeeper.
@@ -121,6 +124,7 @@ impl Director {
             supervisors: Supervisor::all(plan),
             backoffs: backoffs::LongBackoffs::new(plan),
             extended_deadline: Instant::ZERO,
+            skipping: Default::default(),
             failed_starts: Vec::new(),
             probe_kills: 0,
             exits: ExitLog::default(),
@@ -272,6 +276,7 @@ impl Director {
             }
         }
         self.note_milestone(data, now);
+        self.skipping.observe(now, data);
         let is_watching = self.watches_points || !self.events.is_empty();
         if self.is_ended || !is_watching {
             return;
@@ -753,10 +758,9 @@ impl Director {
         // Events of this step may complete what another fault waits for.
         self.interest = if self.pending_events.is_empty() { interest } else { interest.union(Change::HOSTS) };
         let next = wakes.into_iter().filter(|at| *at > now).min();
-        if next != self.wake
-            && let Some(at) = next
-        {
-            control.wake_at(at);
+        if next != self.wake {
+            next.into_iter().for_each(|at| control.wake_at(at));
+            self.plan_skipping(now, next);
         }
         self.wake = next.or(Some(Instant(u64::MAX)));
     }

@@ -184,7 +184,8 @@ impl Plan {
             bounds: bounds(scenario),
             expect: scenario.expect.clone(),
             time_limit_us: scenario.time_limit.0.saturating_add(clients_lag_us),
-            event_budget: Plan::EVENT_BUDGET,
+            simulates_steady_state: !scenario.skip_steady_state,
+            event_budget: scenario.event_budget.unwrap_or(Plan::EVENT_BUDGET),
             settle_within_us: settle_within(scenario).saturating_add(clients_lag_us),
         };
         plan.settle_within_us = plan.settle_within_us.saturating_add(plan.long_session_us());

@@ -95,6 +95,9 @@ pub struct Plan {
     pub expect: Expect,
     /// Simulated time after which the run ends, in microseconds.
     pub time_limit_us: u64,
+    /// Whether every heartbeat is simulated, even in long quiet periods.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub simulates_steady_state: bool,
     /// The number of events after which the run ends.
     pub event_budget: u64,
     /// How long the cluster may take to recover after the faults are healed, in microseconds.
@@ -343,6 +346,8 @@ pub struct ChaosLimits {
 impl Plan {
     /// The default number of events after which a run ends; far above any run that makes progress.
     pub const EVENT_BUDGET: u64 = 20_000_000;
+    /// The shortest time without a fault or a change of phase in which steady state is skipped. Source: ours.
+    pub const MIN_QUIET_TIME: std::time::Duration = std::time::Duration::from_secs(600);
 
     /// Returns the `cluster.id`.
     pub fn cluster_id(&self) -> String {

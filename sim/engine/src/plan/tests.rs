@@ -19,6 +19,8 @@ pub(crate) fn scenario() -> Scenario {
         refs: Vec::new(),
         seed: None,
         time_limit: minutes(10),
+        event_budget: None,
+        skip_steady_state: true,
         restart_policies: Vec::new(),
         defects: Vec::new(),
         params: BTreeMap::new(),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker::defects::DefectSet;
+use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;
 
@@ -50,5 +51,9 @@ impl Machine for ConsumeMachine {
 
     fn next_deadline(&self) -> Option<Instant> {
         self.consumer.next_deadline()
+    }
+
+    fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.consumer.idle_timers(idle);
     }
 }

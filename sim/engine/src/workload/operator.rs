@@ -1,5 +1,6 @@
 //! The operator's machine, which is idle until a fault submits a task.
 
+use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;
 
@@ -52,4 +53,6 @@ impl Machine for OperatorMachine {
     fn next_deadline(&self) -> Option<Instant> {
         self.operator.next_deadline().into_iter().chain(self.shell.next_deadline()).min()
     }
+
+    fn idle_timers(&mut self, _idle: &mut IdleTimers) {}
 }

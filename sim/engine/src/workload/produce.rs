@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use broker::defects::DefectSet;
+use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use bytes::Bytes;
@@ -407,6 +408,8 @@ impl Machine for ProduceMachine {
         let commit = self.transactions.as_ref().and_then(|own| own.next_deadline(&self.producer));
         earliest(earliest(own, commit), self.producer.next_deadline())
     }
+
+    fn idle_timers(&mut self, _idle: &mut IdleTimers) {}
 }
 
 #[cfg(test)]

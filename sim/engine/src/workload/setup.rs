@@ -1,5 +1,6 @@
 //! A workload that creates the scenario's topics and then goes idle.
 
+use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;
 
@@ -53,4 +54,6 @@ impl Machine for SetupMachine {
     fn next_deadline(&self) -> Option<Instant> {
         self.admin.next_deadline()
     }
+
+    fn idle_timers(&mut self, _idle: &mut IdleTimers) {}
 }

@@ -1,5 +1,6 @@
 //! A workload that reads as a member of a consumer group.
 
+use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Effect, Input};
 use broker::time::{Instant, earliest};
 use scenarios::model::Processing;
@@ -55,5 +56,9 @@ impl Machine for SubscribeMachine {
 
     fn next_deadline(&self) -> Option<Instant> {
         earliest(self.consumer.next_deadline(), self.application.next_deadline())
+    }
+
+    fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.consumer.idle_timers(idle);
     }
 }

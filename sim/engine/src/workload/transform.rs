@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use broker::idle::IdleTimers;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
@@ -299,5 +300,9 @@ impl Machine for TransformMachine {
         let done_at = |work: &Work| work.inputs.front().map_or(work.done_at, |(done_at, ..)| *done_at);
         let work = self.work.as_ref().map(done_at).filter(|at| *at > self.now);
         earliest(work, earliest(self.consumer.next_deadline(), self.producer.next_deadline()))
+    }
+
+    fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        self.consumer.idle_timers(idle);
     }
 }

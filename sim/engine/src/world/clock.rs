@@ -116,6 +116,11 @@ impl SkewedClock {
         });
     }
 
+    /// Returns whether a fault changes the clock's speed.
+    pub(crate) fn has_fault(&self) -> bool {
+        !self.speeds.is_empty()
+    }
+
     /// Removes the speed set by this fault. Returns `false` if the fault does not apply to this clock.
     pub(crate) fn heal_fault(&mut self, id: EffectId, now: u64) -> bool {
         let is_own = self.speeds.remove(&id).is_some();

@@ -8,6 +8,7 @@ use broker::time::{Duration, Instant};
 use scenarios::model::{DiskMode, Milli};
 
 use super::latency::LatencyDist;
+use super::skip::SkipWindow;
 use crate::plan::{HostId, NodeMode};
 use crate::seed::Seed;
 use crate::trace::{CrashMode, EventData, HostState};
@@ -222,4 +223,11 @@ pub trait Observer: Any + Send {
     fn after_step(&mut self, control: &mut dyn Control);
     /// Called at the time requested with `wake_at`.
     fn alarm(&mut self, control: &mut dyn Control);
+    /// Returns the period in which steady state may be skipped, if there is one now.
+    fn skip_window(&self) -> Option<SkipWindow> {
+        None
+    }
+    /// Called when steady state has been skipped until `at`, before any host's next step. Short skips are added up
+    /// until they reach a second.
+    fn skipped(&mut self, _at: Instant, _duration_us: u64) {}
 }

@@ -20,6 +20,7 @@ use super::host_slot::HostSlot;
 use super::latency::Sampler;
 use super::net::{Links, NetContext, SimNet, Termination};
 use super::panics::catch_panic;
+use super::skip::Skipper;
 use super::spec::WorldSpec;
 use crate::plan::{HostId, NodeMode};
 use crate::seed::Seed;
@@ -34,8 +35,10 @@ pub enum EndReason {
     Quiet,
     /// [`WorldSpec::event_budget`] inputs were delivered.
     EventBudget,
-    /// [`WorldSpec::wall_watchdog`] elapsed in real time.
+    /// Simulated time has hardly advanced in [`WorldSpec::wall_watchdog`] of real time.
     WallWatchdog,
+    /// The process uses more memory than its budget.
+    MemoryBudget,
     /// The run exceeded a limit of the simulator.
     LimitExceeded { message: String },
     /// The simulator itself failed.
@@ -72,6 +75,7 @@ pub(crate) struct Core {
     /// Wakes the task that processes the event queue, which sleeps until `pump_until`.
     pub(crate) pump: Option<Waker>,
     pub(crate) pump_until: u64,
+    pub(crate) skipper: Skipper,
 }
 
 impl Core {
@@ -108,6 +112,7 @@ impl Core {
             event_budget: spec.event_budget,
             pump: None,
             pump_until: 0,
+            skipper: Skipper::default(),
         };
         for host in starting {
             core.start_incarnation(host.0);

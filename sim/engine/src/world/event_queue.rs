@@ -121,6 +121,17 @@ impl EventQueue {
         self.next_entry().into_iter().chain(self.alarm).min()
     }
 
+    /// Returns the time of the next event that is not a host's timer.
+    pub(crate) fn next_except_deadlines(&self) -> Option<u64> {
+        let others = self.heap.iter().filter(|entry| !matches!(entry.event, Event::Deadline { .. }));
+        others.map(|entry| entry.at).chain(self.alarm).min()
+    }
+
+    /// Removes the timer events of all hosts.
+    pub(crate) fn remove_deadlines(&mut self) {
+        self.heap.retain(|entry| !matches!(entry.event, Event::Deadline { .. }));
+    }
+
     /// Takes the next event if its time has come.
     pub(crate) fn pop_due(&mut self, now: u64) -> Option<Event> {
         let at = self.next_at().filter(|at| *at <= now)?;

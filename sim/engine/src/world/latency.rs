@@ -48,6 +48,15 @@ impl LatencyDist {
             }
         }
     }
+
+    /// Returns the highest latency that can be sampled, in microseconds.
+    pub fn highest_us(&self) -> u64 {
+        match Sampler::new(self) {
+            Sampler::Constant(us) => us,
+            Sampler::Uniform { min, count } => min.saturating_add(count - 1),
+            Sampler::Quantiles(knots) => knots.last().map_or(0, |(_, us)| *us),
+        }
+    }
 }
 
 /// A distribution prepared for sampling.

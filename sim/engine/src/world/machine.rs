@@ -1,5 +1,6 @@
 //! The interface of what a host runs: a sans-IO state machine that uses the broker's I/O types.
 
+use broker::idle::IdleTimers;
 use broker::io::{Disk, Effects, Input};
 use broker::time::{Duration, Instant};
 
@@ -33,6 +34,12 @@ pub trait Machine: Send {
 
     /// Returns when the machine next needs `Input::TimerDue`, by its own clock. Called after every step.
     fn next_deadline(&self) -> Option<Instant>;
+
+    /// Lists the timers that only run in steady state (see [`broker::idle`]). The default prevents skipping.
+    fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        idle.prevent_if(true);
+    }
+
     /// Sets how far the wall clock lags the monotonic clock. Needed only by machines that write timestamps.
     fn set_wall_clock_lag(&mut self, _behind: Duration) {}
 

@@ -27,6 +27,7 @@ mod machine;
 mod net;
 pub(crate) mod panics;
 pub(crate) mod plugin;
+mod skip;
 mod spec;
 
 pub use self::control::{
@@ -42,3 +43,4 @@ pub use self::spec::{
 };
 pub use crate::trace::HostState;
 pub use net::Traffic;
+pub use skip::SkipWindow;

@@ -1,6 +1,6 @@
 //! The world as a madsim plugin, which madsim notifies when a node is created or killed.
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use madsim::plugin::Simulator;
@@ -9,7 +9,7 @@ use madsim::task::NodeId;
 use madsim::time::TimeHandle;
 
 use super::control::Observer;
-use super::core::Core;
+use super::core::{Core, EndReason};
 use super::machine::Outputs;
 
 /// The simulation state, and the observer that records events and injects faults.
@@ -24,13 +24,15 @@ pub(crate) struct Sim {
 /// The state shared by the tasks of one run. During the run only its own thread takes the lock.
 pub(crate) struct Shared {
     sim: Mutex<Sim>,
-    /// Set from another thread when the wall-clock watchdog fires.
-    pub(crate) stop: AtomicBool,
+    /// Set from another thread to end the run.
+    pub(crate) stop: OnceLock<EndReason>,
+    /// The simulated time in microseconds, for other threads.
+    pub(crate) now: AtomicU64,
 }
 
 impl Shared {
     pub(crate) fn new(sim: Sim) -> Shared {
-        Shared { sim: Mutex::new(sim), stop: AtomicBool::new(false) }
+        Shared { sim: Mutex::new(sim), stop: OnceLock::new(), now: AtomicU64::new(0) }
     }
 
     /// Locks the world. Poisoning is ignored, so that results can still be returned after a panic of the

@@ -3,6 +3,7 @@
 mod metadata;
 
 use broker::config::BrokerConfig;
+use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Effects, Input, Listener};
 use broker::time::Instant;
 use broker::trace::Observation;
@@ -63,6 +64,8 @@ impl Machine for ServerMachine {
     fn next_deadline(&self) -> Option<Instant> {
         self.0.next_deadline()
     }
+
+    fn idle_timers(&mut self, _idle: &mut IdleTimers) {}
 }
 
 /// Returns the address of one listener of every server, in order of id.

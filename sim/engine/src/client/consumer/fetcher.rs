@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::defects::DefectSet;
+use broker::idle::IdleTimers;
 use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Instant, earliest};
@@ -367,6 +368,13 @@ impl Consumer {
     pub fn next_deadline(&self) -> Option<Instant> {
         let retry = self.retries.first().map(|(at, _)| *at).filter(|at| *at > self.now);
         earliest(retry, self.cluster.next_deadline())
+    }
+
+    /// Lists the fetches in flight. The choice of a preferred read replica is renewed by a fetch, so it prevents
+    /// skipping.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        idle.prevent_if(self.positions.values().any(|position| position.preferred.is_some()));
+        self.cluster.idle_timers(None, idle);
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::defects::{Defect, DefectSet};
+use broker::idle::IdleTimers;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
@@ -530,12 +531,17 @@ impl GroupConsumer {
         if self.renews_offsets {
             self.offsets.forget_committed(|_| true);
         }
-        if !self.config.auto_offset_store {
-            return self.offsets.commit(self.stored.iter().map(|(one, position)| (one.clone(), *position)));
-        }
-        let positions = self.readers.values().flat_map(Consumer::positions);
+        self.offsets.commit(self.positions_to_commit().collect::<Vec<_>>());
+    }
+
+    /// Returns the positions of an automatic commit, or the stored ones without `enable.auto.offset.store`.
+    fn positions_to_commit(&self) -> impl Iterator<Item = (TopicPartition, (Offset, LeaderEpoch))> {
+        let is_automatic = self.config.auto_offset_store;
+        let stored =
+            self.stored.iter().filter(move |_| !is_automatic).map(|(one, position)| (one.clone(), *position));
+        let positions = self.readers.values().filter(move |_| is_automatic).flat_map(Consumer::positions);
         let positions = positions.filter(|(partition, ..)| !self.unconsumed.contains(partition));
-        self.offsets.commit(positions.map(|(partition, offset, epoch)| (partition, (offset, epoch))));
+        stored.chain(positions.map(|(partition, offset, epoch)| (partition, (offset, epoch))))
     }
 
     fn poll_deadline(&self) -> Option<Instant> {
@@ -558,5 +564,23 @@ impl GroupConsumer {
             earliest(own, readers),
             self.coordinator.next_deadline(self.membership.response_timeout(), self.now),
         )
+    }
+
+    /// Lists the heartbeats and fetches of a stable member, and its automatic commit if no offset has changed.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        idle.prevent_if(
+            self.membership.stage != Stage::Stable || self.membership.must_join || self.is_closing,
+        );
+        idle.timer(&mut self.membership.heartbeat_at);
+        idle.timer(&mut self.membership.confirmed_at);
+        let mut commit_at = self.commit_at;
+        idle.task(&mut commit_at, self.config.auto_commit_interval, || {
+            !self.renews_offsets
+                && self.busy_since.is_none()
+                && !self.positions_to_commit().any(|one| self.offsets.is_new(&one))
+        });
+        self.commit_at = commit_at;
+        self.coordinator.idle_timers(idle);
+        self.readers.values_mut().for_each(|reader| reader.idle_timers(idle));
     }
 }

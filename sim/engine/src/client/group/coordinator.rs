@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
+use broker::idle::IdleTimers;
 use broker::ids::{NodeId, TopicId};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
@@ -263,6 +264,12 @@ impl Coordinator {
         let silence = response_timeout.map(|response_timeout| self.last_response_at + response_timeout);
         let own = earliest(Some(self.retry_at).filter(|at| *at > now), silence.filter(|at| *at > now));
         earliest(own, self.cluster.next_deadline())
+    }
+
+    /// Lists the time of the coordinator's last response, and the connection of the heartbeats.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        idle.timer(&mut self.last_response_at);
+        self.cluster.idle_timers(self.node, idle);
     }
 }
 

@@ -40,17 +40,19 @@ pub(super) struct Offsets {
 }
 
 impl Offsets {
-    /// Queues these offsets for commit, except those that are already committed or in flight. After a truncation,
-    /// the same offset in a later leader epoch follows other records.
+    /// Queues those of these offsets for commit that are [new](Offsets::is_new).
     pub fn commit(&mut self, positions: impl IntoIterator<Item = (TopicPartition, OffsetAndEpoch)>) {
-        let is_new = |(partition, (offset, epoch)): &(TopicPartition, OffsetAndEpoch)| {
-            let in_flight = self.in_flight.as_ref().and_then(|positions| positions.get(partition));
-            in_flight
-                .or(self.committed.get(partition))
-                .is_none_or(|known| known.0 != *offset || (0..*epoch).contains(&known.1))
-        };
-        let new: Vec<_> = positions.into_iter().filter(is_new).collect();
+        let new: Vec<_> = positions.into_iter().filter(|position| self.is_new(position)).collect();
         self.pending.extend(new);
+    }
+
+    /// Returns whether an offset is neither committed nor in flight. After a truncation, the same offset in a
+    /// later leader epoch follows other records.
+    pub fn is_new(&self, (partition, (offset, epoch)): &(TopicPartition, OffsetAndEpoch)) -> bool {
+        let in_flight = self.in_flight.as_ref().and_then(|positions| positions.get(partition));
+        in_flight
+            .or(self.committed.get(partition))
+            .is_none_or(|known| known.0 != *offset || (0..*epoch).contains(&known.1))
     }
 
     /// Reports a commit that has failed with this error.

@@ -91,6 +91,11 @@ impl SimDisk {
         self.impairments.insert(id, (dir, impairment));
     }
 
+    /// Returns whether a fault impairs the disk.
+    pub(crate) fn has_fault(&self) -> bool {
+        !self.impairments.is_empty()
+    }
+
     /// Heals a fault; returns `false` if it does not apply to this disk. A disk that ignored syncs writes its
     /// data back.
     pub(crate) fn heal_fault(&mut self, id: EffectId) -> bool {

@@ -8,6 +8,7 @@
 //! Java client closes them when it next polls, up to `request.timeout.ms` later, and librdkafka up to 2 s
 //! earlier.
 
+use broker::io::ConnectionId;
 use broker::time::Duration;
 use broker::wire::{Request, decode_request};
 use bytes::Bytes;
@@ -54,6 +55,13 @@ impl SimNet {
             && self.idle.hosts.contains_key(&HostId(opener))
         {
             self.schedule_idle_timer(ctx, slot);
+        }
+    }
+
+    /// Counts a host's connection as in use during `skipped_us` of skipped steady state.
+    pub(crate) fn keep_in_use(&mut self, host: u32, id: ConnectionId, skipped_us: u64) {
+        if let Some(slot) = self.find(host, id) {
+            self.connections[slot as usize].idle.active_at.iter_mut().for_each(|at| *at += skipped_us);
         }
     }
 

@@ -146,6 +146,12 @@ impl SimNet {
         id
     }
 
+    /// Returns whether no fault affects a link or a kind of message, and no message is undelivered.
+    pub(crate) fn is_quiet(&self) -> bool {
+        let mut flows = self.connections.iter().filter(|one| !one.is_over()).flat_map(|one| &one.flows);
+        !self.links.has_fault() && self.intercepts.rules.is_empty() && flows.all(|flow| flow.fifo.is_empty())
+    }
+
     /// Removes a rule and releases the messages that it held. Returns `false` if there is no such rule.
     pub(crate) fn heal_intercept(&mut self, ctx: &mut NetContext<'_>, id: EffectId) -> bool {
         if self.intercepts.rules.remove(&id).is_none() {

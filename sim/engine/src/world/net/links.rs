@@ -175,6 +175,11 @@ impl Links {
         EffectId(self.last_id)
     }
 
+    /// Returns whether a fault partitions or degrades a link.
+    pub(crate) fn has_fault(&self) -> bool {
+        !self.partitions.is_empty() || !self.effects.is_empty()
+    }
+
     fn count_partition(&mut self, partition: &NetworkPartition, by: i16) {
         const ALL: &[TrafficClass] = &[
             TrafficClass::Client,

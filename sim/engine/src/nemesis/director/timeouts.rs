@@ -1,0 +1,47 @@
+//! Whether the timeouts of a plan can expire in steady state. Skipping would hide that.
+
+use broker::config::BrokerConfig;
+use broker::raft::MAX_FETCH_WAIT;
+use broker::time::Duration;
+
+use crate::config::ConsumerConfig;
+use crate::plan::Plan;
+use crate::world::LatencyDist;
+
+/// How many of the highest latencies must fit between a heartbeat or fetch and its timeout.
+const TRIPS: u32 = 4;
+
+/// Returns whether a heartbeat or a fetch can time out without a fault.
+pub(super) fn may_time_out(plan: &Plan) -> bool {
+    let links = &plan.network.links;
+    let is_lossy =
+        links.iter().filter_map(|link| link.loss_ppm).chain([plan.network.loss_ppm]).any(|ppm| ppm > 0);
+    let latencies = links.iter().filter_map(|link| link.latency.as_ref()).chain([&plan.network.latency]);
+    let highest = |latency| Duration::from_micros(LatencyDist::of(latency).highest_us());
+    let trip = latencies.map(highest).max().unwrap_or_default();
+    // Each of these has a probability of one in a million at most, so they do not coincide.
+    let delay = trip.saturating_mul(TRIPS).max(highest(&plan.disk.write) + highest(&plan.disk.fsync));
+    is_lossy || timeouts(plan).any(|(interval, timeout)| interval + delay >= timeout)
+}
+
+/// Returns each kind of heartbeat and fetch as its interval and the timeout that it must meet.
+fn timeouts(plan: &Plan) -> impl Iterator<Item = (Duration, Duration)> {
+    let nodes = plan.hosts.iter().filter(|host| host.kind.is_server());
+    let of_nodes =
+        nodes.flat_map(|host| timeouts_of_node(host.config.typed(), plan.broker_session_timeout()));
+    of_nodes.chain(plan.consumer_configs().flat_map(|(_, config)| timeouts_of_consumer(config)))
+}
+
+fn timeouts_of_node(config: &BrokerConfig, session: Duration) -> [(Duration, Duration); 5] {
+    [
+        (MAX_FETCH_WAIT, config.quorum_fetch_timeout),
+        (config.heartbeat_interval, session),
+        (config.replica_fetch_wait_max, config.replica_lag_time_max),
+        (config.replica_fetch_wait_max, config.request_timeout),
+        (config.group_consumer_heartbeat_interval, config.group_consumer_session_timeout),
+    ]
+}
+
+fn timeouts_of_consumer(config: &ConsumerConfig) -> [(Duration, Duration); 2] {
+    [(config.heartbeat_interval, config.session_timeout), (config.fetch_max_wait, config.fetch_timeout())]
+}

@@ -1,0 +1,177 @@
+//! Tests that skipping steady state changes no result, by running a plan with and without it.
+//!
+//! The two runs draw different latencies, so a close race may end differently. A result with skipping is wrong
+//! only if no run without it has that result.
+
+use std::collections::BTreeSet;
+
+use broker::collections::sort;
+use broker::trace::{Observation, TransactionState};
+
+use super::permitted;
+use crate::nemesis::SuppressedFaults;
+use crate::plan::Plan;
+use crate::run::{BranchPoint, Outcome, RunOptions, RunSetup, simulate};
+use crate::seed::Seed;
+use crate::trace::{EventData, TraceEvent};
+
+/// The number of further runs without skipping that are tried before a difference counts, with the same startup
+/// and again with another.
+const RERUNS: u32 = 30;
+
+/// The results of one plan with and without skipping.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Comparison {
+    /// The simulated time, and the part of it that was skipped, in microseconds.
+    pub time_us: (u64, u64),
+    /// The number of results that were compared.
+    pub results: usize,
+    /// Whether the first two runs differed, so that others were tried.
+    pub needed_reruns: bool,
+    /// Each result that only runs with skipping have, or only runs without it.
+    pub differences: Vec<String>,
+    /// The time from the fault to the first election, with and without skipping, in microseconds.
+    pub failover_us: [Option<u64>; 2],
+}
+
+/// Runs a plan with and without skipping, and compares the results.
+pub fn compare(plan: &Plan) -> Comparison {
+    let full = Plan { simulates_steady_state: true, ..plan.clone() };
+    let (with, without) = (run(plan, None), run(&full, None));
+    let (own, expected) = (results(&with), results(&without));
+    let mut open: BTreeSet<&String> = own.symmetric_difference(&expected).collect();
+    let needed_reruns = !open.is_empty();
+    let clients_start =
+        without.trace.iter().flatten().find(|event| matches!(event.data, EventData::Client(_)));
+    let rerun = |n: u32, after: u64| {
+        let seed = Seed(plan.seed.derive(&format!("skipping/{n}")));
+        run(&full, Some(BranchPoint { after, seed, left_out: SuppressedFaults::Nothing }))
+    };
+    let concluded: BTreeSet<String> = [&with, &without].into_iter().flat_map(conclusions).collect();
+    for n in 0..2 * RERUNS {
+        // Another startup gives heartbeats another phase, as skipping does. It also moves the time of every removal.
+        let has_other_startup = n >= RERUNS;
+        let is_decided_by_it = |result: &String| !has_other_startup || concluded.contains(result);
+        if open.iter().any(|result| is_decided_by_it(result)) {
+            let after = clients_start.filter(|_| !has_other_startup).map_or(0, |event| event.event);
+            let other = results(&rerun(n, after));
+            open.retain(|result| {
+                !is_decided_by_it(result) || other.contains(*result) != own.contains(*result)
+            });
+        }
+    }
+    let describe = |result: &String| {
+        format!("only {} skipping: {result}", if own.contains(result) { "with" } else { "without" })
+    };
+    Comparison {
+        time_us: (with.at.0, with.skipped_us),
+        results: expected.len(),
+        needed_reruns,
+        differences: open.into_iter().map(describe).collect(),
+        failover_us: [&with, &without].map(failover_us),
+    }
+}
+
+fn run(plan: &Plan, branch_point: Option<BranchPoint>) -> Outcome {
+    simulate(
+        plan,
+        &RunSetup::kafka(),
+        RunOptions { trace_until: Some(u64::MAX), branch_point, ..RunOptions::default() },
+    )
+}
+
+/// Returns what must not depend on skipping: the conclusions, and what was deleted or has expired.
+fn results(outcome: &Outcome) -> BTreeSet<String> {
+    let removals = outcome.trace.iter().flatten().filter_map(|event| removal(event, &outcome.plan));
+    conclusions(outcome).into_iter().chain(removals).collect()
+}
+
+/// Returns the verdict, the violated checks and the causes.
+fn conclusions(outcome: &Outcome) -> Vec<String> {
+    let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_violated());
+    let mut all = vec![format!("the verdict is {}", outcome.conclusion.verdict)];
+    all.extend(violated.map(|finding| format!("{} is violated", finding.check)));
+    all.extend(permitted(outcome, |_| true));
+    all
+}
+
+/// Describes an event in which a broker removes records or state. The metadata log is left out, because it lacks
+/// the skipped no-op records.
+fn removal(event: &TraceEvent, plan: &Plan) -> Option<String> {
+    let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return None };
+    let (host, second) = (plan.host_name(host), event.at.0 / 1_000_000);
+    Some(match observation {
+        Observation::SegmentsExpired { log, segments } if !log.is_metadata() => {
+            format!("{host} deletes {} segments of {} in second {second}", segments.len(), log.partition)
+        }
+        Observation::LogStartAdvanced { log, to, .. } if !log.is_metadata() => {
+            format!("{} starts at {to}", log.partition)
+        }
+        Observation::SegmentCleaned { log, to, records, .. } => {
+            format!(
+                "{host} compacts a segment of {} that ends at {to} to {} records",
+                log.partition,
+                records.len()
+            )
+        }
+        Observation::ProducersExpired { log } => {
+            format!("producers of {} expire on {host} in second {second}", log.partition)
+        }
+        Observation::OffsetForgotten { group, partition } => {
+            format!("the offset of {group} in {partition} expires in second {second}")
+        }
+        Observation::GroupDeleted { group } => format!("group {group} is deleted in second {second}"),
+        Observation::SessionExpired { group } => format!("a session in group {group} expires"),
+        Observation::TransactionChanged { transactional_id, state: TransactionState::Dead, .. } => {
+            format!("transactional id {transactional_id} expires in second {second}")
+        }
+        _ => return None,
+    })
+}
+
+fn failover_us(outcome: &Outcome) -> Option<u64> {
+    let mut failovers = outcome.check_results.measurements.failovers.iter();
+    failovers.find_map(|one| one.elected_us?.checked_sub(one.fault_us?))
+}
+
+/// The result of a two-sample Kolmogorov-Smirnov test.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Distance {
+    /// The largest difference between the two distribution functions, from 0 to 1.
+    pub statistic: f64,
+    /// The difference from which the test tells the samples apart, at a significance level of 1 %.
+    pub limit: f64,
+}
+
+impl Distance {
+    /// Compares two samples. Returns `None` if one is empty.
+    pub fn between(mut samples: [Vec<u64>; 2]) -> Option<Distance> {
+        /// `sqrt(-ln(0.01 / 2) / 2)`.
+        const FACTOR: f64 = 1.628;
+        samples.iter_mut().for_each(|sample| sort(sample));
+        let share = |sample: &[u64], value: u64| {
+            sample.partition_point(|one| *one <= value) as f64 / sample.len() as f64
+        };
+        let [one, other] = &samples;
+        let differences =
+            one.iter().chain(other).map(|value| (share(one, *value) - share(other, *value)).abs());
+        let limit = FACTOR * (1.0 / one.len() as f64 + 1.0 / other.len() as f64).sqrt();
+        limit.is_finite().then(|| Distance { statistic: differences.fold(0.0, f64::max), limit })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shifted_distribution_is_told_apart() {
+        for (shift, statistic, is_apart) in [(0, 0.0, false), (50, 0.05, false), (100, 0.1, true)] {
+            let distance =
+                Distance::between([(0..1_000).collect(), (shift..shift + 1_000).collect()]).unwrap();
+            assert!((distance.statistic - statistic).abs() < 1e-9, "{distance:?}");
+            assert_eq!(distance.statistic > distance.limit, is_apart, "{distance:?}");
+        }
+        assert_eq!(Distance::between([vec![], vec![1]]), None);
+    }
+}

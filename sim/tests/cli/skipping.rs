@@ -1,0 +1,107 @@
+//! Tests long runs: skipping steady state, and the budgets for events and memory.
+
+use reports::model::{EndReason, Report};
+
+use crate::applications::assert_caught;
+use crate::summary::{assert_has, run};
+use crate::support::{CommandOutput, command, directory, kafkasim};
+
+/// Returns a scenario of 40 minutes with one record a minute. `topic` is added to the topic's configs.
+fn quiet(topic: &str, rest: &str) -> String {
+    format!(
+        "format = 1
+         name = 'a'
+         cluster = {{ brokers = 3 }}
+         broker.config.offsets.topic.num.partitions = 1
+         topic = [{{ name = 't', assignment = [[0, 1, 2]], config = {{ min.insync.replicas = 2, {topic} }} }}]
+         producer = [{{ topic = 't', rate = '1/m' }}]
+         group = [{{ id = 'g', members = 2, topics = ['t'], config.auto.offset.reset = 'earliest' }}]
+         phase = [{{ name = 'run', for = '40m' }}]
+         {rest}"
+    )
+}
+
+fn with_fault(fault: &str) -> String {
+    quiet("segment.ms = 604800000", &format!("[[fault]]\nat = '15m'\n{fault}"))
+}
+
+fn report(text: &str, options: &[&str]) -> Report {
+    let arguments = [&["run", "a.toml", "--format", "json"], options].concat();
+    let ended = kafkasim(directory(&[("a.toml", text)]).path(), &arguments);
+    reports::json::read(&ended.out).unwrap_or_else(|error| panic!("{error}: {ended:?}"))
+}
+
+#[test]
+fn most_of_a_quiet_run_is_skipped_and_a_failover_takes_its_usual_time() {
+    let text = with_fault("crash = 'leader(t/0)'\nfor = '20s'");
+    let report = report(&text, &["--determinism-check"]);
+    assert_eq!(report.exit_code, 0);
+    assert!(report.time.skipped_us > report.time.end_us / 10 * 9, "{:?}", report.time);
+    let failover = report.failovers.iter().find(|one| one.partition == "t/0").unwrap();
+    let seconds = (failover.elected_us.unwrap() - failover.fault_us.unwrap()) / 1_000_000;
+    assert!((7..=10).contains(&seconds), "{failover:?}");
+    assert_has(&run(&text, 0), &["of steady state skipped (skip_steady_state)"]);
+}
+
+#[test]
+fn nothing_is_skipped_if_it_is_turned_off_or_could_hide_a_timeout() {
+    let skipped = |setting| {
+        report(&quiet("segment.ms = 604800000", ""), &["--until", "30s", "--set", setting]).time.skipped_us
+    };
+    assert!(skipped("skip_steady_state=true") > 0);
+    for setting in ["skip_steady_state=false", "network.loss=0.001", "network.latency=\"400ms\""] {
+        assert_eq!(skipped(setting), 0, "{setting}");
+    }
+}
+
+#[test]
+fn the_session_of_a_dead_member_expires_on_time() {
+    let report = report(
+        &with_fault("crash = { target = 'client(g-0)', mode = 'power' }\nfor = '20m'"),
+        &["--set", "expect.max_unavailable=\"60s\""],
+    );
+    assert_eq!(report.exit_code, 0, "{:?}", report.reasons);
+    assert!(report.time.skipped_us > 1_900_000_000, "{:?}", report.time);
+}
+
+#[test]
+fn planted_bugs_are_caught_after_skipping() {
+    assert_caught(&with_fault("crash = 'leader(t/0)'\nfor = '20m'"), "C10", "leader-elected");
+    assert_caught(&quiet("segment.ms = 300000, retention.ms = 400000", ""), "C07", "retention-legal");
+}
+
+/// The deadline of the check is at 1,010 s, and a record is written every minute.
+#[test]
+fn a_missed_deadline_is_reported_at_the_end_of_the_skip_in_which_it_passes() {
+    let text = with_fault("crash = 'client(g-0)'\nfor = '20m'");
+    for seed in ["1", "2", "3"] {
+        let report = report(&text, &["--set", "defects=[\"C11\"]", "--seed", seed, "--until", "1080s"]);
+        assert!(
+            report.reasons.concat().contains("partitions-reassigned"),
+            "seed {seed}: {:?}",
+            report.reasons
+        );
+    }
+}
+
+#[test]
+fn random_scenarios_have_the_same_results_with_and_without_skipping() {
+    let ended = kafkasim(directory(&[]).path(), &["dev", "skipping", "--runs", "8"]);
+    assert!(ended.code == Some(0) && !ended.out.contains(" 0 scenarios skipped"), "{ended:?}");
+}
+
+#[test]
+fn a_run_stops_at_its_event_budget() {
+    let out = run(&format!("event_budget = 2000\n{}", quiet("segment.ms = 604800000", "")), 2);
+    assert_has(&out, &["INCONCLUSIVE", "event-budget", "raise event_budget"]);
+}
+
+#[test]
+fn a_run_stops_at_the_memory_budget() {
+    let endless = quiet("segment.ms = 604800000", "").replace("40m", "1000h");
+    let dir = directory(&[("a.toml", &format!("skip_steady_state = false\n{endless}"))]);
+    let mut limited = command(dir.path(), &["run", "a.toml"]);
+    let ended: CommandOutput = limited.env("KAFKASIM_MEMORY_MB", "1").output().unwrap().into();
+    assert_eq!(ended.code, Some(2), "{ended:?}");
+    assert_has(&ended.out, &["INCONCLUSIVE", &EndReason::MemoryBudget.to_string(), "KAFKASIM_MEMORY_MB"]);
+}
