@@ -197,6 +197,8 @@ impl CandidatesComplete {
     fn evaluate_all(&mut self, index: usize, model: &Model, findings: &mut Findings) {
         let candidates = |state: &'_ PartitionSnapshot| state.isr.iter().chain(&state.elr).copied().collect();
         let members: Vec<NodeId> = model.log(index).partition.as_ref().map_or_else(Vec::new, candidates);
+        // A replica that becomes a candidate again is reported again.
+        self.incomplete.retain(|(log, node), _| *log != index || members.contains(node));
         for member in &members {
             self.evaluate(index, *member, model, findings);
         }

@@ -88,8 +88,12 @@ fn a_lossy_restart_is_unnoticed_only_if_it_ends_before_a_new_controller_reads_th
 
 #[test]
 fn a_follower_that_truncated_for_a_lossy_leader_may_lack_the_records_that_the_next_leader_brings_back() {
-    let cases =
-        [("nothing", PermittedLoss), ("fetches and loses them", Violated), ("joins the ISR", Violated)];
+    let cases = [
+        ("nothing", PermittedLoss),
+        ("fetches and loses them", Violated),
+        ("joins the ISR", Violated),
+        ("rejoins the ISR", Violated),
+    ];
     for (next_step, expected) in cases {
         let mut trace = committed();
         trace
@@ -104,6 +108,7 @@ fn a_follower_that_truncated_for_a_lossy_leader_may_lack_the_records_that_the_ne
         match next_step {
             "nothing" => &mut trace,
             "joins the ISR" => trace.elect(Some(1), 1, &[0, 1, 2]),
+            "rejoins the ISR" => trace.elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]),
             _ => trace
                 .append(2, AppendRole::Follower, batch(0, 2, 0, 1))
                 .isr_committed(1, 1, &[0, 1, 2])

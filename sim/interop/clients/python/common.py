@@ -32,12 +32,12 @@ def short(value):
     return text if len(text) <= 300 else f"{text[:300]}... ({len(text)} characters)"
 
 
-def until(what, expected, ask):
+def until(what, expected, ask, timeout=TIMEOUT):
     """Asks until the answer is the expected one."""
-    deadline = time.monotonic() + TIMEOUT
+    deadline = time.monotonic() + timeout
     while (came := ask()) != expected:
         if time.monotonic() > deadline:
-            expect(f"{what}, after {TIMEOUT} s", expected, came)
+            expect(f"{what}, after {timeout} s", expected, came)
         time.sleep(0.02)
 
 
@@ -134,7 +134,8 @@ def weather(partitions, send, flush, *groups):
         writing = pool.submit(write)
         following = [pool.submit(follow, join) for join in groups]
         try:
-            until("partitions of the storm", 2, lambda: attempt(partitions))
+            # The faults begin when the slowest client has started, which takes a JVM 40 s on a busy machine.
+            until("partitions of the storm", 2, lambda: attempt(partitions), 2 * TIMEOUT)
         finally:
             over.set()
         for group in following:
