@@ -54,7 +54,7 @@ documents! {
     MuseumReport: "kafkasim.museum/2" in "museum.json",
     HistoryReport: "kafkasim.history-report/2" in "history-report.json",
     Certificate: "kafkasim.certificate/2" in "certificate.json",
-    Explanation: "kafkasim.explanation/2" in "explanation.json",
+    Explanation: "kafkasim.explanation/3" in "explanation.json",
     RunDiff: "kafkasim.diff/2" in "diff.json",
 }
 

@@ -19,7 +19,7 @@ pub const SCHEMAS: [CommittedSchema; 10] = [
     CommittedSchema { name: "museum", text: include_str!("../schema/museum.v2.json") },
     CommittedSchema { name: "history-report", text: include_str!("../schema/history-report.v2.json") },
     CommittedSchema { name: "certificate", text: include_str!("../schema/certificate.v2.json") },
-    CommittedSchema { name: "explanation", text: include_str!("../schema/explanation.v2.json") },
+    CommittedSchema { name: "explanation", text: include_str!("../schema/explanation.v3.json") },
     CommittedSchema { name: "diff", text: include_str!("../schema/diff.v2.json") },
 ];
 
@@ -74,7 +74,9 @@ mod tests {
         ];
         for (committed, fresh) in SCHEMAS.iter().zip(fresh) {
             if std::env::var_os("UPDATE_SCHEMAS").is_some() {
-                let file = format!("{}/schema/{}.v2.json", env!("CARGO_MANIFEST_DIR"), committed.name);
+                let (_, version) = fresh.split_once(&format!("kafkasim.{}/", committed.name)).unwrap();
+                let (directory, name) = (env!("CARGO_MANIFEST_DIR"), committed.name);
+                let file = format!("{directory}/schema/{name}.v{}.json", &version[..1]);
                 std::fs::write(file, fresh).unwrap();
             } else {
                 let remedy = "UPDATE_SCHEMAS=1 cargo test -p kafkasim-reports schemas";

@@ -218,7 +218,8 @@ fn explained(name: &str, workers: usize) -> Explanation {
     let origin = ScenarioSource::new(shipped(name), Path::new(env!("CARGO_MANIFEST_DIR")));
     let outcome = run(&origin.parsed, 1);
     let symptom = Symptom::main(&origin.parsed.scenario, &outcome).unwrap();
-    let effort = ExplainOptions { runs: 4, workers, interrupted: &AtomicBool::new(false), progress: &|_| () };
+    let effort =
+        ExplainOptions { runs: Some(4), workers, interrupted: &AtomicBool::new(false), progress: &|_| () };
     explain(&origin, &outcome, &symptom, &effort)
 }
 

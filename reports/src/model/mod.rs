@@ -14,7 +14,7 @@
 //! | `run_meta.rs` | [`RunMeta`] | `kafkasim.run-meta/2`: machine-dependent data |
 //! | `bench.rs` | [`BenchReport`] | `kafkasim.bench/2` |
 //! | `certificate.rs` | [`Certificate`] | `kafkasim.certificate/2` |
-//! | `explanation.rs` | [`Explanation`] | `kafkasim.explanation/2` |
+//! | `explanation.rs` | [`Explanation`] | `kafkasim.explanation/3` |
 //! | `diff.rs` | [`RunDiff`] | `kafkasim.diff/2` |
 //! | `history.rs` | [`HistoryReport`] | `kafkasim.history-report/2` |
 //! | `museum.rs` | [`MuseumReport`] | `kafkasim.museum/2` |
@@ -79,7 +79,7 @@ pub use clients::{Clients, Config, Coverage, Group, Lag};
 pub use cluster::{Availability, ControllerElection, Elections, Failover, IsrChange, Window};
 pub use delay::{Delay, DelayKind};
 pub use diff::{Difference, RunDiff};
-pub use explanation::{CriticalEvent, CurvePoint, Effect, Experiment, Explanation};
+pub use explanation::{CriticalEvent, CurvePoint, Effect, Experiment, Explanation, Sample, StopReason};
 pub use external::{ExternalClient, ExternalClients, ExternalGroup};
 pub use failover_summary::{FailoverSummary, RunFailovers, SeedFailovers};
 pub use fault::{Fault, Goal, UnfiredFault, UnfiredReason};

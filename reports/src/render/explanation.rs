@@ -1,7 +1,7 @@
 //! Renders the result of `kafkasim explain`.
 
 use super::style::{Style, Tone, columns, counted, left, printable};
-use crate::model::{CriticalEvent, Effect, Experiment, Explanation, Step, Verdict};
+use crate::model::{CriticalEvent, Effect, Experiment, Explanation, Sample, Step, StopReason, Verdict};
 use crate::time::seconds;
 
 /// Renders the first line for a permitted anomaly or a violation, regardless of what the scenario expects.
@@ -58,31 +58,35 @@ pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
         out += &curve(explanation, style);
         out += &style.wrapped("    ", Tone::Plain, &critical_event(explanation));
     }
-    if !(explanation.is_incomplete && explanation.faults.is_empty() && explanation.settings.is_empty()) {
+    if explanation.baseline.runs > 0 {
         out += &changes(explanation, style);
     }
     if let Some(remedy) = &explanation.prevented_by {
         out += &style.wrapped("    known remedy: ", Tone::Plain, remedy);
     }
-    if explanation.is_incomplete {
-        let remedy = "interrupted before all reruns were done; for a faster result, run `kafkasim shrink` first or lower --runs";
-        out += &style.wrapped("  ? ", Tone::Warning, remedy);
-    }
-    out
+    let remedy = match explanation.stop_reason {
+        None => return out,
+        Some(StopReason::Interrupted) => {
+            "interrupted before all reruns were done; for a faster result, run `kafkasim shrink` first"
+        }
+        Some(StopReason::Budget) => {
+            "stopped after the work of 40 runs; `--runs 10` tries every change ten times"
+        }
+    };
+    out + &style.wrapped("  ? ", Tone::Warning, remedy)
 }
 
 fn changes(explanation: &Explanation, style: &Style) -> String {
-    let Explanation { runs, baseline_failed: failed_as_it_is, .. } = explanation;
-    let mut out = style
-        .title(&format!("what would have prevented it here (unchanged, {failed_as_it_is} of {runs} fail)"));
-    if Effect::of(0, *failed_as_it_is, *runs) == Effect::Unknown {
+    let baseline = explanation.baseline;
+    let mut out = style.title(&format!("what would have prevented it here (unchanged, {baseline} fail)"));
+    if !baseline.is_usable_baseline() {
         let remedy = "too few reruns fail to measure an effect, so no settings were tried; raise --runs";
         out += &style.wrapped("    ", Tone::Warning, remedy);
     }
     let is_shown = |row: &&Experiment| style.has_details || row.effect <= Effect::Reduces;
     let all = || explanation.settings.iter().chain(&explanation.faults);
     out.extend(all().filter(is_shown).map(|row| experiment(row, explanation, style)));
-    for (effect, words) in [(Effect::None, "no effect"), (Effect::Unknown, "inconclusive")] {
+    for (effect, words) in [(Effect::None, "still fails"), (Effect::Unknown, "inconclusive")] {
         let rest = all().filter(|row| !is_shown(row) && row.effect == effect).count() as u64;
         if rest > 0 {
             out += &style.wrapped(
@@ -92,46 +96,54 @@ fn changes(explanation: &Explanation, style: &Style) -> String {
             );
         }
     }
-    out
+    let not_tried = match &explanation.not_tried[..] {
+        [] => return out,
+        all if style.has_details => all.join("; "),
+        all => format!("{} (-v)", counted(all.len() as u64, "change")),
+    };
+    out + &style.wrapped("    not tried: ", Tone::Faint, &not_tried)
 }
 
 /// Renders the failure rate over time as a bar chart. Each column shows the latest measured point up to its
 /// time.
 fn curve(explanation: &Explanation, style: &Style) -> String {
     const BARS: [char; 8] = ['_', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
-    let Explanation { failure_curve: curve, runs, .. } = explanation;
+    let curve = &explanation.failure_curve;
     let (end, width) =
         (curve.last().map_or(0, |last| last.t_us), style.width.saturating_sub(24).clamp(20, 60) as u64);
     let bar = |column| match curve
         .iter()
         .rfind(|point| point.t_us <= end * column / width)
-        .map(|point| point.failed)
+        .map(|point| point.reruns)
     {
-        None | Some(0) => BARS[0],
-        Some(failed) => BARS[1 + (6 * failed / runs.max(&failed)) as usize],
+        None | Some(Sample { failed: 0, .. }) => BARS[0],
+        Some(Sample { failed, runs }) => BARS[1 + (6 * failed / runs.max(failed)) as usize],
     };
     format!("    0s {} {}\n", (1..=width).map(bar).collect::<String>(), seconds(end))
 }
 
 fn critical_event(explanation: &Explanation) -> String {
-    let runs = explanation.runs;
-    match (&explanation.critical_event, explanation.failure_curve.first().map_or(0, |first| first.failed)) {
+    let from_start =
+        explanation.failure_curve.first().map(|first| first.reruns).filter(|first| first.failed > 0);
+    match (&explanation.critical_event, from_start) {
         (Some(CriticalEvent { step, before, after }), _) => {
             let node = if step.node == "fault" { String::new() } else { format!("{}: ", step.node) };
             format!(
-                "failing reruns rise from {before} to {after} of {runs} at {}, event {}: {node}{}",
+                "failing reruns rise from {before} to {after} at {}, event {}: {node}{}",
                 seconds(step.t_us),
                 step.event,
                 step.description
             )
         }
-        (None, 0) => {
+        (None, None) => {
             let certain =
-                explanation.failure_curve.iter().rev().take_while(|point| point.failed == runs).last();
-            let since = certain.map(|point| format!("; all {runs} fail from {} on", seconds(point.t_us)));
-            format!("no single event decides whether the run fails{}", since.unwrap_or_default())
+                explanation.failure_curve.iter().rev().take_while(|point| point.reruns.always_fails()).last();
+            let since = certain.map(|point| format!("; all reruns fail from {} on", seconds(point.t_us)));
+            let unknown =
+                if explanation.stop_reason.is_some() { "was found that decides" } else { "decides" };
+            format!("no single event {unknown} whether the run fails{}", since.unwrap_or_default())
         }
-        (None, failed) => format!("{failed} of {runs} reruns fail from the start, without any fault"),
+        (None, Some(first)) => format!("{first} reruns fail from the start, without any fault"),
     }
 }
 
@@ -140,8 +152,8 @@ fn experiment(row: &Experiment, explanation: &Explanation, style: &Style) -> Str
     if let Some(event) = row.event {
         words += &format!(" (event {event})");
     }
-    if row.baseline_failed != explanation.baseline_failed {
-        words += &format!("; {} fail with it", row.baseline_failed);
+    if row.baseline != explanation.baseline {
+        words += &format!("; {} fail with it", row.baseline);
     }
     if !row.other_findings.is_empty() {
         words += &format!("; but {}", row.other_findings.join(", "));
@@ -151,5 +163,5 @@ fn experiment(row: &Experiment, explanation: &Explanation, style: &Style) -> Str
     } else {
         Tone::Plain
     };
-    style.wrapped(&format!("   {:>3} of {} fail  ", row.failed, explanation.runs), tone, &words)
+    style.wrapped(&format!("   {:>8} fail  ", row.reruns), tone, &words)
 }

@@ -1,6 +1,7 @@
 //! `kafkasim explain`: shows what caused a failure and what would have prevented it.
 
 use clap::Args;
+use reports::model::StopReason;
 
 use super::args::{Format, Jobs, PageArgs, SymptomArgs};
 use super::progress::Status;
@@ -25,10 +26,11 @@ Examples:
 pub struct ExplainArgs {
     #[command(flatten)]
     symptom: SymptomArgs,
-    /// Number of runs for each starting time, changed setting and removed fault.
-    #[arg(long, value_name = "N", default_value_t = 20)]
+    /// Number of runs for each starting time, changed setting and removed fault. By default, each gets as few as give a
+    /// clear answer, and the command stops after the work of 40 runs.
+    #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u32).range(4..=100_000))]
-    runs: u32,
+    runs: Option<u32>,
     #[command(flatten)]
     jobs: Jobs,
     #[command(flatten)]
@@ -80,5 +82,5 @@ pub fn explain(args: &ExplainArgs, screen: &Screen) -> Result<Exit, Failure> {
             screen.print(&reports::render::explanation_rest(&explanation, &start.events, &style))?
         }
     };
-    Ok(if explanation.is_incomplete { Exit::Interrupted } else { exit })
+    Ok(if explanation.stop_reason == Some(StopReason::Interrupted) { Exit::Interrupted } else { exit })
 }

@@ -75,9 +75,19 @@ fn an_unsupported_or_truncated_report_is_rejected_with_a_remedy() {
 
 #[test]
 fn the_replaced_disk_is_explained_as_the_guide_shows() {
-    let ended = kafkasim(&root(), &["explain", "replaced-disk", "--runs", "5"]);
+    let ended = kafkasim(&root(), &["explain", "replaced-disk"]);
     assert!(ended.code == Some(0) && ended.out.starts_with("PERMITTED: "), "{ended:?}");
     assert!(read(&root(), "docs/guides/debugging.md").contains(&ended.out), "{}", ended.out);
+}
+
+#[test]
+fn explain_stops_at_its_budget_and_counts_what_it_has_not_tried() {
+    let pause = |n| format!("[[fault]]\nat = '{}ms'\npause = 'broker(1)'\nfor = '1ms'\n", 2_000 + 10 * n);
+    let text = read(&root(), "scenarios/replaced-disk.toml") + &String::from_iter((0..40).map(pause));
+    let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &["explain", "a.toml"]);
+    let parts =
+        ["0 of 2 fail  with min.insync.replicas=2", "not tried: ", "stopped after the work of 40 runs"];
+    assert!(ended.code == Some(0) && parts.iter().all(|part| ended.out.contains(part)), "{ended:?}");
 }
 
 #[test]

@@ -2,9 +2,11 @@
 //! though no further fault fires.
 
 use broker::collections::VecMap;
-use reports::model::{CriticalEvent, CurvePoint, Effect};
+use broker::time::Instant;
+use reports::model::{CriticalEvent, CurvePoint, Effect, Sample};
 
 use super::ExplainContext;
+use super::reruns::{Continuation, Reruns};
 use crate::nemesis::SuppressedFaults;
 use crate::trace::{EventData, TraceEvent, WorldEvent};
 
@@ -12,30 +14,28 @@ use crate::trace::{EventData, TraceEvent, WorldEvent};
 /// bisected.
 const PARTS: u64 = 6;
 
+/// The fewest reruns on each side of an event that can show a significant rise.
+const CONFIRMING_RUNS: u32 = 4;
+
 /// Measures how often reruns fail, depending on the event after which they diverge from the failing run.
 /// Returns that curve and, if it rises, the event at which it rises most.
-pub(super) fn measure(context: &ExplainContext<'_>) -> Option<(Vec<CurvePoint>, Option<CriticalEvent>)> {
+pub(super) fn measure(context: &ExplainContext<'_>) -> (Vec<CurvePoint>, Option<CriticalEvent>) {
     let trace = context.trace();
-    let mut curve = Curve { context, failed: VecMap::new() };
-    let end = context.symptom.at().0;
-    let between = (0..PARTS).map(|part| trace.partition_point(|event| event.at.0 < end * part / PARTS));
-    for place in between.chain([trace.len()]) {
-        curve.at(place.min(trace.len() - 1))?;
-    }
-    let mut turn = None;
-    while let Some(((from, before), (to, after))) = curve.steepest() {
-        if to == from + 1 {
-            turn = Some(CriticalEvent { step: context.step(decisive_event(&trace[to..])), before, after });
-            break;
-        }
-        curve.at(curve.between(from, to))?;
-    }
-    let point = |(place, failed): (usize, u32)| CurvePoint {
+    let mut curve = Curve { context, points: VecMap::new() };
+    match context.effort.runs {
+        Some(_) => curve.survey(),
+        None => curve.bisect(),
+    };
+    let critical_event =
+        curve.steepest().filter(|[(from, _), (to, _)]| from + 1 == *to).map(|[(_, before), (to, after)]| {
+            CriticalEvent { step: context.step(decisive_event(&trace[to..])), before, after }
+        });
+    let point = |(place, reruns): (usize, Sample)| CurvePoint {
         event: trace[place].event,
         t_us: trace[place].at.0,
-        failed,
+        reruns,
     };
-    Some((curve.failed.into_iter().map(point).collect(), turn))
+    (curve.points.into_iter().map(point).collect(), critical_event)
 }
 
 /// Returns the first of these events or, if that only ends a fault or a phase, the fault that fires in the
@@ -51,32 +51,65 @@ fn decisive_event(events: &[TraceEvent]) -> &TraceEvent {
 
 struct Curve<'a> {
     context: &'a ExplainContext<'a>,
-    /// The number of failed continuations, by the trace index after which the run was continued.
-    failed: VecMap<usize, u32>,
+    /// The reruns, by the trace index after which they diverge.
+    points: VecMap<usize, Sample>,
 }
 
 impl Curve<'_> {
-    fn at(&mut self, place: usize) -> Option<()> {
+    /// Measures evenly spaced points, then bisects the steepest rise. Returns `None` if it has to stop.
+    fn survey(&mut self) -> Option<()> {
+        let (trace, end) = (self.context.trace(), self.context.symptom.at().0);
+        let between = (0..PARTS).map(|part| trace.partition_point(|event| event.at.0 < end * part / PARTS));
+        for place in between.chain([trace.len()]) {
+            self.measure(place.min(trace.len() - 1), 1)?;
+        }
+        while let Some([(from, _), (to, _)]) = self.steepest().filter(|[(from, _), (to, _)]| from + 1 < *to) {
+            self.measure(self.between(from, to), 1)?;
+        }
+        Some(())
+    }
+
+    /// Bisects with one rerun for each step, and confirms the result with more. Returns `None` if it has to stop.
+    fn bisect(&mut self) -> Option<()> {
+        let last = self.context.trace().len().checked_sub(1)?;
+        let (mut from, mut to) = (0, last);
+        self.measure(last, 1)?;
+        while from + 1 < to {
+            let middle = self.between(from, to);
+            if self.measure(middle, 1)?.always_fails() { to = middle } else { from = middle }
+        }
+        self.measure(to, CONFIRMING_RUNS)?;
+        self.measure(from, CONFIRMING_RUNS).map(drop)
+    }
+
+    /// Measures a point with `--runs` reruns, or else with `runs`. Returns `None` if none was possible.
+    fn measure(&mut self, place: usize, runs: u32) -> Option<Sample> {
         let (context, start) = (self.context, &self.context.trace()[place]);
         (context.effort.progress)(&format!(
             "rerunning from {} with other seeds",
             reports::time::seconds(start.at.0)
         ));
-        let results =
-            context.run_continuations(&context.outcome.plan, start.event, SuppressedFaults::AllHarmful)?;
-        self.failed.insert(place, results.failed);
-        Some(())
+        // A rerun without faults would otherwise wait until every trigger has timed out.
+        let horizon = Instant(context.symptom.at().0 / 4 * 5);
+        let until =
+            Some(horizon).filter(|horizon| context.effort.runs.is_none() && *horizon < context.outcome.at);
+        let (plan, left_out) = (&context.outcome.plan, SuppressedFaults::AllHarmful);
+        let mut reruns =
+            Reruns { sample: self.points.get(&place).copied().unwrap_or_default(), ..Reruns::default() };
+        let continuation = Continuation { plan, after: start.event, left_out, until };
+        context.sample(continuation, &mut reruns, &|reruns| reruns.sample.runs >= runs);
+        let sample = Some(reruns.sample).filter(|sample| sample.runs > 0)?;
+        self.points.insert(place, sample);
+        Some(sample)
     }
 
     /// Returns the two adjacent points between which the curve rises most; `None` if no rise is statistically
     /// significant.
-    fn steepest(&self) -> Option<((usize, u32), (usize, u32))> {
-        let points = || self.failed.iter().map(|(place, failed)| (*place, *failed));
-        let rise = |((_, before), (_, after)): &((usize, u32), (usize, u32))| after.saturating_sub(*before);
-        let steepest = points().zip(points().skip(1)).max_by_key(rise);
-        steepest.filter(|((_, before), (_, after))| {
-            Effect::of(*before, *after, self.context.effort.runs) <= Effect::Reduces
-        })
+    fn steepest(&self) -> Option<[(usize, Sample); 2]> {
+        let points = || self.points.iter().map(|(place, sample)| (*place, *sample));
+        let pairs = points().zip(points().skip(1)).map(<[_; 2]>::from);
+        let rises = pairs.filter(|[(_, before), (_, after)]| Effect::of(*before, *after) <= Effect::Reduces);
+        rises.max_by_key(|[(_, before), (_, after)]| after.failed.saturating_sub(before.failed))
     }
 
     /// Chooses the next trace index to measure: just before or after a fault if one is in the range, since

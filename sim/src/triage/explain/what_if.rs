@@ -1,18 +1,46 @@
 //! Finds what would have prevented a failure by changing each setting and removing each fault, one at a time.
 
-use reports::model::{Effect, Experiment};
+use broker::time::Instant;
+use reports::model::{Effect, Experiment, Explanation, Sample};
 use scenarios::Parsed;
 
-use super::{ContinuationResults, ExplainContext, continuation, settings};
+use super::reruns::{Continuation, Reruns};
+use super::{ExplainContext, settings};
 use crate::nemesis::SuppressedFaults;
 use crate::plan::{FaultScope, Plan, PlannedTrigger};
-use crate::triage::{clients_start_event, read, run_traced, without_labels};
+use crate::run::{RunOptions, Until};
+use crate::triage::{clients_start_event, read, without_labels};
 
-/// For each fault that fired before the symptom, compares continuations from just before it with and without
-/// the fault, and adds the result to `rows`. Returns `None` if interrupted.
-pub(super) fn faults(context: &ExplainContext<'_>, rows: &mut Vec<Experiment>) -> Option<()> {
+/// The number of reruns of a baseline without `--runs`. If all of them fail, two reruns can show that a change
+/// prevents the failure.
+const BASELINE_RUNS: u32 = 11;
+
+/// Returns the unchanged reruns from the start of the clients.
+pub(super) fn baseline(context: &ExplainContext<'_>) -> Sample {
+    (context.effort.progress)("rerunning with other seeds");
+    unchanged(context, clients_start_event(context.outcome))
+}
+
+fn unchanged(context: &ExplainContext<'_>, after: u64) -> Sample {
+    let (plan, mut reruns) = (&context.outcome.plan, Reruns::default());
+    let is_clear = |&Reruns { sample: Sample { failed, runs }, .. }: &Reruns| {
+        let at_best = Sample { failed: failed + BASELINE_RUNS - runs, runs: BASELINE_RUNS };
+        runs == BASELINE_RUNS || !at_best.is_usable_baseline()
+    };
+    context.sample(
+        Continuation { plan, after, left_out: SuppressedFaults::Nothing, until: None },
+        &mut reruns,
+        &is_clear,
+    );
+    reruns.sample
+}
+
+/// For each fault that fired before the symptom, compares continuations with and without it. They start just before
+/// the fault, unless all reruns of the explanation's baseline fail.
+pub(super) fn faults(context: &ExplainContext<'_>, explanation: &mut Explanation) {
     let plan = &context.outcome.plan;
-    for firing in context.firings().iter().filter(|firing| firing.occurrence == 1) {
+    // Later faults take fewer reruns, because fewer triggers depend on them.
+    for firing in context.firings().iter().rev().filter(|firing| firing.occurrence == 1) {
         // A kill by a liveness probe is not in the plan.
         let Some(index) = plan.faults.iter().position(|fault| fault.id == firing.id) else { continue };
         let change = match firing.kind.as_str() {
@@ -20,26 +48,27 @@ pub(super) fn faults(context: &ExplainContext<'_>, rows: &mut Vec<Experiment>) -
             _ => format!("without {}", firing.description),
         };
         (context.effort.progress)(&change);
-        let with = context.run_continuations(plan, firing.event - 1, SuppressedFaults::Nothing)?.failed;
-        let without =
-            with_the_same_faults(context, plan.clone(), firing.event - 1, SuppressedFaults::Fault(index))?;
-        rows.push(Experiment { event: Some(firing.event), ..row(context, change, with, without) });
+        let (after, baseline) = match explanation.baseline.always_fails() {
+            true => (clients_start_event(context.outcome), explanation.baseline),
+            false => (firing.event - 1, unchanged(context, firing.event - 1)),
+        };
+        match with_the_same_faults(context, plan.clone(), after, SuppressedFaults::Fault(index), baseline) {
+            Some(reruns) => explanation
+                .faults
+                .push(Experiment { event: Some(firing.event), ..row(change, baseline, reruns) }),
+            None => explanation.not_tried.push(change),
+        }
     }
-    Some(())
+    explanation.faults.reverse();
 }
 
 /// Tries each config change. A config applies from the start, so its runs are continued from when the clients
-/// start, like the baseline runs, of which `baseline` failed. Nothing is tried if too few failed to
-/// distinguish a fix from chance. Adds each result to `rows`, and returns `None` if interrupted.
-pub(super) fn settings(
-    context: &ExplainContext<'_>,
-    parsed: &Parsed,
-    baseline: u32,
-    rows: &mut Vec<Experiment>,
-) -> Option<()> {
-    let plan = &context.outcome.plan;
-    if Effect::of(0, baseline, context.effort.runs) == Effect::Unknown {
-        return Some(());
+/// start, like those of the explanation's baseline. Nothing is tried if too few of those failed to distinguish a fix
+/// from chance.
+pub(super) fn settings(context: &ExplainContext<'_>, parsed: &Parsed, explanation: &mut Explanation) {
+    let (plan, baseline) = (&context.outcome.plan, explanation.baseline);
+    if !baseline.is_usable_baseline() {
+        return;
     }
     for setting in settings::alternatives(&parsed.scenario, plan, context.symptom.check) {
         let mut draft = without_labels(parsed);
@@ -47,58 +76,82 @@ pub(super) fn settings(
         // A config that Kafka would reject is not a remedy.
         let Some((_, changed)) = read(&draft, plan.seed) else { continue };
         (context.effort.progress)(&setting.description);
-        let after = clients_start_event(&run_traced(&changed));
-        let results = with_the_same_faults(context, changed, after, SuppressedFaults::Nothing)?;
+        let after = context.may_rerun().then(|| find_clients_start(context, &changed));
+        let reruns = after.and_then(|after| {
+            with_the_same_faults(context, changed, after, SuppressedFaults::Nothing, baseline)
+        });
         let set = setting.values.iter().map(|(path, value)| format!("{path}={value}")).collect();
-        rows.push(Experiment { set, ..row(context, setting.description, baseline, results) });
+        match reruns {
+            Some(reruns) => {
+                explanation.settings.push(Experiment { set, ..row(setting.description, baseline, reruns) })
+            }
+            None => explanation.not_tried.push(setting.description),
+        }
     }
-    Some(())
+}
+
+/// Returns the event at which the clients of a changed plan start. That is usually as early as in the explained run.
+fn find_clients_start(context: &ExplainContext<'_>, plan: &Plan) -> u64 {
+    let start = context.outcome.phases.get(1).map(|phase| Until::Time(Instant(phase.start.0 / 4 * 5)));
+    let find = |until| {
+        clients_start_event(
+            &context
+                .simulate(plan, RunOptions { trace_until: Some(u64::MAX), until, ..RunOptions::default() }),
+        )
+    };
+    Some(find(start)).filter(|event| *event > 0).unwrap_or_else(|| find(None))
 }
 
 /// Runs continuations in which a fault whose trigger no longer occurs fires at its original time. Otherwise a
-/// change could look like a fix merely because it stalls the fault sequence.
+/// change could look like a fix merely because it stalls the fault sequence. Returns `None` if the reruns had to stop.
 fn with_the_same_faults(
     context: &ExplainContext<'_>,
     mut plan: Plan,
     after: u64,
     left_out: SuppressedFaults,
-) -> Option<ContinuationResults> {
-    let mut fired = continuation(&plan, after, left_out, 0).stats.faults;
+    baseline: Sample,
+) -> Option<Reruns> {
+    let first_rerun = |plan: &Plan| {
+        context.may_rerun().then(|| context.rerun(Continuation { plan, after, left_out, until: None }, 0))
+    };
+    let mut first = first_rerun(&plan)?;
     for firing in context.firings() {
-        let is_missing = !fired.iter().any(|one| one.id == firing.id);
+        let is_missing = !first.stats.faults.iter().any(|one| one.id == firing.id)
+            && !context.symptom.has_same_effect_in(&first);
         let Some(fault) =
             plan.faults.iter_mut().find(|one| is_missing && !one.is_chaos && one.id == firing.id)
         else {
             continue;
         };
         (fault.scope, fault.trigger) = (FaultScope::Run, PlannedTrigger::At { at_us: firing.fired_at_us });
-        fired = continuation(&plan, after, left_out, 0).stats.faults;
+        first = first_rerun(&plan)?;
     }
-    context.run_continuations(&plan, after, left_out)
+    let mut reruns = context.evaluate(&first);
+    let is_clear = |reruns: &Reruns| {
+        reruns.inconclusive > 0
+            || !baseline.is_usable_baseline()
+            || Effect::of(reruns.sample, baseline) != Effect::Unknown
+    };
+    context.sample(Continuation { plan: &plan, after, left_out, until: None }, &mut reruns, &is_clear);
+    Some(reruns)
 }
 
-fn row(
-    context: &ExplainContext<'_>,
-    change: String,
-    baseline: u32,
-    mut results: ContinuationResults,
-) -> Experiment {
+fn row(change: String, baseline: Sample, reruns: Reruns) -> Experiment {
+    let Reruns { sample, inconclusive, mut other_problems } = reruns;
     // The inconclusive runs might all have failed.
-    let [best, worst] = [results.failed, results.failed + results.inconclusive]
-        .map(|failed| Effect::of(failed, baseline, context.effort.runs));
-    if results.inconclusive > 0 {
-        results.other_problems.insert(format!(
-            "in {} of the reruns a fault never fired, or time ran out",
-            results.inconclusive
-        ));
+    let [best, worst] = [sample.failed, sample.failed + inconclusive]
+        .map(|failed| Effect::of(Sample { failed, ..sample }, baseline));
+    if inconclusive > 0 {
+        other_problems
+            .insert(format!("in {inconclusive} of the reruns a fault never fired, or time ran out"));
     }
     Experiment {
         change,
         set: Vec::new(),
         event: None,
-        failed: results.failed,
-        baseline_failed: baseline,
+        reruns: sample,
+        baseline,
         effect: if worst == Effect::None && best != worst { Effect::Unknown } else { worst },
-        other_findings: results.other_problems.into_iter().collect(),
+        other_findings: other_problems.into_iter().collect(),
     }
 }
