@@ -43,9 +43,13 @@ pub fn compare(plan: &Plan) -> Comparison {
     let needed_reruns = !open.is_empty();
     let clients_start =
         without.trace.iter().flatten().find(|event| matches!(event.data, EventData::Client(_)));
-    let rerun = |n: u32, after: u64| {
+    let rerun = |n: u32, has_other_startup: bool| {
         let seed = Seed(plan.seed.derive(&format!("skipping/{n}")));
-        run(&full, Some(BranchPoint { after, seed, left_out: SuppressedFaults::Nothing }))
+        let after = clients_start.map_or(0, |event| event.event);
+        match has_other_startup {
+            true => run(&Plan { seed, ..full.clone() }, None),
+            false => run(&full, Some(BranchPoint { after, seed, left_out: SuppressedFaults::Nothing })),
+        }
     };
     let concluded: BTreeSet<String> = [&with, &without].into_iter().flat_map(conclusions).collect();
     for n in 0..2 * RERUNS {
@@ -53,8 +57,7 @@ pub fn compare(plan: &Plan) -> Comparison {
         let has_other_startup = n >= RERUNS;
         let is_decided_by_it = |result: &String| !has_other_startup || concluded.contains(result);
         if open.iter().any(|result| is_decided_by_it(result)) {
-            let after = clients_start.filter(|_| !has_other_startup).map_or(0, |event| event.event);
-            let other = results(&rerun(n, after));
+            let other = results(&rerun(n, has_other_startup));
             open.retain(|result| {
                 !is_decided_by_it(result) || other.contains(*result) != own.contains(*result)
             });
