@@ -1,5 +1,7 @@
 //! Exact quantiles over integers.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// The median, 99th percentile and maximum of a set of measurements, by the nearest-rank method.
@@ -23,6 +25,30 @@ impl Quantiles {
     }
 }
 
+/// How often each value was measured. Its memory depends only on the number of distinct values.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Histogram(BTreeMap<u64, u64>);
+
+impl Histogram {
+    /// Counts `count` measurements of `value`.
+    pub fn add(&mut self, value: u64, count: u64) {
+        *self.0.entry(value).or_default() += count;
+    }
+
+    /// Returns the quantiles, or `None` if nothing was measured.
+    pub fn quantiles(&self) -> Option<Quantiles> {
+        let total: u64 = self.0.values().sum();
+        let percentile = |percent: u64| {
+            let mut seen = 0;
+            self.0.iter().find_map(|(value, count)| {
+                seen += count;
+                (seen * 100 >= total * percent).then_some(*value)
+            })
+        };
+        Some(Quantiles { p50: percentile(50)?, p99: percentile(99)?, max: percentile(100)? })
+    }
+}
+
 /// Returns the smallest value that is at least as large as `percent` percent of all values, or `None` if
 /// there are none. `sorted` must be in ascending order. 0 gives the minimum, and 100 or more the maximum.
 pub fn nearest_rank(sorted: &[u64], percent: u64) -> Option<u64> {
@@ -34,6 +60,16 @@ pub fn nearest_rank(sorted: &[u64], percent: u64) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_histogram_has_the_quantiles_of_its_values() {
+        let (mut histogram, mut values) = (Histogram::default(), Vec::new());
+        for (value, count) in [(7, 1), (3, 1), (9, 2), (3, 95), (20, 1), (8, 120)] {
+            assert_eq!(histogram.quantiles(), Quantiles::of(&mut values));
+            histogram.add(value, count);
+            values.extend((0..count).map(|_| value));
+        }
+    }
 
     /// Computes a percentile directly from its definition, as a reference.
     fn naive(values: &[u64], percent: u64) -> u64 {

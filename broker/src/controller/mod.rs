@@ -67,6 +67,7 @@ mod unregister;
 
 pub use producer_ids::PRODUCER_ID_BLOCK;
 pub use quorum_controller::Controller;
+pub use topics::MAX_PARTITIONS_PER_REQUEST;
 
 use crate::config::BrokerConfig;
 use crate::defects::DefectSet;

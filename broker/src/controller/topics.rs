@@ -25,7 +25,7 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
 /// The maximum number of partitions that one request may create
 /// (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).
-const MAX_PARTITIONS_PER_REQUEST: i64 = 10_000;
+pub const MAX_PARTITIONS_PER_REQUEST: i64 = 10_000;
 /// The first DeleteTopics version that identifies topics by name or id (KIP-516).
 const DELETE_BY_ID: i16 = 6;
 

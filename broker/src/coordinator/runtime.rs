@@ -10,7 +10,7 @@ use crate::ids::{LeaderEpoch, Offset, ProducerId};
 use crate::log::{BatchError, batches};
 use crate::records::Malformed;
 use crate::rpc::Outbox;
-use crate::time::{Duration, Instant, earliest};
+use crate::time::{Duration, Instant};
 use crate::wire::ErrorCode;
 
 /// The error for a record in a coordinator's log that cannot be decoded.
@@ -80,6 +80,8 @@ pub trait CoordinatorLog {
 pub struct CoordinatorRuntime<S: Shard, W> {
     empty: S,
     shards: VecMap<i32, LoadedShard<S, W>>,
+    /// The shards in which an operation may be waiting with a deadline.
+    active: VecSet<i32>,
     loading: VecSet<i32>,
     defects: DefectSet,
 }
@@ -93,7 +95,13 @@ impl<S: Shard + Default, W> Default for CoordinatorRuntime<S, W> {
 impl<S: Shard, W> CoordinatorRuntime<S, W> {
     /// Creates a runtime with no partitions loaded. Every shard starts as a copy of `empty`.
     pub fn new(empty: S, defects: &DefectSet) -> Self {
-        CoordinatorRuntime { empty, shards: VecMap::new(), loading: VecSet::new(), defects: defects.clone() }
+        CoordinatorRuntime {
+            empty,
+            shards: VecMap::new(),
+            active: VecSet::new(),
+            loading: VecSet::new(),
+            defects: defects.clone(),
+        }
     }
 
     /// Returns the state of a loaded partition.
@@ -201,13 +209,19 @@ impl<S: Shard, W> CoordinatorRuntime<S, W> {
             }
         }
         shard.wait(operation, now + timeout);
+        self.active.insert(partition);
         Ok(())
     }
 
     /// Advances a partition's committed state to `high_watermark` and returns the operations that this
     /// completes, in order.
     pub fn on_high_watermark(&mut self, partition: i32, high_watermark: Offset) -> Vec<W> {
-        self.shards.get_mut(&partition).map(|shard| shard.commit(high_watermark)).unwrap_or_default()
+        let Some(shard) = self.shards.get_mut(&partition) else { return Vec::new() };
+        let completed = shard.commit(high_watermark);
+        if shard.next_deadline().is_none() {
+            self.active.remove(&partition);
+        }
+        completed
     }
 
     /// Removes and returns the operations that need not wait, because they wrote nothing and all earlier
@@ -224,7 +238,7 @@ impl<S: Shard, W> CoordinatorRuntime<S, W> {
 
     /// Returns when to call [`CoordinatorRuntime::expire`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.shards.values().map(LoadedShard::next_deadline).fold(None, earliest)
+        self.active.iter().filter_map(|partition| self.shards.get(partition)?.next_deadline()).min()
     }
 }
 

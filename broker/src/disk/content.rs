@@ -1,20 +1,60 @@
-//! The content of a file as a list of shared extents, without copying.
+//! The content of a file as a list of shared extents. Older extents are packed to save memory.
 
-use bytes::{Bytes, BytesMut};
+use std::sync::Arc;
 
-/// A file's content as non-empty (position, bytes) extents in order. Gaps occur only for bytes that are
-/// stored externally.
+use bytes::Bytes;
+
+use crate::log::PackedAppends;
+
+/// The number of appends that are packed together, and the size in bytes at which fewer are.
+const PACKED_APPENDS: usize = 32;
+const PACKED_BYTES: u64 = 128 * 1024;
+
+#[derive(Debug, Clone)]
+enum Data {
+    /// One append.
+    Plain(Bytes),
+    Packed(Arc<PackedAppends>),
+}
+
+/// A non-empty part of a file.
+#[derive(Debug, Clone)]
+struct Extent {
+    start: u64,
+    data: Data,
+}
+
+impl Extent {
+    fn end(&self) -> u64 {
+        let len = match &self.data {
+            Data::Plain(bytes) => bytes.len(),
+            Data::Packed(packed) => packed.len(),
+        };
+        self.start + len as u64
+    }
+
+    fn packable(&self) -> Option<&Bytes> {
+        match &self.data {
+            Data::Plain(bytes) if PackedAppends::is_worthwhile(bytes) => Some(bytes),
+            _ => None,
+        }
+    }
+}
+
+/// A file's content as extents in order. Gaps occur only for bytes that are stored externally.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Content {
-    extents: Vec<(u64, Bytes)>,
+    extents: Vec<Extent>,
+    /// The number of leading extents that are packed, or not worth packing.
+    older: usize,
     len: u64,
 }
 
 impl Content {
     pub(super) fn from_bytes(bytes: Bytes) -> Content {
-        let mut content = Content::default();
-        content.append(bytes);
-        content
+        let len = bytes.len() as u64;
+        let extents = if len == 0 { Vec::new() } else { vec![Extent { start: 0, data: Data::Plain(bytes) }] };
+        Content { extents, older: 0, len }
     }
 
     pub(super) fn len(&self) -> u64 {
@@ -22,11 +62,44 @@ impl Content {
     }
 
     pub(super) fn append(&mut self, bytes: Bytes) {
-        if !bytes.is_empty() {
-            let at = self.len;
-            self.len += bytes.len() as u64;
-            self.extents.push((at, bytes));
+        if bytes.is_empty() {
+            return;
         }
+        let start = self.len;
+        self.len += bytes.len() as u64;
+        self.extents.push(Extent { start, data: Data::Plain(bytes) });
+    }
+
+    /// Packs all but the newest appends, which are likely to be read soon.
+    pub(super) fn pack_older(&mut self) {
+        loop {
+            let recent = &self.extents[self.older..];
+            let Some(Extent { start, .. }) = recent.first() else { return };
+            if recent.len() < 2 * PACKED_APPENDS && self.len - start < 2 * PACKED_BYTES {
+                return;
+            }
+            self.pack(
+                recent.partition_point(|extent| extent.start < start + PACKED_BYTES).min(PACKED_APPENDS),
+            );
+        }
+    }
+
+    /// Packs the oldest `count` of the recent extents.
+    fn pack(&mut self, count: usize) {
+        let range = self.older..self.older + count;
+        let is_joined = |one: &Extent, next: &Extent| {
+            one.end() == next.start && one.packable().is_some() && next.packable().is_some()
+        };
+        let pack = |group: &[Extent]| match group[0].packable() {
+            None => group[0].clone(),
+            Some(_) => {
+                let packed = PackedAppends::new(group.iter().filter_map(Extent::packable));
+                Extent { start: group[0].start, data: Data::Packed(Arc::new(packed)) }
+            }
+        };
+        let packed = Vec::from_iter(self.extents[range.clone()].chunk_by(is_joined).map(pack));
+        self.older += packed.len();
+        self.extents.splice(range, packed);
     }
 
     /// Extends the file's length by `bytes` bytes whose content is stored outside this in-memory disk.
@@ -35,51 +108,75 @@ impl Content {
     }
 
     pub(super) fn has_gaps(&self) -> bool {
-        self.extents.iter().map(|(_, bytes)| bytes.len() as u64).sum::<u64>() < self.len
+        self.extents.iter().map(|extent| extent.end() - extent.start).sum::<u64>() < self.len
     }
 
     pub(super) fn truncate(&mut self, len: u64) {
         if len >= self.len {
             return;
         }
-        let keep = self.extents.partition_point(|&(at, _)| at < len);
-        self.extents.truncate(keep);
-        if let Some((at, bytes)) = self.extents.last_mut() {
-            bytes.truncate((len - *at) as usize);
-        }
-        self.len = len;
+        let whole = self.extents.partition_point(|extent| extent.end() <= len);
+        // The extent that is cut becomes plain appends again.
+        let mut ends = self.extents.get(whole).map_or(Vec::new(), |cut| self.boundaries(cut.start, len));
+        ends.push(len);
+        let rest = ends.windows(2).map(|ends| Extent {
+            start: ends[0],
+            data: Data::Plain(self.read(ends[0], (ends[1] - ends[0]) as usize)),
+        });
+        let rest = Vec::from_iter(rest);
+        self.extents.splice(whole.., rest);
+        (self.older, self.len) = (self.older.min(whole), len);
     }
 
-    /// Reads up to `len` bytes from byte position `at`. Copies only if they span several appends.
+    /// Returns the first `len` bytes.
+    pub(super) fn prefix(&self, len: u64) -> Content {
+        let mut prefix = self.clone();
+        prefix.truncate(len);
+        prefix
+    }
+
+    /// Returns the extents that overlap `from..to`.
+    fn overlapping(&self, from: u64, to: u64) -> &[Extent] {
+        let first = self.extents.partition_point(|extent| extent.end() <= from);
+        let later = &self.extents[first..];
+        &later[..later.iter().take_while(|extent| extent.start < to).count()]
+    }
+
+    /// Reads up to `len` bytes from byte position `at`. Copies only if they span several appends, or are packed.
     pub(super) fn read(&self, at: u64, len: usize) -> Bytes {
         let end = at.saturating_add(len as u64).min(self.len);
         if at >= end {
             return Bytes::new();
         }
-        let first = self.extents.partition_point(|(start, _)| *start <= at) - 1;
-        let (start, bytes) = &self.extents[first];
-        if end <= start + bytes.len() as u64 {
-            return bytes.slice((at - start) as usize..(end - start) as usize);
+        let range =
+            |one: &Extent| at.saturating_sub(one.start) as usize..(end.min(one.end()) - one.start) as usize;
+        let extents = self.overlapping(at, end);
+        if let [only @ Extent { data: Data::Plain(bytes), .. }] = extents {
+            return bytes.slice(range(only));
         }
-        let mut whole = BytesMut::with_capacity((end - at) as usize);
-        self.slices(at, end).for_each(|slice| whole.extend_from_slice(&slice));
-        whole.freeze()
-    }
-
-    /// Returns the extents that overlap `from..to`, trimmed to that range.
-    pub(super) fn slices(&self, from: u64, to: u64) -> impl Iterator<Item = Bytes> + '_ {
-        let first = self.extents.partition_point(|(at, bytes)| at + bytes.len() as u64 <= from);
-        self.extents[first..].iter().take_while(move |(at, _)| *at < to).map(move |(at, bytes)| {
-            let start = from.saturating_sub(*at) as usize;
-            let end = ((to - at) as usize).min(bytes.len());
-            bytes.slice(start..end)
-        })
+        let mut whole = Vec::with_capacity((end - at) as usize);
+        for extent in extents {
+            match &extent.data {
+                Data::Plain(bytes) => whole.extend_from_slice(&bytes[range(extent)]),
+                Data::Packed(packed) => packed.unpack(range(extent), &mut whole),
+            }
+        }
+        whole.into()
     }
 
     /// Returns the byte positions in `from..to` at which an append started.
     pub(super) fn boundaries(&self, from: u64, to: u64) -> Vec<u64> {
-        let first = self.extents.partition_point(|&(at, _)| at < from);
-        self.extents[first..].iter().map(|&(at, _)| at).take_while(|&at| at < to).collect()
+        let mut starts = Vec::new();
+        for extent in self.overlapping(from, to) {
+            match &extent.data {
+                Data::Plain(_) => starts.push(extent.start),
+                Data::Packed(packed) => {
+                    starts.extend(packed.starts().map(|start| extent.start + start as u64))
+                }
+            }
+        }
+        starts.retain(|start| (from..to).contains(start));
+        starts
     }
 }
 
@@ -115,5 +212,26 @@ mod tests {
         content.append(Bytes::from_static(b"x"));
         assert_eq!(&content.read(0, 100)[..], b"aaaabx");
         assert_eq!(content.boundaries(1, 6), [4, 5]);
+    }
+
+    #[test]
+    fn packing_changes_neither_the_bytes_nor_the_boundaries() {
+        let (mut content, mut plain, mut starts) = (Content::default(), Vec::new(), Vec::new());
+        for n in 1..=200 {
+            // Every 50th append is not worth packing.
+            let bytes = vec![n; if n % 50 == 0 { 5_000 } else { n.into() }];
+            starts.push(plain.len() as u64);
+            plain.extend(&bytes);
+            content.append(bytes.into());
+        }
+        content.pack_older();
+        assert!(content.extents.len() < 2 * PACKED_APPENDS, "{}", content.extents.len());
+        for len in [plain.len(), starts[120] as usize + 7, starts[40] as usize, 4, 0] {
+            content.truncate(len as u64);
+            starts.retain(|start| *start < len as u64);
+            assert_eq!(content.read(0, usize::MAX), plain[..len]);
+            assert_eq!(content.read(len as u64 / 2, len / 4), plain[len / 2..][..len / 4]);
+            assert_eq!(content.boundaries(0, len as u64), starts);
+        }
     }
 }

@@ -12,7 +12,8 @@ use crate::io::{Disk, DiskError, FileId, SyncToken};
 #[derive(Debug, Default)]
 pub(super) struct Inode {
     pub(super) cache: Content,
-    pub(super) durable: Content,
+    /// The durable content, unless that is the first `clean` bytes of the cache.
+    pub(super) diverged: Option<Content>,
     /// The length of the prefix in which the cached and durable content are identical.
     pub(super) clean: u64,
     /// The file's handle, if the current process has it open.
@@ -25,7 +26,20 @@ impl Inode {
     /// Creates a file whose whole content is durable.
     fn from_durable_bytes(bytes: Bytes) -> Inode {
         let content = Content::from_bytes(bytes);
-        Inode { clean: content.len(), cache: content.clone(), durable: content, ..Inode::default() }
+        Inode { clean: content.len(), cache: content, ..Inode::default() }
+    }
+
+    /// Returns the content that survives any power loss.
+    pub(super) fn durable(&self) -> Content {
+        self.diverged.clone().unwrap_or_else(|| self.cache.prefix(self.clean))
+    }
+
+    /// Keeps the durable content before the cache changes from byte position `at` on.
+    fn prepare_change(&mut self, at: u64) {
+        if at < self.clean {
+            self.diverged.get_or_insert_with(|| self.cache.prefix(self.clean));
+            self.clean = at;
+        }
     }
 }
 
@@ -64,12 +78,24 @@ pub struct MemoryDisk {
     syncs_in_flight: VecMap<SyncToken, PendingSync>,
     tokens: u64,
     fails_with: Option<DiskError>,
+    /// An estimate of the memory that all appends so far would take without packing, in bytes.
+    appended: u64,
 }
+
+/// The [`MemoryDisk::appended`] from which older appends are packed. Shorter runs are faster without that.
+const PACKING_START: u64 = 8 << 20;
+/// The memory that an append takes in addition to its bytes, mainly for the frame that they came in.
+const APPEND_OVERHEAD: u64 = 256;
 
 impl MemoryDisk {
     /// Creates an empty disk.
     pub fn new() -> MemoryDisk {
         MemoryDisk::default()
+    }
+
+    /// Packs older appends from now on, as the disk does anyway once it has grown. That changes only its use of memory.
+    pub fn start_packing(&mut self) {
+        self.appended = self.appended.max(PACKING_START);
     }
 
     /// Preloads a file whose content and directory entry are already durable.
@@ -147,8 +173,7 @@ impl MemoryDisk {
     /// Makes the content of every file durable, regardless of in-flight syncs.
     pub fn write_back(&mut self) {
         for file in self.inodes.iter_mut().flatten() {
-            (file.durable, file.clean, file.synced) =
-                (file.cache.clone(), file.cache.len(), Some(SyncToken(self.tokens)));
+            (file.diverged, file.clean, file.synced) = (None, file.cache.len(), Some(SyncToken(self.tokens)));
         }
     }
 
@@ -215,8 +240,8 @@ impl MemoryDisk {
         let Some(inode) = inode.filter(|inode| at < inode.cache.len()) else { return false };
         let mut bytes = BytesMut::from(&inode.cache.read(0, usize::MAX)[..]);
         bytes[at as usize] ^= 0x55;
+        inode.prepare_change(at);
         inode.cache = Content::from_bytes(bytes.freeze());
-        inode.clean = inode.clean.min(at);
         true
     }
 
@@ -230,18 +255,10 @@ impl MemoryDisk {
             return; // a later sync completed first and covered this one
         }
         file.synced = Some(token);
-        match before {
-            Some(before) => {
-                file.durable = before.content;
-                file.durable.truncate(len);
-                file.clean = before.truncated_to.min(len);
-            }
-            None => {
-                file.durable.truncate(file.clean);
-                file.cache.slices(file.clean, len).for_each(|bytes| file.durable.append(bytes));
-                file.clean = len;
-            }
-        }
+        (file.diverged, file.clean) = match before {
+            Some(before) => (Some(before.content.prefix(len)), before.truncated_to.min(len)),
+            None => (None, len),
+        };
     }
 
     /// Frees the unlinked files that a power loss can no longer restore.
@@ -338,7 +355,11 @@ impl Disk for MemoryDisk {
         let inode = self.inode_of(file).and_then(|inode| self.inodes[inode].as_mut());
         let inode = inode.ok_or_else(|| unknown_handle(file))?;
         let at = inode.cache.len();
+        self.appended += bytes.len() as u64 + APPEND_OVERHEAD;
         inode.cache.append(bytes);
+        if self.appended >= PACKING_START {
+            inode.cache.pack_older();
+        }
         Ok(at)
     }
 
@@ -368,8 +389,8 @@ impl Disk for MemoryDisk {
                 before.truncated_to = before.truncated_to.min(len);
             }
         }
+        inode.prepare_change(len);
         inode.cache.truncate(len);
-        inode.clean = inode.clean.min(len);
         Ok(())
     }
 

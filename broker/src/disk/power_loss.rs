@@ -1,6 +1,5 @@
 //! What survives a power loss.
 
-use bytes::{Bytes, BytesMut};
 use rand::{Rng, RngCore};
 
 use super::content::Content;
@@ -38,14 +37,12 @@ pub(super) fn apply_power_loss(
     let mut lost = LostData::default();
     for inode in inodes.iter_mut().flatten() {
         let (content, bytes) = match &mut unsynced {
-            UnsyncedData::Dropped => (inode.durable.clone(), inode.cache.len() - inode.clean),
+            UnsyncedData::Dropped => (inode.durable(), inode.cache.len() - inode.clean),
             UnsyncedData::Kept => (inode.cache.clone(), 0),
             UnsyncedData::Random(random) => surviving_content(inode, *random),
         };
         lost.bytes += bytes;
-        inode.clean = content.len();
-        inode.durable = content.clone();
-        inode.cache = content;
+        (inode.clean, inode.diverged, inode.cache) = (content.len(), None, content);
     }
     // Directories whose removal was lost. Later changes were made in a new directory of that name, which is
     // lost with it.
@@ -73,17 +70,16 @@ pub(super) fn apply_power_loss(
 /// Returns a file's content after a power loss, and the number of cached bytes lost.
 fn surviving_content(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
     let (clean, end) = (inode.clean, inode.cache.len());
-    if clean == end && inode.durable.len() == clean {
-        return (inode.durable.clone(), 0);
+    let was_truncated = inode.diverged.as_ref().is_some_and(|durable| durable.len() > clean);
+    if clean == end && !was_truncated {
+        return (inode.durable(), 0);
     }
-    let was_truncated = inode.durable.len() > clean;
     if was_truncated && rng.gen_range(0..2u32) == 0 {
         // The truncation was not written back, so the old content remains and none of the new tail.
-        return (inode.durable.clone(), end - clean);
+        return (inode.durable(), end - clean);
     }
     let kept = surviving_len(inode, rng);
-    let mut content = inode.cache.clone();
-    content.truncate(kept);
+    let mut content = inode.cache.prefix(kept);
     let holes = if kept > clean && rng.gen_range(0..4u32) == 0 { tear(&mut content, clean, rng) } else { 0 };
     (content, end - kept + holes)
 }
@@ -110,30 +106,25 @@ fn surviving_len(inode: &Inode, rng: &mut dyn RngCore) -> u64 {
 /// the number of bytes zeroed.
 fn tear(content: &mut Content, clean: u64, rng: &mut dyn RngCore) -> u64 {
     let end = content.len();
-    let mut torn = content.clone();
-    torn.truncate(clean);
+    let mut tail = content.read(clean, usize::MAX).to_vec();
     let mut lost = 0;
     let mut at = clean;
     while at < end {
         let next = ((at / SECTOR + 1) * SECTOR).min(end);
         if rng.gen_range(0..3u32) == 0 {
-            torn.append(zeros((next - at) as usize));
+            tail[(at - clean) as usize..(next - clean) as usize].fill(0);
             lost += next - at;
-        } else {
-            content.slices(at, next).for_each(|bytes| torn.append(bytes));
         }
         at = next;
     }
-    *content = torn;
+    content.truncate(clean);
+    content.append(tail.into());
     lost
-}
-
-fn zeros(len: usize) -> Bytes {
-    BytesMut::zeroed(len).freeze()
 }
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use rand::SeedableRng;
     use rand_chacha::ChaCha8Rng;
 
@@ -141,9 +132,8 @@ mod tests {
 
     fn dirty(seed: u64) -> (Content, u64) {
         let mut cache = Content::from_bytes(Bytes::from(vec![1; 1_000]));
-        let durable = cache.clone();
         (0..20).for_each(|_| cache.append(Bytes::from(vec![2; 300])));
-        let inode = Inode { cache, durable, clean: 1_000, ..Inode::default() };
+        let inode = Inode { cache, clean: 1_000, ..Inode::default() };
         surviving_content(&inode, &mut ChaCha8Rng::seed_from_u64(seed))
     }
 

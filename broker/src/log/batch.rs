@@ -57,7 +57,7 @@ pub enum BatchError {
 }
 
 /// The header of a batch, field by field in the order of the format. Source: KIP-98, `DefaultRecordBatch`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct BatchHeader {
     /// Offset of the first record.
     pub base_offset: i64,
@@ -180,11 +180,19 @@ impl BatchHeader {
 
     /// Writes this header into `batch` and computes the length and CRC. `batch` holds space for the header,
     /// followed by the records.
-    pub(super) fn sealed(&self, mut batch: BytesMut) -> Bytes {
-        let length = batch.len() - LENGTH_EXCLUDES;
-        let mut out = &mut batch[..HEADER_BYTES];
+    pub(super) fn sealed(&self, mut batch: Vec<u8>) -> Bytes {
+        let header = BatchHeader { batch_length: (batch.len() - LENGTH_EXCLUDES) as i32, ..*self };
+        batch[..HEADER_BYTES].copy_from_slice(&header.encode());
+        seal(&mut batch);
+        batch.into()
+    }
+
+    /// Returns the bytes from which [`BatchHeader::parse`] reads this header.
+    pub(super) fn encode(&self) -> [u8; HEADER_BYTES] {
+        let mut bytes = [0; HEADER_BYTES];
+        let mut out = &mut bytes[..];
         out.put_i64(self.base_offset);
-        out.put_i32(length as i32);
+        out.put_i32(self.batch_length);
         out.put_i32(self.leader_epoch);
         out.put_u8(MAGIC);
         out.put_u32(self.crc);
@@ -196,8 +204,7 @@ impl BatchHeader {
         out.put_i16(self.producer_epoch);
         out.put_i32(self.base_sequence);
         out.put_i32(self.record_count);
-        seal(&mut batch);
-        batch.freeze()
+        bytes
     }
 
     /// Returns whether the batch has a producer id.

@@ -1,9 +1,10 @@
 //! Builds one batch from records.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 
 use super::batch::{BatchHeader, CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT};
 use super::record::{put_varlong, varlong_bytes};
+use super::successors::{ID_BYTES, Layout, advance_id};
 use crate::ids::*;
 
 /// A builder for one uncompressed v2 batch with `CreateTime` timestamps. The leader assigns the offset and
@@ -18,7 +19,7 @@ pub struct BatchBuilder {
     max_timestamp: i64,
     count: i32,
     /// Space for the header, followed by the encoded records.
-    bytes: BytesMut,
+    bytes: Vec<u8>,
 }
 
 impl Default for BatchBuilder {
@@ -31,7 +32,7 @@ impl Default for BatchBuilder {
             base_timestamp: -1,
             max_timestamp: -1,
             count: 0,
-            bytes: BytesMut::zeroed(HEADER_BYTES),
+            bytes: vec![0; HEADER_BYTES],
         }
     }
 }
@@ -98,7 +99,7 @@ impl BatchBuilder {
         let out = &mut self.bytes;
         out.reserve(length + 5);
         put_varlong(out, length as i64);
-        out.put_u8(0); // record attributes: unused in v2
+        out.push(0); // record attributes: unused in v2
         put_varlong(out, timestamp_delta);
         put_varlong(out, i64::from(self.count));
         put_field(out, key);
@@ -110,6 +111,30 @@ impl BatchBuilder {
         }
         self.count += 1;
         self
+    }
+
+    /// Adds `count` records without keys and headers. The first has this value, which must start with an id of eight
+    /// bytes, and each further one has the next id.
+    pub fn push_run(&mut self, timestamp_ms: i64, value: &[u8], mut count: usize) {
+        crate::invariant!(value.len() >= ID_BYTES, "a value of {} bytes has no id", value.len());
+        let mut value = value.to_vec();
+        while count > 0 {
+            let (start, offset_bytes) = (self.bytes.len(), varlong_bytes(self.count.into()));
+            self.push(timestamp_ms, None, Some(&value), &[]);
+            // The null key and the number of headers take one byte each.
+            let len = self.bytes.len() - start;
+            let layout =
+                Layout::new(len, len - 2 - field_bytes(Some(&value)) - offset_bytes, len - 1 - value.len());
+            let successors = layout.put_successors(&mut self.bytes, count - 1);
+            self.count += successors as i32;
+            count -= 1 + successors;
+            advance_id(&mut value, 1 + successors);
+        }
+    }
+
+    /// Allocates space for further records of this total size, in bytes.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.bytes.reserve(bytes);
     }
 
     /// Returns the number of records added.
@@ -155,11 +180,12 @@ fn field_bytes(field: Option<&[u8]>) -> usize {
     }
 }
 
-fn put_field(out: &mut BytesMut, field: Option<&[u8]>) {
+#[inline]
+fn put_field(out: &mut Vec<u8>, field: Option<&[u8]>) {
     match field {
         Some(bytes) => {
             put_varlong(out, bytes.len() as i64);
-            out.put_slice(bytes);
+            out.extend_from_slice(bytes);
         }
         None => put_varlong(out, -1),
     }

@@ -153,7 +153,7 @@ impl PartitionLog {
             LeaderEpochCache::parse_checkpoint(&file.unwrap_or_default()).into_iter().peekable();
         let mut gap_from = 0;
         let headers =
-            self.segments.iter().flat_map(|segment| &segment.index).map(|entry| Some(&entry.header));
+            self.segments.iter().flat_map(|segment| segment.index.iter()).map(|entry| Some(entry.header));
         for header in headers.chain([None]) {
             let (gap_to, next_epoch) = header.map_or((self.log_end_offset(), LeaderEpoch::MAX), |next| {
                 (next.base_offset, next.leader_epoch)
@@ -167,7 +167,7 @@ impl PartitionLog {
                 }
             }
             if let Some(header) = header {
-                self.epochs.note(header);
+                self.epochs.note(&header);
                 gap_from = header.next_offset();
             }
         }
@@ -179,9 +179,9 @@ impl PartitionLog {
     pub(super) fn rebuild_producer_state(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
         let (mut producers, mut transactions) = (ProducerStates::default(), Transactions::default());
         for segment in &self.segments {
-            for entry in &segment.index {
+            for entry in segment.index.iter() {
                 let header = &entry.header;
-                let marker = if is_marker(header) { Marker::of(&segment.batch(entry, disk)?) } else { None };
+                let marker = if is_marker(header) { Marker::of(&segment.batch(&entry, disk)?) } else { None };
                 producers.update(header, marker);
                 transactions.update(header, marker);
             }
@@ -220,7 +220,7 @@ impl PartitionLog {
             log_start: self.log_start_offset(),
             log_end,
             high_watermark: self.high_watermark,
-            batches: self.batch_summaries().collect(),
+            batches: self.all_batch_summaries(),
         });
         self.emit_producer_state(out);
         self.emit_first_unstable_offset(out);
@@ -453,7 +453,7 @@ mod tests {
     #[test]
     fn log_4_recovery_truncates_at_the_corrupt_batch() {
         let mut log = log();
-        let second = log.log.segments[0].index[1].position;
+        let second = log.log.segments[0].index.get(1).unwrap().position;
         log.disk.corrupt_byte(SEGMENT, second + 65);
         log.reopen(hints(false, 3, 3)).unwrap();
         assert_eq!((log.log.log_end_offset(), log.log.high_watermark(), log.log.recovery_point()), (1, 1, 1));
@@ -472,7 +472,7 @@ mod tests {
     #[test]
     fn log_4_a_clean_shutdown_is_trusted() {
         let mut log = log();
-        let second = log.log.segments[0].index[1].position;
+        let second = log.log.segments[0].index.get(1).unwrap().position;
         log.disk.corrupt_byte(SEGMENT, second + 65);
         log.reopen(hints(true, 0, 3)).unwrap();
         assert_eq!((log.log.log_end_offset(), log.log.recovery_point()), (3, 3));

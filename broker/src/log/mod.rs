@@ -10,6 +10,7 @@
 //! | [`BatchHeader`], [`Batch`], [`batches`], [`stamp`] (`batch.rs`) | record batch v2: header, validation, offset assignment |
 //! | [`Record`], [`Records`] (`record.rs`) | a record, and a lazy zero-copy iterator over a batch |
 //! | [`BatchBuilder`] (`batch_builder.rs`) | builds a batch from records |
+//! | `successors.rs` | sequences of generated records |
 //! | `compression.rs` | compression codecs |
 //! | `validate.rs` | leader-side record validation |
 //! | [`PartitionLog`] (`partition_log.rs`) | log state: offsets, epochs, high watermark |
@@ -22,7 +23,8 @@
 //! | `cleaner/` | compaction (CMP-1 to CMP-4) |
 //! | `retention.rs` | time- and size-based retention (RET-1) |
 //! | `start.rs` | advancing the log start offset and deleting segments below it |
-//! | `segment.rs` | a segment file and its in-memory index |
+//! | `segment.rs`, `index.rs` | a segment file and its in-memory index |
+//! | `packing.rs` | the form in which old batches are kept in memory |
 //! | [`LeaderEpochCache`] (`leader_epochs.rs`) | the start offset of each leader epoch (LOG-2) |
 //! | [`ProducerStates`] (`producers.rs`) | duplicate detection: each producer's last five batches (IDM-1..4) |
 //! | [`read_offset_checkpoint`], [`write_offset_checkpoint`] (`checkpoint.rs`) | offset checkpoint files |
@@ -42,9 +44,11 @@ mod fixture;
 mod flush;
 mod future;
 mod import;
+mod index;
 mod leader_epochs;
 mod loader;
 mod log_dir;
+mod packing;
 mod partition_log;
 mod partition_metadata;
 mod producers;
@@ -54,6 +58,7 @@ mod retention;
 mod roll;
 mod segment;
 mod start;
+mod successors;
 mod transactions;
 mod truncate;
 mod validate;
@@ -69,6 +74,7 @@ pub use error::{AppendError, LogError, RecordValidationError};
 pub use future::{FutureLog, MoveStatus, has_leftover, remove_leftover};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use log_dir::{LogDir, LogLocation};
+pub(crate) use packing::PackedAppends;
 pub use partition_log::{AppendInfo, LogSettings, PartitionLog, RecoveryHints};
 pub use partition_metadata::{directory, find_logs, list_partitions};
 pub use producers::{ProducerBatch, ProducerState, ProducerStates, SequenceCheck, next_sequence};

@@ -242,8 +242,15 @@ impl PartitionLog {
 
     /// Returns a summary of every batch from the log start offset on, in order.
     pub fn batch_summaries(&self) -> impl Iterator<Item = BatchSummary> + '_ {
-        let headers = self.segments.iter().flat_map(|segment| &segment.index).map(|entry| entry.header);
+        let headers = self.segments.iter().flat_map(|segment| segment.index.iter()).map(|entry| entry.header);
         headers.skip_while(|header| header.last_offset() < self.log_start).map(|header| header.summary())
+    }
+
+    /// Returns [`PartitionLog::batch_summaries`] in a vector without spare capacity, because a long log has many.
+    pub(super) fn all_batch_summaries(&self) -> Vec<BatchSummary> {
+        let mut all = Vec::with_capacity(self.segments.iter().map(|segment| segment.index.len()).sum());
+        all.extend(self.batch_summaries());
+        all
     }
 
     /// Returns the current settings.
@@ -374,7 +381,7 @@ impl PartitionLog {
             log_start: self.log_start_offset(),
             log_end: self.log_end_offset(),
             high_watermark: self.high_watermark,
-            batches: self.batch_summaries().collect(),
+            batches: self.all_batch_summaries(),
         });
         Ok(self)
     }

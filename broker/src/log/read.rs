@@ -4,8 +4,9 @@ use bytes::Bytes;
 
 use super::compression::DecompressedBatch;
 use super::error::LogError;
+use super::index::IndexEntry;
 use super::partition_log::PartitionLog;
-use super::segment::{IndexEntry, Segment};
+use super::segment::Segment;
 use crate::ids::*;
 use crate::io::Disk;
 
@@ -34,27 +35,25 @@ impl PartitionLog {
             return Err(LogError::OutOfRange { offset: from, start, end });
         }
         let Some((segment, first)) = self.locate(from) else { return Ok(Bytes::new()) };
-        let batches = &segment.index[first..];
-        let begin = batches[0].position;
+        let first_bytes = if at_least_one { first.header.size_bytes() } else { 0 };
+        let limit = first.position.saturating_add(max_bytes.max(first_bytes) as u64);
         // Offsets and positions both increase along the index, so a binary search finds the first batch that
         // does not fit.
-        let fits = |entry: &IndexEntry| {
-            entry.header.last_offset() < until && (entry.end_position() - begin) as usize <= max_bytes
-        };
-        let mut count = batches.partition_point(fits);
-        if count == 0 && at_least_one && batches[0].header.last_offset() < until {
-            count = 1;
+        let fits = |entry: &IndexEntry| entry.header.last_offset() < until && entry.end_position() <= limit;
+        let end =
+            segment.index.get(segment.index.partition_point(fits)).map_or(segment.size, |next| next.position);
+        if end <= first.position {
+            return Ok(Bytes::new());
         }
-        let Some(last) = count.checked_sub(1) else { return Ok(Bytes::new()) };
-        let length = (batches[last].end_position() - begin) as usize;
-        Ok(disk.read(segment.file, begin, length)?)
+        Ok(disk.read(segment.file, first.position, (end - first.position) as usize)?)
     }
 
-    /// The segment and the index of the batch that holds `offset`, or of the next one; `None` at the log end.
-    fn locate(&self, offset: Offset) -> Option<(&Segment, usize)> {
+    /// Returns the batch that holds `offset`, or the next one, with its segment; `None` at the log end.
+    fn locate(&self, offset: Offset) -> Option<(&Segment, IndexEntry)> {
         let at = self.segments.partition_point(|segment| segment.next_offset() <= offset);
-        let mut places = self.segments[at..].iter().map(|segment| (segment, segment.find(offset)));
-        places.find(|(segment, first)| *first < segment.index.len())
+        self.segments[at..]
+            .iter()
+            .find_map(|segment| Some((segment, segment.index.get(segment.find(offset))?)))
     }
 
     /// Returns the timestamp and offset of the first record whose timestamp is at least `timestamp_ms`
@@ -74,9 +73,9 @@ impl PartitionLog {
     ) -> Result<Option<(i64, Offset)>, LogError> {
         let reaches = |segment: &&Segment| segment.largest_timestamp() >= timestamp_ms;
         let Some(segment) = self.live_segments().iter().find(reaches) else { return Ok(None) };
-        for entry in &segment.index[segment.find(self.log_start)..] {
+        for entry in segment.index.iter_from(segment.find(self.log_start)) {
             if entry.header.max_timestamp >= timestamp_ms
-                && let Some(found) = first_at_or_after(segment, entry, (timestamp_ms, self.log_start), disk)?
+                && let Some(found) = first_at_or_after(segment, &entry, (timestamp_ms, self.log_start), disk)?
             {
                 return Ok(Some(found));
             }
@@ -92,13 +91,13 @@ impl PartitionLog {
     pub fn max_timestamp(&self, disk: &dyn Disk) -> Result<Option<(i64, Offset)>, LogError> {
         match self.entries().min_by_key(|(_, entry)| std::cmp::Reverse(entry.header.max_timestamp)) {
             Some((segment, entry)) => {
-                first_at_or_after(segment, entry, (entry.header.max_timestamp, 0), disk)
+                first_at_or_after(segment, &entry, (entry.header.max_timestamp, 0), disk)
             }
             None => Ok(None),
         }
     }
 
-    fn entries(&self) -> impl Iterator<Item = (&Segment, &IndexEntry)> {
+    fn entries(&self) -> impl Iterator<Item = (&Segment, IndexEntry)> {
         self.segments.iter().flat_map(|segment| segment.index.iter().map(move |entry| (segment, entry)))
     }
 }

@@ -3,9 +3,8 @@
 //! Lengths are zigzag varints, as in Protocol Buffers. Every length is checked against the remaining bytes
 //! before slicing, so malicious input cannot cause a panic or a large allocation.
 
-use bytes::{BufMut, BytesMut};
-
 use super::batch::{BatchError, BatchHeader};
+use super::successors::{ID_BYTES, Layout};
 use crate::ids::Offset;
 
 /// A record that borrows from its batch. It avoids copying because a simulation reads tens of thousands of
@@ -62,6 +61,37 @@ impl<'a> Records<'a> {
         Records { compression: 0, has_headers: false, ..Records::new(header, body) }
     }
 
+    /// Returns the records as runs, each as its first record and its length. Within a run, a record has the next offset
+    /// and the next id, which is the first eight bytes of its value, and otherwise equals the first.
+    pub fn runs(mut self) -> impl Iterator<Item = Result<(Record<'a>, usize), BatchError>> {
+        std::iter::from_fn(move || self.next_run())
+    }
+
+    fn next_run(&mut self) -> Option<Result<(Record<'a>, usize), BatchError>> {
+        let bytes = self.rest;
+        Some(self.next()?.map(|first| {
+            let count = 1 + self.skip_successors(&first, bytes);
+            (first, count)
+        }))
+    }
+
+    /// Skips the successors of the record that was just decoded from the start of `bytes`, and returns their number.
+    fn skip_successors(&mut self, first: &Record<'a>, bytes: &'a [u8]) -> usize {
+        let Some(value) = first.value.filter(|value| value.len() >= ID_BYTES && first.headers.is_empty())
+        else {
+            return 0;
+        };
+        let (len, position) =
+            (bytes.len() - self.rest.len(), |part: &[u8]| part.as_ptr().addr() - bytes.as_ptr().addr());
+        let later_offsets = i64::from(self.last_offset_delta) - (first.offset - self.base_offset);
+        let limit = later_offsets.min(self.remaining.into()) as usize;
+        let count =
+            Layout::new(len, position(first.after_timestamp), position(value)).count_successors(bytes, limit);
+        (self.rest, self.remaining) = (&self.rest[count * len..], self.remaining - count as i32);
+        count
+    }
+
+    #[inline(always)]
     fn decode(&mut self) -> Result<Record<'a>, BatchError> {
         if self.compression != 0 {
             return Err(BatchError::Compressed(self.compression));
@@ -77,10 +107,7 @@ impl<'a> Records<'a> {
         }
         let key = take_bytes(&mut body)?;
         let value = take_bytes(&mut body)?;
-        let headers = if self.has_headers { take_headers(&mut body)? } else { Vec::new() };
-        if self.has_headers && !body.is_empty() {
-            return Err(BatchError::Record("bytes left over"));
-        }
+        let headers = if self.has_headers && body != [0] { parse_headers(body)? } else { Vec::new() };
         Ok(Record {
             offset: self.base_offset + i64::from(offset_delta),
             timestamp: self.append_time.unwrap_or(self.base_timestamp.wrapping_add(timestamp_delta)),
@@ -95,6 +122,7 @@ impl<'a> Records<'a> {
 impl<'a> Iterator for Records<'a> {
     type Item = Result<Record<'a>, BatchError>;
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         if self.remaining <= 0 {
             let left_over = !self.rest.is_empty() && self.compression == 0;
@@ -111,25 +139,28 @@ impl<'a> Iterator for Records<'a> {
     }
 }
 
-fn take_headers<'a>(body: &mut &'a [u8]) -> Result<Vec<Header<'a>>, BatchError> {
-    let count = take_varint(body)?;
+/// Parses the headers at the end of a record.
+fn parse_headers(mut body: &[u8]) -> Result<Vec<Header<'_>>, BatchError> {
+    let count = take_varint(&mut body)?;
     // A header takes at least two bytes, so reject a larger count before allocating for it.
     if count < 0 || count as usize > body.len() / 2 {
         return Err(BatchError::Record("impossible header count"));
     }
-    (0..count)
-        .map(|_| {
-            let key = take_bytes(body)?.ok_or(BatchError::Record("header without a key"))?;
-            Ok((key, take_bytes(body)?))
-        })
-        .collect()
+    let mut headers = Vec::with_capacity(count as usize);
+    for _ in 0..count {
+        let key = take_bytes(&mut body)?.ok_or(BatchError::Record("header without a key"))?;
+        headers.push((key, take_bytes(&mut body)?));
+    }
+    if body.is_empty() { Ok(headers) } else { Err(BatchError::Record("bytes left over")) }
 }
 
-fn take_bytes<'a>(body: &mut &'a [u8]) -> Result<Option<&'a [u8]>, BatchError> {
+#[inline(always)]
+pub(super) fn take_bytes<'a>(body: &mut &'a [u8]) -> Result<Option<&'a [u8]>, BatchError> {
     Ok(take_length(body)?.map(|length| split_to(body, length)))
 }
 
 /// Splits off the first `length` bytes. The caller has checked that they exist.
+#[inline(always)]
 fn split_to<'a>(body: &mut &'a [u8], length: usize) -> &'a [u8] {
     let (first, rest) = body.split_at(length);
     *body = rest;
@@ -137,7 +168,8 @@ fn split_to<'a>(body: &mut &'a [u8], length: usize) -> &'a [u8] {
 }
 
 /// Reads a length and checks it against the remaining bytes. Returns `None` for -1.
-fn take_length(body: &mut &[u8]) -> Result<Option<usize>, BatchError> {
+#[inline(always)]
+pub(super) fn take_length(body: &mut &[u8]) -> Result<Option<usize>, BatchError> {
     match take_varint(body)? {
         -1 => Ok(None),
         length if length < 0 || length as usize > body.len() => {
@@ -147,17 +179,24 @@ fn take_length(body: &mut &[u8]) -> Result<Option<usize>, BatchError> {
     }
 }
 
+#[inline(always)]
 fn take_byte(body: &mut &[u8]) -> Result<u8, BatchError> {
     let (first, rest) = body.split_first().ok_or(BatchError::Record("ends early"))?;
     *body = rest;
     Ok(*first)
 }
 
+#[inline(always)]
 fn take_varint(body: &mut &[u8]) -> Result<i32, BatchError> {
     i32::try_from(take_varlong(body)?).map_err(|_| BatchError::Record("varint too long"))
 }
 
-fn take_varlong(body: &mut &[u8]) -> Result<i64, BatchError> {
+#[inline(always)]
+pub(super) fn take_varlong(body: &mut &[u8]) -> Result<i64, BatchError> {
+    if let [byte @ ..0x80, rest @ ..] = *body {
+        *body = rest;
+        return Ok(i64::from(byte >> 1) ^ -i64::from(byte & 1));
+    }
     let mut raw = 0u64;
     for shift in (0..70).step_by(7) {
         let byte = take_byte(body)?;
@@ -173,16 +212,18 @@ fn take_varlong(body: &mut &[u8]) -> Result<i64, BatchError> {
 }
 
 /// Appends a zigzag varint.
-pub(super) fn put_varlong(out: &mut BytesMut, value: i64) {
+#[inline]
+pub(super) fn put_varlong(out: &mut Vec<u8>, value: i64) {
     let mut raw = ((value << 1) ^ (value >> 63)) as u64;
     while raw >= 0x80 {
-        out.put_u8(raw as u8 | 0x80);
+        out.push(raw as u8 | 0x80);
         raw >>= 7;
     }
-    out.put_u8(raw as u8);
+    out.push(raw as u8);
 }
 
 /// Returns the number of bytes that [`put_varlong`] writes for `value`.
+#[inline]
 pub(super) fn varlong_bytes(value: i64) -> usize {
     let raw = ((value << 1) ^ (value >> 63)) as u64;
     (64 - (raw | 1).leading_zeros() as usize).div_ceil(7)
@@ -210,10 +251,10 @@ mod tests {
 
     #[test]
     fn lengths_beyond_the_input_are_rejected() {
-        let mut huge = BytesMut::new();
+        let mut huge = Vec::new();
         put_varlong(&mut huge, i64::from(i32::MAX));
-        huge.put_bytes(0, 10);
-        assert!(take_headers(&mut &huge[..]).is_err());
+        huge.extend([0; 10]);
+        assert!(parse_headers(&huge).is_err());
         assert!(take_bytes(&mut &huge[..]).is_err());
         let mut endless = &[0xff; 12][..];
         assert_eq!(take_varlong(&mut endless), Err(BatchError::Record("varint too long")));
@@ -221,9 +262,9 @@ mod tests {
 
     #[test]
     fn iterating_compressed_records_is_an_error() {
-        let mut bytes = BytesMut::from(&super::super::fixture::batch(1, 1)[..]);
+        let mut bytes = super::super::fixture::batch(1, 1).to_vec();
         bytes[22] = 4;
-        let batch = Batch::parse(&bytes.freeze()).unwrap();
+        let batch = Batch::parse(&bytes.into()).unwrap();
         assert_eq!(batch.records().collect::<Vec<_>>(), [Err(BatchError::Compressed(4))]);
     }
 
@@ -231,7 +272,7 @@ mod tests {
         #[test]
         fn varints_round_trip_with_the_predicted_size(value in any::<i64>(), shift in 0u32..64) {
             let value = value >> shift;
-            let mut bytes = BytesMut::new();
+            let mut bytes = Vec::new();
             put_varlong(&mut bytes, value);
             prop_assert_eq!(bytes.len(), varlong_bytes(value));
             prop_assert_eq!(take_varlong(&mut &bytes[..]), Ok(value));

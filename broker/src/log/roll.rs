@@ -1,8 +1,9 @@
 //! Segment rolling by size, record timestamps and index size (LOG-3, `LogSegment.shouldRoll`).
 
 use super::batch::BatchHeader;
+use super::index::{BatchIndex, IndexEntry};
 use super::partition_log::{LogSettings, PartitionLog};
-use super::segment::{IndexEntry, Segment};
+use super::segment::Segment;
 use crate::time::Instant;
 
 /// Bytes of an entry of Kafka's `.index`.
@@ -25,8 +26,8 @@ pub(super) struct IndexSize {
 
 impl IndexSize {
     /// Counts the index entries that Kafka would have written for the batches appended since the last call.
-    pub fn catch_up(&mut self, index: &[IndexEntry], interval_bytes: i32) {
-        for entry in &index[self.batches..] {
+    pub fn catch_up(&mut self, index: &BatchIndex, interval_bytes: i32) {
+        for entry in index.iter_from(self.batches) {
             self.largest_timestamp = self.largest_timestamp.max(entry.header.max_timestamp);
             if entry.position - self.position > interval_bytes.max(0) as u64 {
                 (self.position, self.offsets) = (entry.position, self.offsets + 1);

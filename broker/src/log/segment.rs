@@ -7,25 +7,11 @@ use bytes::Bytes;
 
 use super::batch::{Batch, BatchHeader, HEADER_BYTES};
 use super::cleaner::Extent;
+use super::index::{BatchIndex, IndexEntry};
 use super::roll::IndexSize;
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, FileId};
 use crate::time::Instant;
-
-/// The index entry of one batch.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct IndexEntry {
-    /// Byte position of the batch in the segment file.
-    pub position: u64,
-    /// The batch header as stored on disk.
-    pub header: BatchHeader,
-}
-
-impl IndexEntry {
-    pub fn end_position(&self) -> u64 {
-        self.position + self.header.size_bytes() as u64
-    }
-}
 
 /// The file name of a segment: `<20 digits>.log`, or `<20 digits>.<generation>.<previous>.log` after the
 /// first truncation.
@@ -93,8 +79,7 @@ pub(super) struct Segment {
     pub file: FileId,
     /// Size of the file in bytes.
     pub size: u64,
-    /// The position and header of each batch in the segment, in offset order. Only compaction leaves gaps.
-    pub index: Vec<IndexEntry>,
+    pub index: BatchIndex,
     /// Sequence number of the last write to the file, or `None` if the whole file is durable.
     pub dirty: Option<u64>,
     /// The offset range that the segment covers, if the cleaner produced it.
@@ -114,7 +99,7 @@ impl Segment {
             path,
             file,
             size: 0,
-            index: Vec::new(),
+            index: BatchIndex::default(),
             dirty: None,
             extent: None,
             index_size: IndexSize::default(),
@@ -166,7 +151,7 @@ impl Segment {
                 return Ok((segment, true));
             };
             segment.size = entry.end_position();
-            segment.index.push(entry);
+            segment.index.push(entry.header);
         }
         Ok((segment, false))
     }
@@ -233,8 +218,10 @@ impl Segment {
     /// Returns the largest timestamp in milliseconds since the Unix epoch, or the modification time if no
     /// record has one (`LogSegment.largestTimestamp`).
     pub fn largest_timestamp(&self) -> i64 {
-        let largest = self.index.iter().map(|entry| entry.header.max_timestamp).max();
-        largest.filter(|timestamp| *timestamp >= 0).unwrap_or(self.modified_at.as_unix_ms())
+        self.index
+            .max_timestamp()
+            .filter(|timestamp| *timestamp >= 0)
+            .unwrap_or(self.modified_at.as_unix_ms())
     }
 
     /// Reads a batch without verifying its CRC.
@@ -262,12 +249,9 @@ impl Segment {
         disk: &mut dyn Disk,
     ) -> Result<(), DiskError> {
         let length = bytes.len() as u64;
-        let mut position = disk.append(self.file, bytes)?;
+        let position = disk.append(self.file, bytes)?;
         crate::invariant!(position == self.size, "{}: {position} bytes, expected {}", self.path, self.size);
-        for header in headers {
-            self.index.push(IndexEntry { position, header: *header });
-            position += header.size_bytes() as u64;
-        }
+        headers.iter().for_each(|header| self.index.push(*header));
         self.size += length;
         self.extent = None;
         self.dirty = Some(write);
@@ -276,9 +260,12 @@ impl Segment {
 
     /// Returns whether `offset` is a batch boundary or the end of the segment.
     pub fn has_boundary_at(&self, offset: Offset) -> bool {
-        let (before, after) = self.index.split_at(self.find(offset));
-        after.first().map_or(self.next_offset(), |entry| entry.header.base_offset) == offset
-            || before.last().is_some_and(|entry| entry.header.next_offset() == offset)
+        let next = self.find(offset);
+        self.index.get(next).map_or(self.next_offset(), |entry| entry.header.base_offset) == offset
+            || next
+                .checked_sub(1)
+                .and_then(|last| self.index.get(last))
+                .is_some_and(|entry| entry.header.next_offset() == offset)
     }
 
     /// Index of the batch that holds `offset`, or of the first one after it.

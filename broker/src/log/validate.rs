@@ -60,16 +60,19 @@ pub(super) fn validate_content(batch: &Batch, rules: &RecordRules) -> Result<i64
 }
 
 fn validate_records(batch: &Batch, records: Records<'_>, rules: &RecordRules) -> Result<i64, AppendError> {
-    let (mut errors, mut largest) = (Vec::new(), -1);
-    for (index, record) in (0..).zip(records) {
-        let record = record.map_err(|_| AppendError::InvalidRecord("malformed record"))?;
+    let (mut errors, mut largest, mut index) = (Vec::new(), -1, 0);
+    for run in records.runs() {
+        let (record, count) = run.map_err(|_| AppendError::InvalidRecord("malformed record"))?;
         if record.offset != batch.header.base_offset + i64::from(index) {
             return Err(AppendError::InvalidRecord("offsets are not consecutive"));
         }
         largest = largest.max(record.timestamp);
-        if let Some(error) = rules.check(&record).filter(|_| errors.len() < MAX_RECORD_ERRORS) {
-            errors.push((index, error));
+        if let Some(error) = rules.check(&record) {
+            errors.extend(
+                (index..).zip(std::iter::repeat_n(error, count.min(MAX_RECORD_ERRORS - errors.len()))),
+            );
         }
+        index += count as i32;
     }
     if !errors.is_empty() {
         return Err(AppendError::Records(errors));

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use std::collections::BTreeSet;
+
 use crate::collections::VecSet;
 use crate::ids::{NodeId, TopicId};
 
@@ -9,7 +11,7 @@ use crate::ids::{NodeId, TopicId};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MetadataDelta {
     /// Partitions that were created or changed, except those whose topic was deleted afterwards.
-    pub changed_partitions: VecSet<(TopicId, i32)>,
+    pub changed_partitions: BTreeSet<(TopicId, i32)>,
     /// Deleted topics, in order of deletion.
     pub deleted_topics: Vec<(TopicId, Arc<str>)>,
     /// Brokers registered, unregistered, fenced, unfenced or shutting down.

@@ -16,6 +16,10 @@ pub struct Recording {
     pub partitions: Vec<Partition>,
     /// The trace lines, in chronological order.
     pub lines: Vec<TraceLine>,
+    /// If the recording is [downsampled](Recording::downsampled), the time by which an offset or a count may be late, in
+    /// microseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resolution_us: Option<u64>,
 }
 
 /// The ids and times of the events at which a series changed. An event's index in this list is called a
@@ -187,6 +191,69 @@ fn last_before(values: &[i64], limit: i64) -> u32 {
 }
 
 impl Recording {
+    /// The number of points above which a recording is downsampled.
+    const MAX_POINTS: u32 = 100_000;
+    /// The number of intervals into which a run is then divided.
+    const INTERVALS: i64 = 2_000;
+
+    /// Reduces a long recording to the last value of each offset and count in each interval, and to their values just
+    /// before each trace line. States, trace lines and every decrease of an offset are kept.
+    pub fn downsampled(mut self) -> Recording {
+        let Some(end) = self.time_axis.t_us.last().filter(|_| self.time_axis.count() > Self::MAX_POINTS)
+        else {
+            return self;
+        };
+        let resolution = end / Self::INTERVALS + 1;
+        let mut intervals = Vec::from_iter(self.time_axis.t_us.iter().map(|t_us| t_us / resolution));
+        let lines = Vec::from_iter(self.lines.iter().map(|line| line.at as usize));
+        for (point, interval) in intervals.iter_mut().enumerate() {
+            *interval += lines.partition_point(|line| *line < point) as i64;
+        }
+        self.offset_tracks().for_each(|track| track.thin(&intervals, true));
+        self.count_tracks().for_each(|track| track.thin(&intervals, false));
+        self.remove_unused_points();
+        Recording { resolution_us: Some(resolution as u64), ..self }
+    }
+
+    fn offset_tracks(&mut self) -> impl Iterator<Item = &mut Track> {
+        self.partitions.iter_mut().flat_map(|partition| {
+            let replicas =
+                partition.replicas.iter_mut().flat_map(|one| [&mut one.end, &mut one.high_watermark]);
+            replicas
+                .chain(partition.consumers.iter_mut().map(|one| &mut one.position))
+                .chain([&mut partition.acked])
+        })
+    }
+
+    fn count_tracks(&mut self) -> impl Iterator<Item = &mut Track> {
+        self.machines.iter_mut().flat_map(|one| [&mut one.acked, &mut one.in_flight, &mut one.read])
+    }
+
+    /// Replaces every reference to a point of the time axis.
+    fn map_points(&mut self, mut map: impl FnMut(u32) -> u32) {
+        let mut map_track =
+            |track: &mut Track| track.at.iter_mut().for_each(|at| *at = map(*at as u32).into());
+        self.offset_tracks().for_each(&mut map_track);
+        self.count_tracks().for_each(&mut map_track);
+        self.machines.iter_mut().map(|one| &mut one.state).chain([&mut self.controller]).for_each(map_track);
+        let states = self.partitions.iter_mut().flat_map(|one| &mut one.committed).map(|state| &mut state.at);
+        states.chain(self.lines.iter_mut().map(|line| &mut line.at)).for_each(|at| *at = map(*at));
+    }
+
+    fn remove_unused_points(&mut self) {
+        let mut used = Vec::new();
+        self.map_points(|point| {
+            used.push(point);
+            point
+        });
+        used.sort_unstable();
+        used.dedup();
+        self.map_points(|point| used.partition_point(|other| *other < point) as u32);
+        for values in [&mut self.time_axis.event, &mut self.time_axis.t_us] {
+            *values = used.iter().map(|point| values[*point as usize]).collect();
+        }
+    }
+
     /// Returns the time-axis point of the first trace line after `point`, or `point` if there is none.
     pub fn next_line(&self, point: u32) -> u32 {
         let next = self.lines.partition_point(|line| line.at <= point);
@@ -201,6 +268,19 @@ impl Recording {
 }
 
 impl Track {
+    /// Keeps the last change in each interval, given the interval of each point. With `keeps_decreases`, also keeps the
+    /// values before and after a decrease.
+    fn thin(&mut self, intervals: &[i64], keeps_decreases: bool) {
+        let Track { at, value } = std::mem::take(self);
+        let is_decrease = |index: usize| keeps_decreases && index > 0 && value[index] < value[index - 1];
+        let is_kept = |index: &usize| {
+            at.get(index + 1).is_none_or(|next| intervals[*next as usize] != intervals[at[*index] as usize])
+                || is_decrease(*index)
+                || is_decrease(index + 1)
+        };
+        (self.at, self.value) = (0..at.len()).filter(is_kept).map(|index| (at[index], value[index])).unzip();
+    }
+
     /// Records a new value. `point` is called only if the value changes.
     pub fn set(&mut self, value: i64, point: impl FnOnce() -> u32) {
         if self.value.last() == Some(&value) {
@@ -267,5 +347,26 @@ mod tests {
         assert_eq!((time_axis.get(1), time_axis.get(3)), (Some((9, 90)), None));
         assert_eq!((time_axis.at_time(119), time_axis.at_event(12), time_axis.at_time(5)), (1, 2, 0));
         assert_eq!(serde_json::to_string(&track).unwrap(), r#"{"at":[0,1,1],"value":[3,2,1]}"#);
+    }
+
+    #[test]
+    fn a_long_recording_is_downsampled_and_keeps_its_truncations_and_lines() {
+        let (mut time_axis, mut end) = (TimeAxis::default(), Track::default());
+        for event in 0..200_000 {
+            let truncated = if event < 50_010 { 0 } else { 5 };
+            end.set(event as i64 - truncated, || time_axis.record(event, 10 * event));
+        }
+        let partition =
+            Partition { replicas: vec![Replica { end, ..Replica::default() }], ..Partition::default() };
+        let lines = vec![TraceLine { at: 70_033, ..TraceLine::default() }];
+        let short =
+            Recording { time_axis, partitions: vec![partition], lines, ..Recording::default() }.downsampled();
+        assert_eq!((short.time_axis.count(), short.resolution_us), (2_003, Some(1_000)));
+        assert_eq!(short.time_axis.get(short.lines[0].at), Some((70_033, 700_330)));
+        let end_at = |event| short.partitions[0].replicas[0].end.get(short.time_axis.at_event(event));
+        assert_eq!(
+            [50_009, 50_010, 70_033, 199_999].map(end_at),
+            [50_009, 50_005, 70_028, 199_994].map(Some)
+        );
     }
 }

@@ -20,8 +20,13 @@ pub struct DenseMap {
 
 impl DenseMap {
     /// Sets an entry and returns its previous value.
+    #[inline]
     pub fn set(&mut self, key: u64, value: u64) -> Option<u64> {
-        let old = std::mem::replace(&mut self.page(key / PAGE_SIZE)[(key % PAGE_SIZE) as usize], value);
+        let page = match &mut self.open {
+            Some((number, page)) if *number == key / PAGE_SIZE => page,
+            _ => self.page(key / PAGE_SIZE),
+        };
+        let old = std::mem::replace(&mut page[(key % PAGE_SIZE) as usize], value);
         (old != VACANT).then_some(old)
     }
 
@@ -50,6 +55,7 @@ impl DenseMap {
         });
     }
 
+    #[cold]
     fn page(&mut self, number: u64) -> &mut Page {
         if let Some((last, page)) = self.open.take_if(|(open, _)| *open != number) {
             self.closed.insert(last, page);

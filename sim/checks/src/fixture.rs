@@ -628,7 +628,7 @@ impl TraceBuilder {
     /// Makes the producer send these records, with one event per record.
     pub fn send(&mut self, values: Vec<Value>) -> &mut TraceBuilder {
         for value in values {
-            self.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
+            self.client(PRODUCER, HistoryEvent::Sent { partition: partition(), values: value.into() });
         }
         self
     }
@@ -692,7 +692,7 @@ impl TraceBuilder {
         values: Vec<Value>,
     ) -> &mut TraceBuilder {
         let log = self.final_logs.entry(TopicPartition::new("orders", partition)).or_default();
-        let from = log.len() as Offset;
+        let from = log.iter().count() as Offset;
         log.extend((from..).zip(values).map(|(offset, value)| FinalRecord { offset, value, key }));
         self
     }

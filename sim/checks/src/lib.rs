@@ -125,7 +125,7 @@ pub use config::{
     CheckerConfig, ClockFault, ConsumerSpec, GroupSpec, Impairment, NotIdempotent, PlannedSettings,
     PoisonSpec, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
 };
-pub use end_of_run::{EndOfRun, FinalLogs, FinalRecord};
+pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord};
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
 pub use measure::{Coverage, Measurements};

@@ -94,7 +94,9 @@ impl<'a> Recorder<'a> {
             TopicPartition::new(one.topic.strip_prefix(prefix).unwrap_or(&one.topic), one.partition)
         };
         match event {
-            HistoryEvent::Sent { partition, value } => self.sent(&process_name, planned(&partition), value),
+            HistoryEvent::Sent { partition, values } => {
+                values.iter().for_each(|value| self.sent(&process_name, planned(&partition), value))
+            }
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
                 let partition = planned(&partition);
                 *self.progress.acked.entry(partition.topic.to_string()).or_default() += values.len() as i64;

@@ -38,7 +38,7 @@ pub fn record(
 pub fn recording(outcome: &Outcome) -> Option<Recording> {
     let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Info);
     let trace = outcome.trace.as_deref()?;
-    Some(record(&outcome.plan, trace, |event| printer.describe(event)))
+    Some(record(&outcome.plan, trace, |event| printer.describe(event)).downsampled())
 }
 
 struct Recorder {
@@ -228,9 +228,9 @@ impl Recorder {
 
     fn client(&mut self, event: &TraceEvent, host: HostId, history: &HistoryEvent) {
         match history {
-            HistoryEvent::Sent { value, .. } => {
-                self.in_flight[host.0 as usize].insert(*value, event.at);
-                self.add_in_flight(event, host, 1);
+            HistoryEvent::Sent { values, .. } => {
+                self.in_flight[host.0 as usize].insert(*values, event.at);
+                self.add_in_flight(event, host, values.count() as i64);
             }
             HistoryEvent::Failed { values, .. } => self.on_completed(event, host, values),
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
@@ -258,8 +258,8 @@ impl Recorder {
 
     /// Removes acknowledged or failed records from the client's in-flight count.
     fn on_completed(&mut self, event: &TraceEvent, host: HostId, values: &[Value]) {
-        let in_flight = &mut self.in_flight[host.0 as usize];
-        let known = values.iter().filter(|value| in_flight.remove(**value).is_some()).count();
+        let mut known = 0;
+        self.in_flight[host.0 as usize].remove(values, &mut |_, count| known += count);
         self.add_in_flight(event, host, -(known as i64));
     }
 
@@ -296,6 +296,7 @@ impl Recorder {
             controller: self.controller,
             partitions: self.partitions.into_values().collect(),
             lines: self.lines,
+            resolution_us: None,
         }
     }
 }

@@ -25,7 +25,6 @@ use std::collections::BTreeMap;
 
 use broker::collections::sort_by_key;
 use reports::model::{Anomaly, Check, Clients, Config, Expected, Report, Seed, Tool, Verdict};
-use reports::stats::Quantiles;
 use scenarios::catalogue::Section;
 use scenarios::model::ExpectedVerdict;
 
@@ -142,7 +141,7 @@ fn clients(outcome: &Outcome) -> Clients {
         unsent: tally.unsent,
         errors: tally.errors.clone(),
         blocked_us: tally.blocked.as_micros() as u64,
-        ack_latency_us: Quantiles::of(&mut tally.ack_latencies_us.clone()),
+        ack_latency_us: tally.ack_latencies_us.quantiles(),
         delivery_latency_us: tally.delivery_latencies(&outcome.plan),
     }
 }

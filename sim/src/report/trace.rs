@@ -408,8 +408,8 @@ fn partition(state: &PartitionSnapshot) -> String {
 
 fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
     match data {
-        HistoryEvent::Sent { partition, value } => {
-            (Debug, format!("{partition} sends {}", record_name(plan, *value)))
+        HistoryEvent::Sent { partition, values } => {
+            (Debug, format!("{partition} sends {}", records(plan, &Vec::from_iter(values.iter()))))
         }
         HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {
             let offset = base_offset.map_or("?".to_owned(), |offset| offset.to_string());

@@ -23,6 +23,7 @@ pub(super) struct DeliveryLatency {
 }
 
 /// Returns whether a record is in the sample. Its id is hashed, so that the sample is not in step with batches.
+#[inline(always)]
 fn is_sampled(value: Value, halvings: u32) -> bool {
     value.0.wrapping_mul(0x9E37_79B9_7F4A_7C15).leading_zeros() >= halvings
 }
@@ -31,10 +32,11 @@ impl DeliveryLatency {
     /// Processes an event of a client.
     pub fn observe(&mut self, host: HostId, at: Instant, event: &HistoryEvent) {
         match event {
-            HistoryEvent::Sent { value, .. } if is_sampled(*value, self.halvings) => {
-                self.sent.entry(*value).or_insert(at);
-                if self.sent.len() > MAX_SAMPLES {
-                    self.halve();
+            HistoryEvent::Sent { values, .. } => {
+                for value in values.iter() {
+                    if is_sampled(value, self.halvings) {
+                        self.sample(value, at);
+                    }
                 }
             }
             HistoryEvent::Polled { records, .. } => {
@@ -47,7 +49,11 @@ impl DeliveryLatency {
         }
     }
 
-    fn halve(&mut self) {
+    fn sample(&mut self, value: Value, at: Instant) {
+        self.sent.entry(value).or_insert(at);
+        if self.sent.len() <= MAX_SAMPLES {
+            return;
+        }
         self.halvings += 1;
         self.sent.retain(|value, _| is_sampled(*value, self.halvings));
         for latencies in self.received.values_mut() {

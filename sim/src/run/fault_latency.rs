@@ -4,7 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::TopicPartition;
 use broker::time::Instant;
 use reports::model::{Delay, DelayKind};
-use reports::stats::Quantiles;
+use reports::stats::Histogram;
 use reports::time::seconds;
 use scenarios::model::{DiskMode, FaultAction, Operation};
 
@@ -28,11 +28,11 @@ struct Period {
     description: String,
     start: Instant,
     end: Option<Instant>,
-    latencies_us: VecMap<HostId, VecMap<TopicPartition, Vec<u64>>>,
+    latencies_us: VecMap<HostId, VecMap<TopicPartition, Histogram>>,
 }
 
-fn median(latencies: &[u64]) -> Option<u64> {
-    Some(Quantiles::of(&mut latencies.to_vec())?.p50)
+fn median(latencies: &Histogram) -> Option<u64> {
+    Some(latencies.quantiles()?.p50)
 }
 
 /// Returns whether a scripted fault limits a bandwidth. Otherwise copying a replica delays nothing.
@@ -43,7 +43,7 @@ fn has_bandwidth_limit(plan: &Plan) -> bool {
 
 impl FaultLatency {
     /// Starts or ends a period. `latencies_us` are those of all writes so far.
-    pub(super) fn observe(&mut self, plan: &Plan, at: Instant, event: &WorldEvent, latencies_us: &[u64]) {
+    pub(super) fn observe(&mut self, plan: &Plan, at: Instant, event: &WorldEvent, latencies_us: &Histogram) {
         match event {
             WorldEvent::FaultFired { id, n, what, .. } => {
                 let Some(planned) = plan.faults.iter().find(|fault| fault.id == *id) else { return };
@@ -84,20 +84,20 @@ impl FaultLatency {
         ended.for_each(|period| period.end = Some(at));
     }
 
-    /// Counts a record that was sent at `sent` and acknowledged at `at`.
+    /// Counts records that were sent at `sent` and acknowledged at `at`.
     pub(super) fn acknowledged(
         &mut self,
         host: HostId,
         partition: &TopicPartition,
-        sent: Instant,
-        at: Instant,
+        (sent, at): (Instant, Instant),
+        count: u64,
     ) {
         for period in
             self.periods.iter_mut().filter(|one| one.start <= sent && one.end.is_none_or(|end| sent < end))
         {
             let latencies =
                 period.latencies_us.entry(host).or_default().entry(partition.clone()).or_default();
-            latencies.push((at - sent).as_micros() as u64);
+            latencies.add((at - sent).as_micros() as u64, count);
         }
     }
 
@@ -122,7 +122,8 @@ impl FaultLatency {
         if fastest != slowest {
             detail.push_str(&format!(", {} on its fastest partition {fastest}", seconds(least)));
         }
-        detail.push_str(&format!("; at most {}", seconds(*partitions.values().flatten().max()?)));
+        let longest = partitions.values().filter_map(Histogram::quantiles).map(|one| one.max).max()?;
+        detail.push_str(&format!("; at most {}", seconds(longest)));
         detail.extend(self.usual_us.map(|usual| format!("; {} before the fault", seconds(usual))));
         Some(Delay {
             kind: period.kind,

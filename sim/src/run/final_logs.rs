@@ -4,16 +4,18 @@
 use broker::ids::{LogId, Offset};
 use broker::io::Disk;
 use broker::log::{
-    LogError, LogLocation, LogSettings, PartitionLog, Record, RecoveryHints, batches, find_logs,
+    Batch, LogError, LogLocation, LogSettings, PartitionLog, RecoveryHints, batches, find_logs,
 };
 use broker::rpc::Outbox;
 use broker::time::Instant;
 
-use crate::checks::{FinalLogs, FinalRecord, StreamContents};
+use crate::checks::{FinalLog, FinalLogs, StreamContents};
 use crate::history::{Value, raw};
 use crate::nemesis::ClusterView;
 use crate::plan::{HostId, Plan};
-use crate::workload::key_number;
+
+/// The size of one read, in bytes.
+const READ_BYTES: usize = 256 * 1024;
 
 /// Reads the committed records of each partition leader's log, as the next boot would recover it. Internal
 /// topics are skipped. An unreadable log counts as empty.
@@ -22,7 +24,7 @@ pub(super) fn logs(
     view: &ClusterView,
     disks: Vec<Box<dyn Disk>>,
 ) -> (FinalLogs, StreamContents) {
-    let (mut held, mut contents) = (FinalLogs::new(), StreamContents::new());
+    let (mut held, mut contents) = (Vec::new(), StreamContents::new());
     for (host, mut disk) in (0..).map(HostId).zip(disks) {
         for (log, location) in find_logs(&*disk) {
             let partition = log.partition.clone();
@@ -37,19 +39,23 @@ pub(super) fn logs(
                     true => committed,
                     false => view.last_stable_offset(&partition, Some(host)).unwrap_or(0),
                 };
-                let keep = |one: &Record<'_>| {
-                    if let Some(all) = whole.as_mut().filter(|_| one.offset < readable) {
-                        all.push((one.offset, Value::of_record(one), raw(one)));
+                let keep = |batch: &Batch| {
+                    if let Some(all) = &mut whole {
+                        let records =
+                            batch.records().map_while(Result::ok).filter(|one| one.offset < readable);
+                        all.extend(records.map(|one| (one.offset, Value::of_record(&one), raw(&one))));
                     }
                 };
                 let mut records = records(location, log, committed, &mut *disk, keep).unwrap_or_default();
-                // The records of external clients do not begin with an id.
-                records.retain(|record| plan.external_hosts.is_empty() || is_simulated(plan, record.value));
-                held.insert(partition, records);
+                if !plan.external_hosts.is_empty() {
+                    // The records of external clients do not begin with an id.
+                    records = records.iter().filter(|record| is_simulated(plan, record.value)).collect();
+                }
+                held.push((partition, records));
             }
         }
     }
-    (held, contents)
+    (held.into_iter().collect(), contents)
 }
 
 /// Returns whether one of the plan's own clients may have written a record with this id.
@@ -63,22 +69,22 @@ fn records(
     id: LogId,
     committed: Offset,
     disk: &mut dyn Disk,
-    mut keep: impl FnMut(&Record<'_>),
-) -> Result<Vec<FinalRecord>, LogError> {
+    mut keep: impl FnMut(&Batch),
+) -> Result<FinalLog, LogError> {
     let (hints, out) = (RecoveryHints::default(), &mut Outbox::default());
     let log = PartitionLog::open_at(location, id, LogSettings::default(), hints, Instant::ZERO, disk, out)?;
-    let (mut held, mut next) = (Vec::new(), log.log_start_offset());
-    // Reading one batch at a time avoids a copy.
-    while let Some(Ok(batch)) = batches(log.read(next, committed, 1, true, disk)?).next() {
-        next = batch.header.next_offset();
-        if batch.header.is_control() {
-            continue;
+    let (mut held, mut next) = (FinalLog::default(), log.log_start_offset());
+    loop {
+        let from = next;
+        for batch in batches(log.read(from, committed, READ_BYTES, true, disk)?).map_while(Result::ok) {
+            next = batch.header.next_offset();
+            if !batch.header.is_control() {
+                keep(&batch);
+                held.add_batch(&batch);
+            }
         }
-        let known = batch.records().map_while(Result::ok).inspect(&mut keep).filter_map(|record| {
-            let (offset, key) = (record.offset, record.key.and_then(key_number));
-            Some(FinalRecord { offset, value: Value::of_record(&record)?, key })
-        });
-        held.extend(known);
+        if next == from {
+            return Ok(held);
+        }
     }
-    Ok(held)
 }

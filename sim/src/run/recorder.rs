@@ -68,8 +68,8 @@ pub(super) struct Recorder {
     pending: Vec<TraceEvent>,
     /// The number of the interval in which the checker was last polled for a violation.
     last_poll: u64,
-    /// The time at which the checker is next polled for what is blocked.
-    next_blocked: Instant,
+    /// The time at which the checker was last polled for what is blocked.
+    last_blocked: Option<Instant>,
     /// Whether anything was blocked permanently at the last poll.
     is_any_blocked: bool,
     options: RecorderOptions,
@@ -87,6 +87,8 @@ impl Recorder {
     /// The interval, in simulated time, at which the view is updated with what the checker has found to be
     /// blocked.
     const BLOCKED_INTERVAL: Duration = Duration::from_secs(1);
+    /// The same while steady state may be skipped, where every skip would otherwise cost an update.
+    const STEADY_BLOCKED_INTERVAL: Duration = Duration::from_secs(60);
 
     pub fn new(
         plan: Plan,
@@ -106,7 +108,7 @@ impl Recorder {
             branch_point: None,
             pending: Vec::new(),
             last_poll: 0,
-            next_blocked: Instant::ZERO,
+            last_blocked: None,
             is_any_blocked: false,
             options,
             strategy: None,
@@ -194,8 +196,13 @@ impl Recorder {
             || self.nemesis.phases().last().is_some_and(|phase| phase.kind == PhaseKind::Settle);
         let is_relied_on =
             self.is_any_blocked && is_settling() && !self.pending.is_empty() && self.view.drained();
-        if now >= self.next_blocked || is_relied_on {
-            self.next_blocked = now + Self::BLOCKED_INTERVAL;
+        let is_steady = || self.skip_window().is_some_and(|window| now < window.until);
+        let is_due = self.last_blocked.is_none_or(|last| {
+            now >= last + Self::BLOCKED_INTERVAL
+                && (now >= last + Self::STEADY_BLOCKED_INTERVAL || !is_steady())
+        });
+        if is_due || is_relied_on {
+            self.last_blocked = Some(now);
             self.check_pending();
             let blocked = self.checker.blocked();
             self.is_any_blocked = blocked[0] != Default::default();

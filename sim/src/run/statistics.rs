@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
 use reports::model::{Delay, Fault, Panic};
-use reports::stats::Quantiles;
+use reports::stats::{Histogram, Quantiles};
 use scenarios::model::{CrashMode, FaultAction};
 
 use super::delays::DelayMeter;
 use super::delivery_latency::DeliveryLatency;
 use super::fault_latency::FaultLatency;
-use crate::checks::FinalLogs;
+use crate::checks::{FinalLog, FinalLogs};
 use crate::history::{HistoryEvent, InFlightRecords, Value};
 use crate::plan::{HostId, Plan};
 use crate::trace::{EventData, StopKind, TraceEvent, WorldEvent};
@@ -42,8 +42,8 @@ pub struct RunStats {
     pub errors: BTreeMap<String, u64>,
     /// The number of records delivered to consumers.
     pub consumed: u64,
-    /// The latency from send to acknowledgement, in microseconds, in order of acknowledgement.
-    pub ack_latencies_us: Vec<u64>,
+    /// The latency from send to acknowledgement, in microseconds.
+    pub ack_latencies_us: Histogram,
     /// The total time for which applications were blocked in `send`.
     pub blocked: Duration,
     /// The first client that used a connection which the network had dropped, and the time.
@@ -161,21 +161,19 @@ impl RunStats {
         let in_flight = self.in_flight.entry(host).or_default();
         match history {
             HistoryEvent::Operated { fault, n, .. } => self.fault_latency.end(fault, *n, at),
-            HistoryEvent::Sent { value, .. } => {
-                self.produced += 1;
-                in_flight.insert(*value, at);
+            HistoryEvent::Sent { values, .. } => {
+                self.produced += values.count();
+                in_flight.insert(*values, at);
             }
             HistoryEvent::Acked { values, partition, .. } => {
                 self.acked += values.len() as u64;
-                for sent in values.iter().filter_map(|value| in_flight.remove(*value)) {
-                    self.ack_latencies_us.push((at - sent).as_micros() as u64);
-                    self.fault_latency.acknowledged(host, partition, sent, at);
-                }
+                in_flight.remove(values, &mut |sent, count| {
+                    self.ack_latencies_us.add((at - sent).as_micros() as u64, count);
+                    self.fault_latency.acknowledged(host, partition, (sent, at), count);
+                });
             }
             HistoryEvent::Failed { values, is_definite, error, .. } => {
-                values.iter().for_each(|value| {
-                    in_flight.remove(*value);
-                });
+                in_flight.remove(values, &mut |_, _| ());
                 match is_definite {
                     true => self.failed += values.len() as u64,
                     false => self.unknown.extend(values),
@@ -245,7 +243,14 @@ impl RunStats {
         self.unknown.extend(std::mem::take(&mut self.in_flight).values().flat_map(InFlightRecords::values));
         let unknown: VecSet<Value> = std::mem::take(&mut self.unknown).into_iter().collect();
         self.indeterminate = unknown.len() as u64;
-        let held = logs.values().flatten().map(|record| record.value).filter(|value| unknown.contains(value));
+        if unknown.is_empty() {
+            return;
+        }
+        let held = logs
+            .values()
+            .flat_map(FinalLog::iter)
+            .map(|record| record.value)
+            .filter(|value| unknown.contains(value));
         self.indeterminate_in_log = held.collect::<VecSet<Value>>().len() as u64;
     }
 }

@@ -31,7 +31,7 @@ fn missing_outages(run: &Outcome) -> Vec<String> {
     let (mut sent, mut acked, mut missing) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     for (at, _, data) in history(run) {
         match data {
-            HistoryEvent::Sent { value, .. } => _ = sent.insert(*value, at),
+            HistoryEvent::Sent { values, .. } => sent.extend(values.iter().map(|value| (value, at))),
             HistoryEvent::Acked { partition, values, acks: Acks::All, .. } => {
                 let from = acked.insert(partition, at).unwrap_or(0).max(sent[&values[0]]);
                 let reported = run.check_results.measurements.availability.get(&partition.to_string());

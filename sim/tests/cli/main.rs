@@ -11,6 +11,7 @@ mod explore;
 mod failed_commits;
 mod fencing;
 mod guides;
+mod high_rates;
 mod idle_connections;
 mod incidents;
 mod init;

@@ -61,7 +61,7 @@ impl PartitionLog {
         for segment in self.live_segments() {
             let is_cleanable = segment.base_offset < dirty_range.to;
             for entry in segment.index.iter().filter(|entry| is_cleanable || entry.header.is_control()) {
-                let batch = segment.batch(entry, disk)?;
+                let batch = segment.batch(&entry, disk)?;
                 batch.validate()?;
                 summarize_records(&batch, &mut records)?;
                 if is_cleanable {
@@ -166,8 +166,8 @@ impl PartitionLog {
         let (mut bytes, mut headers, mut records) = (BytesMut::new(), Vec::new(), Vec::new());
         pass.record_filter.begin_group();
         for segment in group {
-            for entry in &segment.index {
-                let batch = segment.batch(entry, disk)?;
+            for entry in segment.index.iter() {
+                let batch = segment.batch(&entry, disk)?;
                 batch.validate()?;
                 let Some(kept) = pass.record_filter.filter_batch(&batch)? else { continue };
                 summarize_records(&kept, &mut records)?;

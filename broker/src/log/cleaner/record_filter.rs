@@ -37,12 +37,12 @@ pub(super) struct RecordFilter {
 impl RecordFilter {
     pub fn new(log: &PartitionLog, dirty_range: DirtyRange, now: Instant) -> RecordFilter {
         let mut committed_producers = ProducerStates::default();
-        let headers = log.segments.iter().flat_map(|segment| &segment.index).map(|entry| &entry.header);
+        let headers = log.segments.iter().flat_map(|segment| segment.index.iter()).map(|entry| entry.header);
         headers
             .filter(|header| {
                 header.last_offset() < log.high_watermark && log.producers.get(header.producer_id).is_some()
             })
-            .for_each(|header| committed_producers.update(header, None));
+            .for_each(|header| committed_producers.update(&header, None));
         let aborted = log.transactions.aborted(0, dirty_range.to).into_iter();
         RecordFilter {
             dirty_range,

@@ -1,8 +1,6 @@
 //! Rebuilds a batch with fewer records, preserving its offsets, epoch, producer and sequence numbers
 //! (`MemoryRecords.filterTo`).
 
-use bytes::{BufMut, BytesMut};
-
 use crate::log::batch::{COMPRESSION_MASK, DELETE_HORIZON_BIT};
 use crate::log::compression::compressed;
 use crate::log::record::{put_varlong, varlong_bytes};
@@ -16,7 +14,7 @@ pub(super) fn with_records(
     horizon: Option<i64>,
 ) -> Result<Batch, BatchError> {
     let mut header = BatchHeader { record_count: records.len() as i32, ..*old };
-    let mut bytes = BytesMut::zeroed(HEADER_BYTES);
+    let mut bytes = vec![0; HEADER_BYTES];
     let Some(first) = records.first() else {
         header.attributes &= !(COMPRESSION_MASK | DELETE_HORIZON_BIT);
         header.base_timestamp = -1;
@@ -28,14 +26,14 @@ pub(super) fn with_records(
     for record in records {
         let delta = record.timestamp.wrapping_sub(header.base_timestamp);
         put_varlong(&mut bytes, (1 + varlong_bytes(delta) + record.after_timestamp.len()) as i64);
-        bytes.put_u8(0); // record attributes: unused in v2
+        bytes.push(0); // record attributes: unused in v2
         put_varlong(&mut bytes, delta);
-        bytes.put_slice(record.after_timestamp);
+        bytes.extend_from_slice(record.after_timestamp);
     }
     if let codec @ 1.. = header.compression() {
         let body = compressed(codec, &bytes[HEADER_BYTES..]).ok_or(BatchError::Compressed(codec))?;
-        bytes = BytesMut::zeroed(HEADER_BYTES);
-        bytes.put_slice(&body);
+        bytes = vec![0; HEADER_BYTES];
+        bytes.extend_from_slice(&body);
     }
     Batch::parse(&header.sealed(bytes))
 }

@@ -118,19 +118,19 @@ impl Aborts {
         match (&event.data, self.open.get_mut(&host)) {
             // A checkpointed transaction takes no more records, so this one begins another.
             (
-                EventData::Client(HistoryEvent::Sent { value, .. }),
+                EventData::Client(HistoryEvent::Sent { values, .. }),
                 None | Some(Transaction { is_checkpointed: true, .. }),
             ) => {
-                let records = value.0 as i64..value.0 as i64 + 1;
+                let records = values.ids();
                 self.open.insert(
                     host,
                     Transaction { records, began: event.at, is_checkpointed: false, abort: None },
                 );
             }
-            (EventData::Client(HistoryEvent::Sent { value, .. }), Some(open)) => {
-                open.records.end = value.0 as i64 + 1;
+            (EventData::Client(HistoryEvent::Sent { values, .. }), Some(open)) => {
+                open.records.end = values.ids().end;
                 if let Some(abort) = &open.abort {
-                    taints.add(abort.derive(Subject::Records(None).at(value.0 as i64)));
+                    taints.add(abort.derive(Subject::Records(None).over(values.ids())));
                 }
             }
             (EventData::Client(HistoryEvent::TransactionCheckpointed), Some(open)) => {

@@ -247,7 +247,9 @@ impl Application {
 
     fn observe(&mut self, host: HostId, Observed { event, model, .. }: Observed<'_>) {
         match &event.data {
-            EventData::Client(HistoryEvent::Sent { .. }) => *self.unacked.entry(host).or_default() += 1,
+            EventData::Client(HistoryEvent::Sent { values, .. }) => {
+                *self.unacked.entry(host).or_default() += values.count() as usize
+            }
             EventData::Client(HistoryEvent::Acked { values, .. }) => {
                 let unacked = self.unacked.entry(host).or_default();
                 *unacked = unacked.saturating_sub(values.len());

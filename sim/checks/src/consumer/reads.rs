@@ -4,9 +4,9 @@
 //! - `high-watermark-visible` (HWMONO, P-14): clients read only committed records, and never get an end
 //!   offset below what they have read.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
-use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{HistoryEvent, PositionReason, Value};
 use engine::plan::HostId;
@@ -26,7 +26,7 @@ use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation};
 #[derive(Debug, Default)]
 pub struct ReadsMonotonic {
     /// The next offset that each consumer should read, by host and partition.
-    positions: VecMap<(HostId, TopicPartition), Position>,
+    positions: BTreeMap<(HostId, TopicPartition), Position>,
 }
 
 /// The next offset that a consumer is to read, and the event since which the log has been known to reach it.
@@ -217,7 +217,7 @@ impl Check for ReadsMonotonic {
 /// nothing about what it has read since.
 #[derive(Debug, Default)]
 pub struct HighWatermarkVisible {
-    seen: VecMap<(HostId, TopicPartition), ClientView>,
+    seen: BTreeMap<(HostId, TopicPartition), ClientView>,
 }
 
 /// What a client knows of a partition.

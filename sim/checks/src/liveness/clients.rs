@@ -548,7 +548,7 @@ mod tests {
         fn outcome(acked: u64) -> CheckResult {
             let mut trace = TraceBuilder::started(config());
             for value in values(1..4) {
-                trace.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
+                trace.client(PRODUCER, HistoryEvent::Sent { partition: partition(), values: value.into() });
             }
             trace.ack(0, values(1..acked + 1));
             trace.verdict_after(60_000, "writes-resolve").result

@@ -1,6 +1,7 @@
 //! The `liveness` check: the cluster settles within the time limit.
 
-use broker::collections::VecMap;
+use std::collections::BTreeMap;
+
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use engine::history::HistoryEvent;
@@ -17,7 +18,7 @@ use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicDeletion};
 #[derive(Debug, Default)]
 pub struct Liveness {
     /// The next offset of each consumer.
-    read: VecMap<(HostId, TopicPartition), Offset>,
+    read: BTreeMap<(HostId, TopicPartition), Offset>,
 }
 
 /// Returns whether only transforms write to a topic, and each is stuck because of a setting. Their unread
@@ -182,7 +183,7 @@ mod tests {
     fn settled_trace() -> TraceBuilder {
         let mut trace = TraceBuilder::started(config());
         for value in values(1..3) {
-            trace.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
+            trace.client(PRODUCER, HistoryEvent::Sent { partition: partition(), values: value.into() });
         }
         trace
             .write(0, &[1, 2], batch(0, 2, 0, 1))
@@ -261,8 +262,10 @@ mod tests {
                 trace.write(0, &[1, 2], batch(2, 1, 0, 5)).wait(1_000);
             }),
             ("writes-resolve", "still waits for the outcome", |trace| {
-                trace
-                    .client(PRODUCER, HistoryEvent::Sent { partition: partition(), value: Value::new(1, 9) });
+                trace.client(
+                    PRODUCER,
+                    HistoryEvent::Sent { partition: partition(), values: Value::new(1, 9).into() },
+                );
             }),
             ("liveness", "has not read", |trace| {
                 trace.write(0, &[1, 2], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);

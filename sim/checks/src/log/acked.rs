@@ -14,8 +14,7 @@ use engine::trace::{EventData, TraceEvent};
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 use crate::model::{HashChain, LogModel};
 use crate::{
-    Check, ContributingEvent, EndOfRun, FinalRecord, Findings, Interest, Model, Step, TopicDeletion,
-    Violation,
+    Check, ContributingEvent, EndOfRun, FinalLog, Findings, Interest, Model, Step, TopicDeletion, Violation,
 };
 
 /// One acknowledged batch, or several old adjacent ones that were merged to save memory.
@@ -107,7 +106,7 @@ fn was_lost_earlier(key: &BatchKey, range: &AckedRange, log: &LogModel, leader: 
         true => range.end >= log.committed.start() && !range.is_in(&log.committed, log),
         false => !range.is_acks_all && !range.is_in(leader, log),
     };
-    is_absent && !is_confirmed(key, range, &[], log) || is_read_as_other(key, range, log)
+    is_absent && !is_confirmed(key, range, None, log) || is_read_as_other(key, range, log)
 }
 
 /// Reports batches whose offsets were deleted. The deletion does not account for those that were lost before.
@@ -203,10 +202,8 @@ fn acked_content_hash(model: &Model, log: &LogModel, end: Offset, acks: Acks) ->
 }
 
 /// Returns whether the final log holds another record at the offset of an acknowledged one.
-fn is_replaced((base, value): &BatchKey, final_records: &[FinalRecord]) -> bool {
-    final_records
-        .binary_search_by_key(base, |record| record.offset)
-        .is_ok_and(|index| final_records[index].value != *value)
+fn is_replaced((base, value): &BatchKey, final_log: Option<&FinalLog>) -> bool {
+    final_log.and_then(|log| log.value_at(*base)).is_some_and(|other| other != *value)
 }
 
 /// Returns whether a record that was acknowledged with `acks=1` is known to be at its offset. Its hash may
@@ -214,14 +211,10 @@ fn is_replaced((base, value): &BatchKey, final_records: &[FinalRecord]) -> bool 
 fn is_confirmed(
     (base, value): &BatchKey,
     range: &AckedRange,
-    final_records: &[FinalRecord],
+    final_log: Option<&FinalLog>,
     log: &LogModel,
 ) -> bool {
-    let is_in_final_log = || {
-        final_records
-            .binary_search_by_key(base, |record| record.offset)
-            .is_ok_and(|index| final_records[index].value == *value)
-    };
+    let is_in_final_log = || final_log.and_then(|log| log.value_at(*base)) == Some(*value);
     let is_read = || !log.is_forked_at(*base) && log.delivered_at(*base).any(|read| read == *value);
     !range.is_acks_all && !range.is_summarised && (is_in_final_log() || is_read())
 }
@@ -371,13 +364,12 @@ impl Check for AckedDurable {
             let is_ambiguous = log.appends_by_epoch.len() > 1
                 || model.config().has_transactions()
                 || model.config().has_standalone_transactions();
-            let final_records =
-                end.logs.get(&log.id.partition).filter(|_| is_ambiguous).map_or(&[][..], Vec::as_slice);
+            let final_log = end.logs.get(&log.id.partition).filter(|_| is_ambiguous);
             self.split(index, replica.chain.divergence_offset(&log.committed));
             let lost = self.take(index, 0, |key, range| {
                 findings.evaluations += 1;
-                !range.is_in(&replica.chain, log) && !is_confirmed(key, range, final_records, log)
-                    || !range.is_summarised && is_replaced(key, final_records)
+                !range.is_in(&replica.chain, log) && !is_confirmed(key, range, final_log, log)
+                    || !range.is_summarised && is_replaced(key, final_log)
                     || is_read_as_other(key, range, log)
             });
             report_missing(&end.as_event(), (index, host), lost, model)

@@ -3,9 +3,9 @@
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NO_EPOCH, Offset, TopicPartition};
-use broker::time::{Duration, Instant};
+use broker::time::{Duration, Instant, earliest};
 use broker::trace::PartitionSnapshot;
-use engine::history::{Acks, InFlightRecords, Value};
+use engine::history::{Acks, InFlightRecords, Value, ValueRange};
 use engine::plan::HostId;
 use reports::model::{Availability, Window};
 
@@ -177,13 +177,19 @@ impl AvailabilityTracker {
             || (acks == Acks::Leader && !self.needs_isr && (self.is_sole_leader || is_on_leader()))
     }
 
-    /// Records that an application sent a record, and has been waiting since `at`.
-    pub fn sent(&mut self, producer: HostId, value: Value, at: Instant, linger: impl FnOnce() -> Duration) {
+    /// Records that an application sent records, and has been waiting since `at`.
+    pub fn sent(
+        &mut self,
+        producer: HostId,
+        values: ValueRange,
+        at: Instant,
+        linger: impl FnOnce() -> Duration,
+    ) {
         let waiting = self.waiting.entry(producer).or_insert_with(|| {
             self.linger = self.linger.max(linger());
             InFlightRecords::default()
         });
-        waiting.insert(value, at);
+        waiting.insert(values, at);
         self.unread_since.get_or_insert(at);
     }
 
@@ -294,8 +300,9 @@ impl AvailabilityTracker {
 
     /// Stops waiting for these records. Returns the send time of the earliest.
     pub fn complete(&mut self, producer: HostId, values: &[Value], at: Instant) -> Option<Instant> {
-        let waiting = self.waiting.get_mut(&producer)?;
-        let sent = values.iter().filter_map(|value| waiting.remove(*value)).min()?;
+        let mut first = None;
+        self.waiting.get_mut(&producer)?.remove(values, &mut |sent, _| first = earliest(first, Some(sent)));
+        let sent = first?;
         self.producer_waits.waited(producer, (sent, at), self.succeeded_at);
         Some(sent)
     }

@@ -198,7 +198,7 @@ impl GroupMeter {
                     || (self.expected_start.start_offset(group, partition), RangeSet::default());
                 let (_, delivered) = self.delivered.entry(key).or_insert_with(expected_start);
                 let offsets = records.iter().map(|(offset, _)| *offset);
-                offsets.clone().for_each(|offset| _ = delivered.insert(offset));
+                delivered.insert_polled(records);
                 let is_consumed = !model.config().groups[group].per_record_members.contains(&host);
                 let state = self.states.entry(group.to_owned()).or_default();
                 state.redeliveries.on_consumed(host, partition, offsets.filter(|_| is_consumed), model);

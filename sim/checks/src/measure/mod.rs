@@ -385,23 +385,24 @@ impl Meter {
                 let since = Instant(event.at.0.saturating_sub(time.as_micros() as u64));
                 self.blocked.entry(host).or_insert((since, event.at)).1 = event.at;
             }
-            HistoryEvent::Sent { partition, value } => {
+            HistoryEvent::Sent { partition, values } => {
                 // A record that is written long after a slow commit has not waited for it.
                 let blocked =
                     self.blocked.remove(&host).filter(|(_, end)| event.at - *end <= Duration::from_secs(1));
                 let since = blocked.map_or(event.at, |(since, _)| since);
-                let linger =
-                    || model.config().producer_of(*value).map_or(Duration::ZERO, |one| one.limits.linger);
+                let linger = || {
+                    model.config().producer_of(values.first).map_or(Duration::ZERO, |one| one.limits.linger)
+                };
                 let tracker = &mut self.partitions.entry(partition.clone()).or_default().tracker;
                 // A producer whose other records still wait has not recovered.
-                if !self.failing.contains_key(&host) || model.client(host).in_flight <= 1 {
+                if !self.failing.contains_key(&host) || model.client(host).in_flight <= values.count() {
                     let healed_at = self.causes.healed_at(host).filter(|_| self.failing.contains_key(&host));
                     tracker.close_if_idle(
                         since,
                         self.transaction_log_changed_at.max(healed_at.unwrap_or_default()),
                     );
                 }
-                tracker.sent(host, *value, since, linger);
+                tracker.sent(host, *values, since, linger);
             }
             HistoryEvent::Failed { partition, values, error, .. } => {
                 let tracker = &mut self.partitions.entry(partition.clone()).or_default().tracker;

@@ -110,6 +110,13 @@ impl HashChain {
         self.links.last().map(|link| link.epoch)
     }
 
+    /// Lets a long chain grow by a quarter instead of doubling.
+    fn reserve(&mut self) {
+        if self.links.len() == self.links.capacity() && self.links.len() >= 1024 {
+            self.links.reserve_exact(self.links.len() / 4);
+        }
+    }
+
     /// Appends a batch and returns the hash up to its end.
     pub fn push(&mut self, batch: &BatchSummary) -> u64 {
         let mut hash = self.hash();
@@ -122,6 +129,7 @@ impl HashChain {
         }
         let span = u32::try_from(batch.last_offset + 1 - batch.base_offset).unwrap_or(0) & !CONTROL;
         let span = if batch.is_control { span | CONTROL } else { span };
+        self.reserve();
         self.links.push(Link { base: batch.base_offset, span, epoch: batch.leader_epoch, hash });
         hash
     }
@@ -250,6 +258,7 @@ impl HashChain {
         let from = other.links.partition_point(|link| link.end() <= end);
         let rest = other.links[from..].iter().take_while(|link| link.end() <= to);
         let first = self.links.len();
+        self.reserve();
         self.links.extend(rest.copied());
         if let Some(link) = self.links.get_mut(first).filter(|link| link.base < other.merged_end) {
             let overlap = (end - link.base).max(0);

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use engine::history::{HistoryEvent, Value};
+use engine::history::{HistoryEvent, Value, ValueRange};
 use engine::plan::{HostId, SlowPoll};
 use engine::trace::{StopKind, TraceEvent, WorldEvent};
 
@@ -114,13 +114,12 @@ impl Client {
         Some(pending[pending.binary_search_by_key(&record, |(value, _)| *value).ok()?].1)
     }
 
-    fn send(&mut self, partition: &TopicPartition, value: Value, now: Instant) {
-        match self.pending.get_mut(partition) {
-            Some(pending) => pending.push_back((value, now)),
-            None => _ = self.pending.insert(partition.clone(), VecDeque::from([(value, now)])),
-        }
-        self.in_flight += 1;
-        (self.newest, self.last_partition) = (Some(value), Some(partition.partition));
+    fn send(&mut self, partition: &TopicPartition, values: ValueRange, now: Instant) {
+        self.pending
+            .get_or_insert_with(partition, VecDeque::new)
+            .extend(values.iter().map(|value| (value, now)));
+        self.in_flight += values.count();
+        (self.newest, self.last_partition) = (Some(values.last), Some(partition.partition));
         (self.active_at, self.last_sent_at) = (now, now);
     }
 
@@ -274,7 +273,7 @@ impl Model {
             client.failed_in_deleted_log = None;
         }
         match data {
-            HistoryEvent::Sent { value, partition } => client.send(partition, *value, event.at),
+            HistoryEvent::Sent { values, partition } => client.send(partition, *values, event.at),
             HistoryEvent::Acked { partition, base_offset, values, is_idempotent, .. } => {
                 client.resolve(partition, values, event.at);
                 client.indeterminate.remove(partition);

@@ -1,7 +1,7 @@
 //! Summarises old records, so that the checker's memory does not grow with every record of a long run.
 //!
 //! Records are summarised once every replica has them, every reader has received them, and
-//! [`CheckerConfig::recent_records`] further records are committed. The checks then keep ranges, and the
+//! [`CheckerConfig::recent_records`] further records are committed or [`ROUND_INTERVAL`] has passed. The checks then keep ranges, and the
 //! model keeps one hash for each leader epoch. That hash still covers every batch: a replica that reloads or
 //! fetches them again is compared at the end of the range.
 //!
@@ -9,11 +9,15 @@
 
 use broker::config::TopicConfig;
 use broker::ids::Offset;
+use broker::time::{Duration, Instant};
 
 use super::{AppendedBatch, LogModel, Model, Step};
 
 /// The reason that a check gives when it skips a comparison because the record was summarised.
 pub const SUMMARISED: &str = "the checker keeps only a summary of old records, to limit its memory use";
+
+/// The simulated time after which the records of a quiet log are old. Source: ours.
+const ROUND_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 
 /// The progress of compressing one log's old records into ranges, which bounds the checker's memory.
 #[derive(Debug, Clone, Copy, Default)]
@@ -25,6 +29,8 @@ pub struct Summary {
     mergeable: Offset,
     /// The high watermark at which old records are next merged into offset ranges.
     next_round: Offset,
+    /// The time of the last round, and the high watermark then.
+    last_round: (Instant, Offset),
 }
 
 /// Which batches of a log can be merged.
@@ -43,9 +49,9 @@ impl Model {
     #[inline]
     pub(super) fn summarise(&mut self, index: usize, step: &mut Step) {
         let log = &self.logs[index];
-        if let Some(recent) =
-            self.config.recent_records.filter(|_| log.committed.end() >= log.summary.next_round)
-        {
+        let is_due = log.committed.end() >= log.summary.next_round
+            || self.now >= log.summary.last_round.0 + ROUND_INTERVAL;
+        if let Some(recent) = self.config.recent_records.filter(|_| is_due) {
             step.is_summarised = self.next_round(index, recent);
         }
     }
@@ -55,8 +61,11 @@ impl Model {
     #[cold]
     fn next_round(&mut self, index: usize, recent: Offset) -> bool {
         let committed = self.logs[index].committed.end();
-        self.logs[index].summary.next_round = committed + recent;
-        let Some(end) = self.summarisable_end(index, committed - recent) else { return false };
+        let summary = &mut self.logs[index].summary;
+        summary.next_round = committed + recent;
+        let (last_at, last_end) = std::mem::replace(&mut summary.last_round, (self.now, committed));
+        let aged = if self.now >= last_at + ROUND_INTERVAL { last_end } else { 0 };
+        let Some(end) = self.summarisable_end(index, aged.max(committed - recent)) else { return false };
         let mergeable = self.mergeable(&self.logs[index]);
         let log = &mut self.logs[index];
         log.merge(end.min(log.summary.mergeable));
@@ -185,8 +194,12 @@ mod tests {
 
     /// Returns a trace in which every batch is replicated, acknowledged and read.
     fn long() -> TraceBuilder {
+        written(8, 0)
+    }
+
+    fn written(recent_records: i64, interval_ms: u64) -> TraceBuilder {
         let mut trace = TraceBuilder::started(CheckerConfig {
-            recent_records: Some(8),
+            recent_records: Some(recent_records),
             topic_deletions: Default::default(),
             ..config().with_unclean_elections()
         });
@@ -197,7 +210,7 @@ mod tests {
             [1, 2]
                 .into_iter()
                 .for_each(|host| _ = trace.high_watermark(host, base, base + 2, base + 2, None));
-            trace.ack(base, records.clone()).poll(base, records);
+            trace.ack(base, records.clone()).poll(base, records).wait(interval_ms);
         }
         trace
     }
@@ -211,6 +224,17 @@ mod tests {
             chains.map(|chain| chain.batch_count()).chain([log.appends_by_epoch[&0].batches.len()]).max();
         assert!(kept < Some(16), "{kept:?}");
         assert_eq!(trace.outcome("acked-writes-durable"), CheckResult::Held);
+    }
+
+    #[test]
+    fn a_quiet_log_is_summarised_after_hours_and_a_duplicate_is_still_found() {
+        for (minutes, summarised) in [(0, 0..1), (2, 700..730)] {
+            let mut trace = written(10_000, minutes * 60_000);
+            let end = trace.model().logs().find(|(_, one)| one.id == log()).unwrap().1.summary.end;
+            assert!(summarised.contains(&end), "{end}");
+            trace.poll(2 * BATCHES, values(5..6));
+            assert_eq!(trace.outcome("no-duplicates"), CheckResult::Violated);
+        }
     }
 
     #[test]

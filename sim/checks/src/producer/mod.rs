@@ -25,19 +25,17 @@ use std::collections::BTreeMap;
 use broker::ids::Offset;
 use engine::history::Value;
 
-use crate::EndOfRun;
 use crate::model::LogModel;
+use crate::{EndOfRun, FinalLog};
 
 /// Returns the records that the final history of a log has held, in no particular order: those that are still
 /// there, and those of [`LogModel::delivered`] and [`LogModel::acked_records`] that were deleted or compacted
 /// away.
 fn written_records<'a>(log: &'a LogModel, end: &'a EndOfRun) -> impl Iterator<Item = (Offset, Value)> {
-    let final_records =
-        end.logs.get(&log.id.partition).filter(|_| !log.is_deleted).map_or(&[][..], Vec::as_slice);
-    let is_removed =
-        move |offset: Offset| final_records.binary_search_by_key(&offset, |record| record.offset).is_err();
+    let final_log = end.logs.get(&log.id.partition).filter(|_| !log.is_deleted);
+    let is_removed = move |offset: Offset| final_log.is_none_or(|log| log.value_at(offset).is_none());
     let delivered = log.delivered.iter().copied().filter(|(offset, _)| !log.is_forked_at(*offset));
     let removed: BTreeMap<Offset, Value> =
         log.acked_records().chain(delivered).filter(|(offset, _)| is_removed(*offset)).collect();
-    final_records.iter().map(|record| (record.offset, record.value)).chain(removed)
+    final_log.into_iter().flat_map(FinalLog::iter).map(|record| (record.offset, record.value)).chain(removed)
 }

@@ -37,6 +37,7 @@ impl ProducerBatches {
             one.state.last_offset >= end || seen.insert((one.state.producer_id, one.is_control))
         });
         self.entries.reverse();
+        self.entries.shrink_to_fit();
         self.summarised = end;
     }
 
@@ -186,7 +187,7 @@ impl Check for ProducerStateIsFold {
             }
             Observation::LogOpened { log_start, batches, .. } => {
                 (written.start, written.summarised) = (*log_start, 0);
-                written.entries.clear();
+                written.entries = Vec::with_capacity(batches.iter().filter_map(Entry::of).count());
                 written.entries.extend(batches.iter().filter_map(Entry::of));
             }
             Observation::LogCreated { .. } | Observation::LogDeleted { .. } => {

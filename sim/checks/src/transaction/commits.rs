@@ -57,9 +57,9 @@ impl Check for TransactionsCommit {
         }
         let Some(last) = all.last_mut() else { return };
         match &event.data {
-            EventData::Client(HistoryEvent::Sent { value, .. }) => {
-                last.records.get_or_insert(value.0 as i64..0).end = value.0 as i64 + 1;
-                last.sent += 1;
+            EventData::Client(HistoryEvent::Sent { values, .. }) => {
+                last.records.get_or_insert(values.ids()).end = values.ids().end;
+                last.sent += values.count();
             }
             EventData::Client(HistoryEvent::Acked { partition, base_offset, values, .. }) => {
                 last.acked += values.len() as u64;

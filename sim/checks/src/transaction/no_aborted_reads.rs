@@ -102,10 +102,10 @@ impl Check for NoAbortedReads {
             EventData::Client(HistoryEvent::TransactionBegun) => _ = self.open.insert(host, None),
             // The outcome of an earlier incarnation's transaction is unknown.
             EventData::World(WorldEvent::Started { .. }) => self.ended(host, false, model, findings),
-            EventData::Client(HistoryEvent::Sent { value, .. }) => {
+            EventData::Client(HistoryEvent::Sent { values, .. }) => {
                 let records = self.open.get_mut(&host).into_iter();
                 records.for_each(|records| {
-                    *records = Some((records.map_or(*value, |(first, _)| first), *value))
+                    *records = Some((records.map_or(values.first, |(first, _)| first), values.last))
                 });
             }
             EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {

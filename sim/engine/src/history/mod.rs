@@ -6,7 +6,7 @@
 //!
 //! | event | meaning |
 //! |---|---|
-//! | [`HistoryEvent::Sent`] | invoke: a record was passed to the producer |
+//! | [`HistoryEvent::Sent`] | invoke: records were passed to the producer |
 //! | [`HistoryEvent::SentAgain`] | the application resent a record that had failed |
 //! | [`HistoryEvent::Acked`] | ok: the batch was acknowledged |
 //! | [`HistoryEvent::Failed`] | fail (certainly not written) or info (unknown outcome) |
@@ -48,6 +48,8 @@ mod in_flight;
 mod stale_assignments;
 mod stream;
 
+use std::hash::{Hash, Hasher};
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
@@ -94,6 +96,7 @@ impl Value {
 
     /// Extracts a record's id: from its first header if that is named `id`, otherwise from the first eight
     /// bytes of its value (big-endian).
+    #[inline]
     pub fn of_record(record: &Record<'_>) -> Option<Value> {
         let bytes =
             record.headers.first().filter(|(name, _)| *name == b"id").map_or(record.value, |(_, id)| *id);
@@ -113,6 +116,53 @@ impl Value {
     /// Returns the record's index among those of its producer.
     pub fn n(self) -> u64 {
         self.0 & ((1 << Self::COUNTER_BITS) - 1)
+    }
+}
+
+/// Parses the number of a generated key, such as `k7`.
+pub fn key_number(key: &[u8]) -> Option<u32> {
+    std::str::from_utf8(key).ok()?.strip_prefix('k')?.parse().ok()
+}
+
+/// One or more consecutive values.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ValueRange {
+    /// The lowest value.
+    pub first: Value,
+    /// The highest value.
+    pub last: Value,
+}
+
+impl ValueRange {
+    /// Returns the number of values.
+    pub fn count(self) -> u64 {
+        self.last.0 - self.first.0 + 1
+    }
+
+    /// Returns the values as numbers.
+    pub fn ids(self) -> Range<i64> {
+        self.first.0 as i64..self.last.0 as i64 + 1
+    }
+
+    /// Returns the values in ascending order.
+    pub fn iter(self) -> impl Iterator<Item = Value> {
+        (self.first.0..self.last.0 + 1).map(Value)
+    }
+}
+
+impl From<Value> for ValueRange {
+    fn from(value: Value) -> ValueRange {
+        ValueRange { first: value, last: value }
+    }
+}
+
+/// A range of one value has the hash of that value.
+impl Hash for ValueRange {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.first.hash(state);
+        if self.last != self.first {
+            self.last.hash(state);
+        }
     }
 }
 
@@ -137,8 +187,8 @@ pub const THROTTLE_GRACE_PERIOD: Duration = Duration::from_secs(20);
 /// One event of the client history. The event's host identifies the client.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum HistoryEvent {
-    /// A record was handed to the producer, which chose its partition.
-    Sent { partition: TopicPartition, value: Value },
+    /// Records were handed to the producer, which chose their partition.
+    Sent { partition: TopicPartition, values: ValueRange },
     /// The application resent the failed record `original` as `value`. [`HistoryEvent::Sent`] is recorded for
     /// it too.
     SentAgain { value: Value, original: Value },

@@ -25,6 +25,7 @@ mod settled;
 mod state_hash;
 mod writers;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
@@ -163,7 +164,7 @@ pub struct ClusterView {
     /// Transactions that are open, or whose markers are not all written.
     transactions: VecSet<Arc<str>>,
     /// For each partition, the offset at which each consumer last caught up.
-    caught_up: VecMap<TopicPartition, VecMap<HostId, Offset>>,
+    caught_up: BTreeMap<TopicPartition, VecMap<HostId, Offset>>,
     /// The topic id that each client associates with each topic name.
     known: VecMap<HostId, VecMap<String, TopicId>>,
     /// The current assignment of each group member.
@@ -294,7 +295,7 @@ impl ClusterView {
             blocked: Default::default(),
 
             transactions: VecSet::new(),
-            caught_up: VecMap::new(),
+            caught_up: BTreeMap::new(),
             known: VecMap::new(),
 
             assignments: VecMap::new(),

@@ -9,6 +9,9 @@ use broker::time::Instant;
 use super::{EventData, Fingerprint};
 use crate::plan::HostId;
 
+/// The size in bytes above which a frame is represented by its CRC-32, which is several times faster than BLAKE3.
+const MAX_HASHED_FRAME: usize = 4096;
+
 impl Fingerprint {
     /// Hashes an input delivered to a host and returns the event number.
     pub fn input(&mut self, at: Instant, host: HostId, input: &Input) -> u64 {
@@ -35,6 +38,9 @@ impl Hash for HashedInput<'_> {
             Input::ConnectionAccepted { connection, listener } => (1_u8, connection, listener).hash(state),
             Input::ConnectionOpened { connection } => (2_u8, connection).hash(state),
             Input::ConnectionClosed { connection } => (3_u8, connection).hash(state),
+            Input::FrameReceived { connection, frame } if frame.len() > MAX_HASHED_FRAME => {
+                (10_u8, connection, frame.len(), crc32fast::hash(frame)).hash(state)
+            }
             Input::FrameReceived { connection, frame } => (4_u8, connection, frame.as_ref()).hash(state),
             Input::TimerDue => 5_u8.hash(state),
             Input::DiskSynced { token, result } => (6_u8, token, result.is_ok()).hash(state),

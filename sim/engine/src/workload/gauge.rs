@@ -36,8 +36,8 @@ impl Gauge {
         self.0.is_done.store(is_done, Ordering::Relaxed);
     }
 
-    pub(super) fn count_accepted(&self) {
-        self.0.accepted.fetch_add(1, Ordering::Relaxed);
+    pub(super) fn count_accepted(&self, records: u64) {
+        self.0.accepted.fetch_add(records, Ordering::Relaxed);
     }
 
     pub(super) fn count_refused(&self) {

@@ -43,7 +43,7 @@ mod transform;
 pub use application::SlowRecordsSeen;
 pub use consume::ConsumeLoad;
 pub use gauge::Gauge;
-pub use keys::{Keys, key_number};
+pub use keys::Keys;
 pub use misconfiguration::{group_misconfiguration, slow_poll, slow_transaction};
 pub use operator::OperatorProgram;
 pub use produce::ProduceLoad;

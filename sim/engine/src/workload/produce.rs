@@ -81,7 +81,23 @@ pub struct ProduceLoad {
     pub gauge: Gauge,
 }
 
+/// Above one record in this interval, the application sends the records of each interval together. Source: ours.
+const BURST_INTERVAL: Duration = Duration::from_millis(1);
+
 impl ProduceLoad {
+    fn sends_bursts(&self) -> bool {
+        !self.interval.is_zero() && self.interval < BURST_INTERVAL
+    }
+
+    /// Returns whether records that are sent together differ only in their ids.
+    fn has_uniform_records(&self) -> bool {
+        self.keys == Keys::None
+            && self.value_bytes.0 >= self.value_bytes.1
+            && self.values.is_none()
+            && self.tombstones.is_none()
+            && self.timestamps.as_ref().is_none_or(|timestamps| timestamps.jitter.0 == 0)
+    }
+
     /// Returns the producer number for one incarnation, so that no two producers of a run send the same
     /// value. `None` if it does not fit into a [`Value`].
     pub fn producer_number(&self, incarnation: u32) -> Option<u32> {
@@ -259,9 +275,33 @@ impl ProduceMachine {
         }
     }
 
+    /// Returns when the next record is sent.
+    fn due_at(&self) -> Instant {
+        let step = if self.load.sends_bursts() { BURST_INTERVAL.as_micros() as u64 } else { 1 };
+        Instant(self.next_at.0.next_multiple_of(step))
+    }
+
+    /// Returns how many further records are due that can be sent as copies of the last one. Those of an application
+    /// that tracks each record, for a transaction or to resend it, cannot.
+    fn due_copies(&self, now: Instant) -> u64 {
+        let load = &self.load;
+        let is_tracked = load.resends || self.transactions.is_some();
+        if !load.sends_bursts()
+            || !load.has_uniform_records()
+            || is_tracked
+            || self.is_at_end()
+            || self.due_at() > now
+        {
+            return 0;
+        }
+        let burst_at = now.0 - now.0 % BURST_INTERVAL.as_micros() as u64;
+        let due = (burst_at - self.next_at.0) / load.interval.as_micros() as u64 + 1;
+        due.min(load.total.map_or(u64::MAX, |total| total - self.count))
+    }
+
     /// Generates the next record, if one is due.
     fn next_record(&mut self, now: Instant) -> Option<Pending> {
-        if self.is_at_end() || self.next_at > now {
+        if self.is_at_end() || self.due_at() > now {
             return None;
         }
         if self.load.interval.is_zero() {
@@ -300,18 +340,18 @@ impl ProduceMachine {
         // After the id the buffer only ever contains zeros.
         self.value.resize(record.value_bytes, 0);
         self.value[..8].copy_from_slice(&record.id.0.to_be_bytes());
-        let (topic, key) = (&self.load.topic, record.key.as_deref());
         let history_len = out.history.len();
         let json = self.load.values.as_ref().map(|fields| random_json_value(fields, &mut self.rng));
         let value = (!record.is_tombstone).then_some(json.as_deref().unwrap_or(&self.value));
-        let sent = self.producer.check_queue().and_then(|()| {
-            self.producer.send_record(
-                now,
-                topic,
-                NewRecord { id: record.id, timestamp_ms, key, value, headers: None },
-                out,
-            )
-        });
+        let new = NewRecord { id: record.id, timestamp_ms, key: record.key.as_deref(), value, headers: None };
+        let sent = self
+            .producer
+            .check_queue()
+            .and_then(|()| self.producer.send_record(now, &self.load.topic, new, out));
+        let due = if sent.is_ok() && record.since == now { self.due_copies(now) } else { 0 };
+        let copies = if due > 0 { self.producer.repeat_record(new, due, out) } else { 0 };
+        self.count += copies;
+        self.next_at += self.load.interval * copies as u32;
         let is_blocked = sent.as_ref().is_err_and(|refusal| refusal.would_block());
         if is_blocked && !self.is_stopped && now - record.since < self.load.config.max_block {
             self.pending = Some(record);
@@ -322,7 +362,7 @@ impl ProduceMachine {
         }
         match sent {
             Ok(_) => {
-                self.load.gauge.count_accepted();
+                self.load.gauge.count_accepted(1 + copies);
                 if let Some(original) = record.original {
                     out.history.push(HistoryEvent::SentAgain { value: record.id, original });
                 }
@@ -403,7 +443,7 @@ impl Machine for ProduceMachine {
             None if self.is_at_end() => None,
             // At full speed, responses drive the next records.
             None if self.load.interval.is_zero() => (self.count == 0).then_some(self.next_at),
-            None => Some(self.next_at),
+            None => Some(self.due_at()),
         };
         let commit = self.transactions.as_ref().and_then(|own| own.next_deadline(&self.producer));
         earliest(earliest(own, commit), self.producer.next_deadline())
@@ -489,10 +529,37 @@ mod tests {
 
     fn sent(cluster: &FakeCluster<OnHost>) -> Vec<Value> {
         let value = |event: &HistoryEvent| match event {
-            HistoryEvent::Sent { value, .. } => Some(*value),
+            HistoryEvent::Sent { values, .. } => Some(values.iter()),
             _ => None,
         };
-        cluster.history.iter().filter_map(value).collect()
+        cluster.history.iter().filter_map(value).flatten().collect()
+    }
+
+    /// Returns the number of `Sent` events of 20 ms at 50,000 records/s, and the batches of the first requests.
+    fn bursts(load: ProduceLoad) -> (usize, Vec<Value>, Vec<Option<Bytes>>) {
+        let load = ProduceLoad {
+            interval: Duration::from_micros(20),
+            value_bytes: (100, 100),
+            total: Some(990),
+            ..load
+        };
+        let mut cluster = boot(&load);
+        cluster.advance(Duration::from_millis(1_030));
+        let events =
+            cluster.history.iter().filter(|event| matches!(event, HistoryEvent::Sent { .. })).count();
+        let batch = |received: &ReceivedRequest| match &received.request {
+            Request::Produce(request) => request.topic_data[0].partition_data[0].records.clone(),
+            _ => None,
+        };
+        (events, sent(&cluster), cluster.received.iter().map(batch).collect())
+    }
+
+    #[test]
+    fn a_burst_is_recorded_as_ranges_and_has_the_same_batches_as_single_records() {
+        let load = load(&[("enable.idempotence", "false")], 0);
+        let (events, values, batches) = bursts(load.clone());
+        assert_eq!(bursts(ProduceLoad { resends: true, ..load }), (990, values, batches.clone()));
+        assert!(events < 50 && batches.iter().flatten().count() >= 3, "{events} {batches:?}");
     }
 
     #[test]

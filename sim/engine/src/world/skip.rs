@@ -139,6 +139,7 @@ impl Core {
             let mut idle = IdleTimers::resume(slot.clock.read(self.now), slot.clock.read(end));
             machine.idle_timers(&mut idle);
             if is_skip {
+                slot.disk.start_packing();
                 slot.timer = Default::default();
                 slot.update_deadline(host, self.now, &mut self.event_queue);
                 idle.connections.iter().for_each(|id| self.net.keep_in_use(host, *id, end - self.now));

@@ -196,12 +196,14 @@ impl Collector {
                     self.complete(write, *is_committed);
                 }
             }
-            HistoryEvent::Sent { partition, value } => {
-                let key = keys.of_client(host, partition);
-                let write = process.transaction.unwrap_or_else(|| self.invoke(number, false));
-                self.by_value.insert(*value, self.sends.len());
-                self.writes[write].sends.push(self.sends.len());
-                self.sends.push(Send { value: *value, key, offset: None, write });
+            HistoryEvent::Sent { partition, values } => {
+                let (key, transaction) = (keys.of_client(host, partition), process.transaction);
+                for value in values.iter() {
+                    let write = transaction.unwrap_or_else(|| self.invoke(number, false));
+                    self.by_value.insert(value, self.sends.len());
+                    self.writes[write].sends.push(self.sends.len());
+                    self.sends.push(Send { value, key, offset: None, write });
+                }
             }
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
                 let key = keys.of_client(host, partition);

@@ -36,11 +36,11 @@ fn only_different_hashes_explain_a_key_in_two_partitions() {
         let log = |n: u32| {
             (
                 TopicPartition::new("orders", n as i32),
-                vec![FinalRecord {
+                FromIterator::from_iter([FinalRecord {
                     offset: 0,
                     value: Value::new((n + 1) * Value::INCARNATIONS, 0),
                     key: Some(7),
-                }],
+                }]),
             )
         };
         let end = EndOfRun { logs: Arc::new((0..2).map(log).collect()), ..trace.end() };

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
+use broker::controller::MAX_PARTITIONS_PER_REQUEST;
 use broker::ids::NodeId;
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
@@ -162,7 +163,7 @@ impl Admin {
         } else if !self.to_create.is_empty() && !self.is_in_flight && self.retry_at <= now {
             // Any broker forwards to the active controller (KIP-590).
             if let Some(node) = self.cluster.any_ready(now, out) {
-                let topics = self.to_create.values().map(NewTopic::message).collect();
+                let topics = self.next_topics().map(NewTopic::message).collect();
                 let request =
                     CreateTopicsRequest::default().with_timeout_ms(self.timeout_ms).with_topics(topics);
                 self.is_in_flight = true;
@@ -174,8 +175,19 @@ impl Admin {
         self.cluster.refresh(now, out);
     }
 
+    /// Returns as many of the remaining topics as the controller creates in one request, and at least one.
+    fn next_topics(&self) -> impl Iterator<Item = &NewTopic> {
+        let mut total = 0;
+        self.to_create.values().take_while(move |topic| {
+            let is_first = total == 0;
+            total += topic.partition_count() as i64;
+            is_first || total <= MAX_PARTITIONS_PER_REQUEST
+        })
+    }
+
     fn on_response(&mut self, result: Result<Response, RequestFailure>, now: Instant) {
         self.is_in_flight = false;
+        let unrequested = self.to_create.len() - self.next_topics().count();
         match result {
             Ok(Response::CreateTopics(response)) => {
                 for topic in &response.topics {
@@ -191,7 +203,7 @@ impl Admin {
             Ok(_) => self.last_error = Some(RequestFailure::Malformed.to_string()),
             Err(reason) => self.last_error = Some(reason.to_string()),
         }
-        if !self.to_create.is_empty() {
+        if self.to_create.len() > unrequested {
             self.failures = self.failures.saturating_add(1);
             self.retry_at = now + self.retry.after(self.failures, &mut self.rng);
         }
@@ -255,6 +267,32 @@ mod tests {
         assert!(cluster.client.is_done());
         assert_eq!(cluster.client.next_deadline(), None);
     }
+
+    #[test]
+    fn one_request_creates_at_most_10000_partitions() {
+        let new = |(name, partitions): (&str, i32)| NewTopic {
+            name: name.into(),
+            partitions,
+            replication_factor: 1,
+            assignments: VecMap::new(),
+            configs: BTreeMap::new(),
+        };
+        let topics = [("a", 6_000), ("b", 4_000), ("c", 1)].map(new).to_vec();
+        let mut cluster =
+            FakeCluster::new(Admin::new(AdminConfig::default(), "admin", &bootstrap(), 3, topics, 3));
+        for expected in [&["a", "b"][..], &["c"]] {
+            cluster.advance_ms(10);
+            let received = cluster.next();
+            let Request::CreateTopics(request) = &received.request else { panic!("{:?}", received.request) };
+            assert_eq!(Vec::from_iter(request.topics.iter().map(|topic| topic.name.as_str())), expected);
+            let created =
+                |topic: &CreatableTopic| CreatableTopicResult::default().with_name(topic.name.clone());
+            let response =
+                CreateTopicsResponse::default().with_topics(request.topics.iter().map(created).collect());
+            cluster.respond(&received, response);
+        }
+    }
+
     #[test]
     fn topic_creation_waits_for_all_brokers_or_a_timeout() {
         for comes in [true, false] {

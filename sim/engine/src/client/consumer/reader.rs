@@ -64,15 +64,20 @@ fn read_into(
             batch.validate()?;
         }
         if !batch.header.is_control() && !is_aborted {
-            for record in batch.records() {
-                let record = record?;
-                if delivered.len() == limit {
-                    return Ok(());
+            for run in batch.records().runs() {
+                let (first, count) = run?;
+                let Value(id) = Value::of_record(&first).unwrap_or(NO_VALUE);
+                let (from, end) = (first.offset.max(position.offset), first.offset + count as Offset);
+                let room = limit - delivered.len();
+                let to = end.min(from.saturating_add_unsigned(room as u64));
+                if from < to {
+                    delivered.extend(
+                        (from..to).map(|offset| (offset, Value(id + (offset - first.offset) as u64))),
+                    );
+                    (position.offset, position.offset_epoch) = (to, batch.header.leader_epoch);
                 }
-                if record.offset >= position.offset {
-                    delivered.push((record.offset, Value::of_record(&record).unwrap_or(NO_VALUE)));
-                    position.offset = record.offset + 1;
-                    position.offset_epoch = batch.header.leader_epoch;
+                if room == 0 || to < end {
+                    return Ok(());
                 }
             }
         }

@@ -91,6 +91,16 @@ impl Accumulator {
         Some(is_full)
     }
 
+    /// Appends up to `limit` copies of the last record of a partition, without filling its batch. Returns their number.
+    pub(super) fn repeat(&mut self, partition: &TopicPartition, record: NewRecord, limit: u64) -> u64 {
+        let last = self.queues.get(partition).and_then(|queue| self.batches.get_mut(queue.queued.back()?));
+        let Some(batch) = last else { return 0 };
+        let room = self.batch_size.saturating_sub(batch.size_bytes + 1) / record.size_bound();
+        let count = limit.min(room as u64);
+        batch.repeat(record, count as usize);
+        count
+    }
+
     fn insert(&mut self, batch: ProducerBatch) {
         self.by_age.insert((batch.created_at, batch.id));
         self.batches.insert(batch.id, batch);

@@ -144,6 +144,17 @@ impl ProducerBatch {
         self.push(record);
     }
 
+    /// Adds copies of the last record, each with the next id at the start of its value.
+    pub(super) fn repeat(&mut self, record: NewRecord, count: usize) {
+        let Some(mut value) = record.value.filter(|_| count > 0).map(<[u8]>::to_vec) else { return };
+        let first = record.id.0 + 1;
+        value[..8].copy_from_slice(&first.to_be_bytes());
+        self.builder.reserve((self.memory as usize).saturating_sub(self.size_bytes));
+        self.builder.push_run(record.timestamp_ms, &value, count);
+        self.size_bytes += count * record.size_bound();
+        self.values.extend((first..first + count as u64).map(Value));
+    }
+
     fn push(&mut self, record: NewRecord) {
         self.size_bytes += record.size_bound();
         let id = record.id.0.to_be_bytes();

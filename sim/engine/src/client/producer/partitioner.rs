@@ -88,6 +88,12 @@ impl Partitioner {
         }
     }
 
+    /// Returns how many further records of this size leave the sticky partition as it is, unless they fill a batch.
+    pub(super) fn room(&self, name: &Arc<str>, bytes: usize) -> u64 {
+        let Some(sticky) = self.sticky.get(name) else { return 0 };
+        (self.batch_size.saturating_mul(2).saturating_sub(sticky.bytes + 1) / bytes) as u64
+    }
+
     fn random_partition(&mut self, topic: &TopicMetadata) -> i32 {
         let available: Vec<i32> =
             topic.partitions.iter().filter(|(_, p)| p.leader.is_some()).map(|(n, _)| *n).collect();

@@ -248,8 +248,35 @@ impl Producer {
         if let Some(transactions) = &mut self.transactions {
             transactions.add_partition(&partition);
         }
-        out.history.push(HistoryEvent::Sent { partition: partition.clone(), value: id });
+        out.history.push(HistoryEvent::Sent { partition: partition.clone(), values: id.into() });
         Ok(partition)
+    }
+
+    /// Sends up to `limit` copies of the record that was just sent without a key, each with the next id. Stops before
+    /// a copy that would fill the batch or end the partition's turn. Returns the number of copies.
+    ///
+    /// The record's value must start with its id, and its event must be the last of `out`.
+    pub fn repeat_record(&mut self, record: NewRecord<'_>, limit: u64, out: &mut Outputs) -> u64 {
+        let Some(HistoryEvent::Sent { partition, values }) = out.history.last_mut() else { return 0 };
+        let size = record.size_bound() + broker::log::HEADER_BYTES;
+        let limit = limit.min(self.partitioner.room(&partition.topic, size)).min(self.queue_room(size));
+        let count = self.accumulator.repeat(partition, record, limit);
+        self.partitioner.appended(&partition.topic, size * count as usize, false);
+        values.last.0 += count;
+        count
+    }
+
+    /// Returns how many records of this size librdkafka's queue certainly accepts.
+    fn queue_room(&self, size: usize) -> u64 {
+        if self.library.is_java() {
+            return u64::MAX;
+        }
+        let (records, bytes) = self.accumulator.queued();
+        let by_size = self.config.buffer_memory.saturating_sub(bytes as u64) / size as u64;
+        match self.config.queue_max_messages {
+            0 => by_size,
+            max => by_size.min(u64::from(max).saturating_sub(records as u64)),
+        }
     }
 
     /// Sets the first connection id, so that several clients in one program use distinct ids. Call it before

@@ -15,15 +15,11 @@ impl ClusterView {
     }
 
     pub(super) fn client(&mut self, host: HostId, event: &HistoryEvent) -> Change {
-        if let HistoryEvent::Sent { .. } | HistoryEvent::Refused { .. } = event
-            && let Some(sent) = self.sent.get_mut(&host)
-        {
-            *sent += 1;
-        }
         self.track_processing(host, event);
         match event {
-            HistoryEvent::Sent { .. } => {
-                *self.in_flight.entry(host).or_default() += 1;
+            HistoryEvent::Sent { values, .. } => {
+                self.count_sent(host, values.count());
+                *self.in_flight.entry(host).or_default() += values.count();
             }
             HistoryEvent::Acked { partition, values, .. } => {
                 self.resolved(host, values.len() as u64);
@@ -36,7 +32,7 @@ impl ClusterView {
             HistoryEvent::External(ExternalEvent::Identified { client }) => {
                 self.external_clients.insert(client.clone());
             }
-            HistoryEvent::Refused { .. } => {}
+            HistoryEvent::Refused { .. } => self.count_sent(host, 1),
             HistoryEvent::Failed { values, .. } => self.resolved(host, values.len() as u64),
             HistoryEvent::CaughtUp { partition, .. } if self.has_stale_topic_id(host, partition) => {
                 return Change::NONE;
@@ -114,6 +110,12 @@ impl ClusterView {
             | HistoryEvent::EndOffset { .. } => return Change::NONE,
         }
         Change::CLIENTS
+    }
+
+    fn count_sent(&mut self, host: HostId, records: u64) {
+        if let Some(sent) = self.sent.get_mut(&host) {
+            *sent += records;
+        }
     }
 
     fn count_acked(&mut self, topic: &str, records: u64) {

@@ -91,6 +91,11 @@ impl SimDisk {
         self.impairments.insert(id, (dir, impairment));
     }
 
+    /// Tells the disk that the run is long, so that it saves memory.
+    pub(crate) fn start_packing(&mut self) {
+        self.memory.start_packing();
+    }
+
     /// Returns whether a fault impairs the disk.
     pub(crate) fn has_fault(&self) -> bool {
         !self.impairments.is_empty()
