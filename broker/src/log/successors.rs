@@ -22,7 +22,7 @@ impl Layout {
     }
 
     /// Returns how many successors a record can have before either byte overflows. The offset is zigzag-encoded.
-    fn room(self, record: &[u8]) -> usize {
+    fn max_successors(self, record: &[u8]) -> usize {
         usize::from((!record[self.offset_at] & 0x7f) / 2).min(usize::from(!record[self.id_at]))
     }
 
@@ -36,13 +36,17 @@ impl Layout {
                 && next[offset_at + 1..id_at] == first[offset_at + 1..id_at]
                 && next[id_at + 1..] == first[id_at + 1..]
         };
-        rest.chunks_exact(len).take(limit.min(self.room(first))).zip(1..).take_while(is_successor).count()
+        rest.chunks_exact(len)
+            .take(limit.min(self.max_successors(first)))
+            .zip(1..)
+            .take_while(is_successor)
+            .count()
     }
 
     /// Appends up to `limit` successors of the last record of `out`, and returns their number.
     pub fn put_successors(self, out: &mut Vec<u8>, limit: usize) -> usize {
         let first = out.len() - self.len..out.len();
-        let count = limit.min(self.room(&out[first.clone()]));
+        let count = limit.min(self.max_successors(&out[first.clone()]));
         for distance in 1..=count as u8 {
             let start = out.len();
             out.extend_from_within(first.clone());

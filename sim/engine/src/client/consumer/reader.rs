@@ -68,15 +68,15 @@ fn read_into(
                 let (first, count) = run?;
                 let Value(id) = Value::of_record(&first).unwrap_or(NO_VALUE);
                 let (from, end) = (first.offset.max(position.offset), first.offset + count as Offset);
-                let room = limit - delivered.len();
-                let to = end.min(from.saturating_add_unsigned(room as u64));
+                let remaining = limit - delivered.len();
+                let to = end.min(from.saturating_add_unsigned(remaining as u64));
                 if from < to {
                     delivered.extend(
                         (from..to).map(|offset| (offset, Value(id + (offset - first.offset) as u64))),
                     );
                     (position.offset, position.offset_epoch) = (to, batch.header.leader_epoch);
                 }
-                if room == 0 || to < end {
+                if remaining == 0 || to < end {
                     return Ok(());
                 }
             }

@@ -95,8 +95,8 @@ impl Accumulator {
     pub(super) fn repeat(&mut self, partition: &TopicPartition, record: NewRecord, limit: u64) -> u64 {
         let last = self.queues.get(partition).and_then(|queue| self.batches.get_mut(queue.queued.back()?));
         let Some(batch) = last else { return 0 };
-        let room = self.batch_size.saturating_sub(batch.size_bytes + 1) / record.size_bound();
-        let count = limit.min(room as u64);
+        let capacity = self.batch_size.saturating_sub(batch.size_bytes + 1) / record.size_bound();
+        let count = limit.min(capacity as u64);
         batch.repeat(record, count as usize);
         count
     }

@@ -89,7 +89,7 @@ impl Partitioner {
     }
 
     /// Returns how many further records of this size leave the sticky partition as it is, unless they fill a batch.
-    pub(super) fn room(&self, name: &Arc<str>, bytes: usize) -> u64 {
+    pub(super) fn remaining_records(&self, name: &Arc<str>, bytes: usize) -> u64 {
         let Some(sticky) = self.sticky.get(name) else { return 0 };
         (self.batch_size.saturating_mul(2).saturating_sub(sticky.bytes + 1) / bytes) as u64
     }

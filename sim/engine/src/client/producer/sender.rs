@@ -259,7 +259,9 @@ impl Producer {
     pub fn repeat_record(&mut self, record: NewRecord<'_>, limit: u64, out: &mut Outputs) -> u64 {
         let Some(HistoryEvent::Sent { partition, values }) = out.history.last_mut() else { return 0 };
         let size = record.size_bound() + broker::log::HEADER_BYTES;
-        let limit = limit.min(self.partitioner.room(&partition.topic, size)).min(self.queue_room(size));
+        let limit = limit
+            .min(self.partitioner.remaining_records(&partition.topic, size))
+            .min(self.queue_capacity(size));
         let count = self.accumulator.repeat(partition, record, limit);
         self.partitioner.appended(&partition.topic, size * count as usize, false);
         values.last.0 += count;
@@ -267,7 +269,7 @@ impl Producer {
     }
 
     /// Returns how many records of this size librdkafka's queue certainly accepts.
-    fn queue_room(&self, size: usize) -> u64 {
+    fn queue_capacity(&self, size: usize) -> u64 {
         if self.library.is_java() {
             return u64::MAX;
         }
