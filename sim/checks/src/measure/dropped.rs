@@ -67,14 +67,14 @@ fn expired_early(
     let ms =
         model.topic_configs(topic).iter().map(|config| config.retention_ms).filter(|ms| *ms >= 0).min()?;
     let end: Offset = segments.iter().take_while(|segment| segment.age_ms > ms).last()?.end;
-    let (start, written) =
+    let (start, committed) =
         times.get(&index)?.first_younger_than(Duration::from_millis(ms as u64 / 2), now)?;
     let start = start.max(log.start);
     let count = if start < end { log.readable_between(start, end, false) } else { 0 };
     let reason = format!(
-        "they were written at most {} earlier, but by the broker's clock their timestamps were older than \
+        "they were committed at most {} earlier, but by the broker's clock their timestamps were older than \
          retention.ms={ms}",
-        seconds(micros(now - written))
+        seconds(micros(now - committed))
     );
     (count > 0).then(|| (topic.to_string(), count, reason))
 }
