@@ -1,4 +1,4 @@
-//! Embeds the shipped scenarios in the binary and computes the digest of its sources.
+//! Embeds the shipped scenarios in the binary, computes the digest of its sources, and orders its functions.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -19,7 +19,30 @@ fn main() -> io::Result<()> {
     env::set_current_dir(directory("CARGO_MANIFEST_DIR").join(".."))?;
     fs::write(directory("OUT_DIR").join("scenarios.rs"), scenario_table()?)?;
     println!("cargo::rustc-env=KAFKASIM_SOURCE_DIGEST=b3:{}", source_digest()?);
+    if can_order_functions() {
+        let script = directory("OUT_DIR").join("function-order.ld");
+        fs::write(&script, linker_script()?)?;
+        println!("cargo::rustc-link-arg-bins=-T{}", script.display());
+    }
     Ok(())
+}
+
+/// Returns whether this is a release build that is linked by Rust's own LLD. Some other linkers reject the script.
+fn can_order_functions() -> bool {
+    let variable = |name| env::var(name).unwrap_or_default();
+    variable("PROFILE") == "release"
+        && variable("TARGET") == "x86_64-unknown-linux-gnu"
+        && variable("RUSTC_LINKER").is_empty()
+        && !variable("CARGO_ENCODED_RUSTFLAGS").contains("link")
+}
+
+/// Returns a linker script that places the most used functions next to each other, so that they occupy fewer pages.
+fn linker_script() -> io::Result<String> {
+    println!("cargo::rerun-if-changed=function-order.txt");
+    let list = fs::read_to_string("sim/function-order.txt")?;
+    let names = list.lines().filter(|line| !line.starts_with('#'));
+    let sections: String = names.map(|name| format!("*(.text.{name})\n")).collect();
+    Ok(format!("SECTIONS {{ .text.hot : {{\n{sections}}} }} INSERT BEFORE .text;\n"))
 }
 
 /// Returns a Rust slice expression with the path and the text of every shipped scenario.

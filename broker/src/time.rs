@@ -138,6 +138,7 @@ impl<K: Ord + Clone> TimerQueue<K> {
 }
 
 /// Returns the earlier of two optional deadlines.
+#[inline]
 pub fn earliest(a: Option<Instant>, b: Option<Instant>) -> Option<Instant> {
     match (a, b) {
         (Some(a), Some(b)) => Some(a.min(b)),

@@ -14,13 +14,16 @@
 //! | [`VecMap`], [`Entry`] (`map.rs`) | the map |
 //! | [`VecSet`] (`set.rs`) | the set |
 //! | [`sort_by_key`], [`sort`], [`btree_map`] (`order.rs`) | stable sorting that is compiled once |
+//! | [`partition_point_from_end`] (`search.rs`) | search among the newest entries of a log |
 
 mod map;
 mod order;
+mod search;
 mod set;
 #[cfg(test)]
 mod tests;
 
 pub use map::{Entry, VecMap};
 pub use order::{btree_map, sort, sort_by, sort_by_key};
+pub use search::partition_point_from_end;
 pub use set::VecSet;

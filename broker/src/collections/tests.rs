@@ -93,6 +93,12 @@ proptest! {
     }
 
     #[test]
+    fn searching_from_the_end_finds_the_partition_point(len in 0..20_usize, point in 0..22_usize) {
+        let items = Vec::from_iter(0..len);
+        prop_assert_eq!(partition_point_from_end(&items, |item| *item < point), point.min(len));
+    }
+
+    #[test]
     fn sets_behave_like_btree_sets(one in vec(0..8_u8, 0..8), other in vec(0..8_u8, 0..8)) {
         let sets = [&one, &other].map(|all| all.iter().copied().collect::<VecSet<u8>>());
         let trees = [&one, &other].map(|all| all.iter().copied().collect::<BTreeSet<u8>>());

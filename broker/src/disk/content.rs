@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::collections::partition_point_from_end;
 use crate::log::PackedAppends;
 
 /// The number of appends that are packed together, and the size in bytes at which fewer are.
@@ -137,7 +138,7 @@ impl Content {
 
     /// Returns the extents that overlap `from..to`.
     fn overlapping(&self, from: u64, to: u64) -> &[Extent] {
-        let first = self.extents.partition_point(|extent| extent.end() <= from);
+        let first = partition_point_from_end(&self.extents, |extent| extent.end() <= from);
         let later = &self.extents[first..];
         &later[..later.iter().take_while(|extent| extent.start < to).count()]
     }

@@ -1,6 +1,7 @@
 //! The in-memory index of a segment.
 
 use super::batch::BatchHeader;
+use crate::collections::partition_point_from_end;
 
 /// The number of entries that are packed together.
 const CHUNK_LEN: usize = 64;
@@ -97,7 +98,7 @@ impl BatchIndex {
 
     /// Returns the number of leading entries that satisfy a monotonic condition.
     pub fn partition_point(&self, is_before: impl Fn(&IndexEntry) -> bool) -> usize {
-        let recent = self.recent.partition_point(&is_before);
+        let recent = partition_point_from_end(&self.recent, &is_before);
         if recent > 0 {
             return self.packed_len() + recent;
         }

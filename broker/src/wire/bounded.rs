@@ -59,14 +59,19 @@ pub(super) fn decode_bounded<M, E>(
     layout: Layout,
     decode: impl Fn(&mut BoundedBytes) -> Result<M, E>,
 ) -> Result<(M, usize), E> {
-    let (rest, strings, hidden) = (Bytes::new(), VecSet::new(), None);
-    let mut body = BoundedBytes { rest, layout, pass: Pass::Strict, strings, hidden };
+    let is_long = bytes.len() > ALWAYS_ACCEPTED_COUNT;
+    let (strings, hidden) = (VecSet::new(), None);
+    let mut body = BoundedBytes { rest: bytes, layout, pass: Pass::Strict, strings, hidden };
+    if layout == Layout::Flexible && !is_long {
+        return decode(&mut body).map(|message| (message, body.rest.len()));
+    }
+    let bytes = std::mem::take(&mut body.rest);
     let mut run = |pass| {
         (body.rest, body.pass) = (bytes.clone(), pass);
         decode(&mut body).map(|message| (message, body.rest.len()))
     };
     let mut message = run(Pass::Strict);
-    if message.is_err() && bytes.len() > ALWAYS_ACCEPTED_COUNT {
+    if message.is_err() && is_long {
         // This pass misreads everything after a false count. That is harmless, because the next pass stops
         // there.
         let _ = run(Pass::Search);
@@ -117,6 +122,21 @@ impl BoundedBytes {
         None
     }
 
+    /// Reads the next byte of a varint that has further bytes, or replaces the whole varint if it is implausible.
+    fn start_long_varint(&mut self) -> Result<u8, TryGetError> {
+        let (number, bytes) = self.varint().ok_or_else(|| self.invalid_length())?;
+        if !self.is_implausible(number) {
+            return self.rest.try_get_u8();
+        }
+        if self.pass == Pass::Strict {
+            return Err(self.invalid_length());
+        }
+        // Compact lengths are larger by one.
+        self.hidden = Some((self.rest.len(), number - 1));
+        self.rest.advance(bytes);
+        Ok(1)
+    }
+
     fn invalid_length(&self) -> TryGetError {
         TryGetError { requested: usize::MAX, available: self.rest.len() }
     }
@@ -142,18 +162,10 @@ impl Buf for BoundedBytes {
         self.hidden = None;
         let is_longer = self.rest.first().is_some_and(|byte| *byte >= 0x80);
         if self.layout == Layout::Flexible && is_longer {
-            let (number, bytes) = self.varint().ok_or_else(|| self.invalid_length())?;
-            if self.is_implausible(number) {
-                if self.pass == Pass::Strict {
-                    return Err(self.invalid_length());
-                }
-                // Compact lengths are larger by one.
-                self.hidden = Some((self.rest.len(), number - 1));
-                self.rest.advance(bytes);
-                return Ok(1);
-            }
+            self.start_long_varint()
+        } else {
+            self.rest.try_get_u8()
         }
-        self.rest.try_get_u8()
     }
 
     fn try_get_i32(&mut self) -> Result<i32, TryGetError> {

@@ -58,6 +58,7 @@ const CLIENT: &[Part] = &[Text, Text, Added(&[Text, Fixed(4)], &[0, 0xff, 0xff, 
 
 /// Returns the version of an API that follows the last one of `kafka-protocol`, if Kafka 4.4 has one. Source:
 /// the message schemas of Kafka 4.4.0.
+#[inline]
 pub(super) fn newer_version(api_key: ApiKey) -> Option<NewerVersion> {
     let (version, request, response): (i16, &[Part], &[Part]) = match api_key {
         ApiKey::ListOffsets => (11, &[], &[]),

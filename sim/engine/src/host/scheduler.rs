@@ -31,6 +31,9 @@ pub(super) struct Scheduler {
 /// The timer state of the event queue task, including the timers registered with madsim, which cannot be
 /// cancelled.
 struct Pump {
+    /// The start of the run on madsim's clock.
+    #[expect(clippy::disallowed_types, reason = "madsim's simulated clock uses this type")]
+    started: madsim::time::Instant,
     sleep: Pin<Box<Sleep>>,
     timers: BinaryHeap<Reverse<u64>>,
 }
@@ -45,7 +48,8 @@ impl Scheduler {
     /// Runs the world to its end, then takes it down so that nothing of it stays in memory.
     pub(super) async fn run(self) {
         let this = Arc::new(self);
-        let mut pump = Pump { sleep: Box::pin(sleep(Duration::ZERO)), timers: BinaryHeap::new() };
+        let started = this.time.now_instant() - this.time.elapsed();
+        let mut pump = Pump { started, sleep: Box::pin(sleep(Duration::ZERO)), timers: BinaryHeap::new() };
         poll_fn(|context| this.poll_pump(&mut pump, context)).await;
         this.tear_down();
         sleep(Duration::from_millis(1)).await;
@@ -73,7 +77,7 @@ impl Scheduler {
                 return Poll::Ready(());
             }
             let core = &mut sim.core;
-            core.pump = Some(context.waker().clone());
+            core.pump.wait(context.waker());
             core.pump_until = u64::MAX;
             let Some(at) = core.event_queue.next_at() else { return Poll::Pending };
             core.pump_until = at;
@@ -83,8 +87,7 @@ impl Scheduler {
             if pump.timers.peek().is_some_and(|&Reverse(timer)| timer <= at) {
                 return Poll::Pending; // an earlier timer fires first and polls again
             }
-            let started = self.time.now_instant() - self.time.elapsed();
-            pump.sleep.as_mut().reset(started + Duration::from_micros(at));
+            pump.sleep.as_mut().reset(pump.started + Duration::from_micros(at));
             if pump.sleep.as_mut().poll(context).is_pending() {
                 pump.timers.push(Reverse(at));
                 return Poll::Pending;
@@ -141,13 +144,13 @@ impl Scheduler {
         skip_steady_state(&mut sim);
         let core = &mut sim.core;
         if core.event_queue.next_at().is_none_or(|at| at < core.pump_until) {
-            core.wake_pump();
+            core.pump.wake();
         }
         let slot = &mut core.hosts[host as usize];
         if worked && slot.is_ready() {
             context.waker().wake_by_ref();
-        } else if !slot.waker.as_ref().is_some_and(|waker| waker.will_wake(context.waker())) {
-            slot.waker = Some(context.waker().clone());
+        } else {
+            slot.waker.wait(context.waker());
         }
         if !core.lifecycle.is_empty() {
             let changes = std::mem::take(&mut core.lifecycle);
@@ -206,7 +209,7 @@ impl Scheduler {
         }
         flush_events(&mut sim);
         sim.core.event_queue.clear();
-        sim.core.pump = None;
+        sim.core.pump = Default::default();
         let changes = std::mem::take(&mut sim.core.lifecycle);
         drop(sim);
         self.apply_lifecycle(&changes);

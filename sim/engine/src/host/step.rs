@@ -12,7 +12,7 @@ use crate::trace::{EventData, StopKind};
 use crate::world::core::EndReason;
 use crate::world::panics::catch_panic;
 use crate::world::plugin::Sim;
-use crate::world::{Boot, Control, HostState, Outputs, StartError};
+use crate::world::{Boot, Control, HostState, StartError};
 
 /// Runs a machine's next turn: its boot, or one input. Returns `false` if there was nothing to do.
 pub(super) fn step_machine(sim: &mut Sim, host: u32) -> bool {
@@ -21,23 +21,17 @@ pub(super) fn step_machine(sim: &mut Sim, host: u32) -> bool {
     if core.end.is_some() || slot.state != HostState::Up {
         return false;
     }
-    let boots = slot.machine.is_none();
-    let mut outputs = std::mem::take(&mut sim.outputs);
-    let failure = if boots {
-        boot(sim, host, &mut outputs)
+    let failure = if slot.machine.is_none() {
+        boot(sim, host)
     } else {
-        let Some(input) = slot.next_input(host, core.now, &mut core.event_queue) else {
-            sim.outputs = outputs;
-            return false;
-        };
+        let Some(input) = slot.next_input(host, core.now, &mut core.event_queue) else { return false };
         if core.inputs >= core.event_budget {
             core.end(EndReason::EventBudget);
             return false;
         }
-        step(sim, host, input, &mut outputs)
+        step(sim, host, input)
     };
-    let halted = apply_outputs(sim, host, &mut outputs);
-    sim.outputs = outputs;
+    let halted = apply_outputs(sim, host);
     match failure.or(halted) {
         Some(kind) => sim.core.stop(host, kind),
         None => sim.core.schedule_syncs_and_timer(host),
@@ -47,8 +41,8 @@ pub(super) fn step_machine(sim: &mut Sim, host: u32) -> bool {
     true
 }
 
-fn boot(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
-    let core = &mut sim.core;
+fn boot(sim: &mut Sim, host: u32) -> Option<StopKind> {
+    let (core, out) = (&mut sim.core, &mut sim.outputs);
     let slot = &mut core.hosts[host as usize];
     let incarnation = slot.incarnation;
     let seed = core.seed.derive(&format!("node/{host}/{incarnation}"));
@@ -78,8 +72,8 @@ fn boot_failure(error: &dyn std::error::Error) -> ExitReason {
     ExitReason::failed(message.trim_end_matches(&format!(": {innermost}")), innermost)
 }
 
-fn step(sim: &mut Sim, host: u32, input: Input, out: &mut Outputs) -> Option<StopKind> {
-    let core = &mut sim.core;
+fn step(sim: &mut Sim, host: u32, input: Input) -> Option<StopKind> {
+    let (core, out) = (&mut sim.core, &mut sim.outputs);
     core.inputs += 1;
     core.frames += u64::from(matches!(input, Input::FrameReceived { .. }));
     if let Some(observer) = &mut sim.observer {
@@ -93,8 +87,8 @@ fn step(sim: &mut Sim, host: u32, input: Input, out: &mut Outputs) -> Option<Sto
 
 /// Executes the effects in order, then reports the history events. After a halt only observations are
 /// processed. Returns why the machine stops, if it does.
-fn apply_outputs(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
-    let mut stop = None;
+fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
+    let (out, mut stop) = (&mut sim.outputs, None);
     let at = Instant(sim.core.now);
     for effect in out.effects.list.drain(..) {
         if let (Effect::Send { .. } | Effect::Close { .. }, Some(observer), None) =

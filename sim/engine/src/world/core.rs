@@ -1,7 +1,6 @@
 //! The state of a world, and the operations on it.
 
 use std::sync::Arc;
-use std::task::Waker;
 
 use broker::collections::VecMap;
 use broker::config::Delay;
@@ -22,6 +21,7 @@ use super::net::{Links, NetContext, SimNet, Termination};
 use super::panics::catch_panic;
 use super::skip::Skipper;
 use super::spec::WorldSpec;
+use super::task_waker::TaskWaker;
 use crate::plan::{HostId, NodeMode};
 use crate::seed::Seed;
 use crate::trace::{CrashMode, EventData, HostState, StopKind, WorldEvent};
@@ -73,7 +73,7 @@ pub(crate) struct Core {
     pub(crate) frames: u64,
     pub(crate) event_budget: u64,
     /// Wakes the task that processes the event queue, which sleeps until `pump_until`.
-    pub(crate) pump: Option<Waker>,
+    pub(crate) pump: TaskWaker,
     pub(crate) pump_until: u64,
     pub(crate) skipper: Skipper,
 }
@@ -110,7 +110,7 @@ impl Core {
             inputs: 0,
             frames: 0,
             event_budget: spec.event_budget,
-            pump: None,
+            pump: TaskWaker::default(),
             pump_until: 0,
             skipper: Skipper::default(),
         };
@@ -260,14 +260,7 @@ impl Core {
     /// Ends the run, unless it has ended already.
     pub(crate) fn end(&mut self, reason: EndReason) {
         self.end.get_or_insert(reason);
-        self.wake_pump();
-    }
-
-    /// Wakes the task that processes the event queue.
-    pub(crate) fn wake_pump(&mut self) {
-        if let Some(pump) = self.pump.take() {
-            pump.wake();
-        }
+        self.pump.wake();
     }
 }
 

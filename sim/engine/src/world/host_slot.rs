@@ -1,7 +1,6 @@
 //! The world's state of one machine.
 
 use std::collections::VecDeque;
-use std::task::Waker;
 
 use broker::io::Input;
 
@@ -9,6 +8,7 @@ use super::clock::SkewedClock;
 use super::disk::SimDisk;
 use super::event_queue::{Event, EventQueue};
 use super::machine::{Machine, Program};
+use super::task_waker::TaskWaker;
 use crate::plan::NodeMode;
 use crate::trace::HostState;
 
@@ -43,7 +43,7 @@ pub(crate) struct HostSlot {
     /// The running node or client; `None` while the host is down or has not run its boot step.
     pub(crate) machine: Option<Box<dyn Machine>>,
     pub(crate) mailbox: VecDeque<Input>,
-    pub(crate) waker: Option<Waker>,
+    pub(crate) waker: TaskWaker,
     pub(crate) timer: Timer,
 }
 
@@ -69,7 +69,7 @@ impl HostSlot {
             runs_at: None,
             machine: None,
             mailbox: VecDeque::new(),
-            waker: None,
+            waker: TaskWaker::default(),
             timer: Timer::default(),
         }
     }
@@ -81,9 +81,7 @@ impl HostSlot {
     }
 
     pub(crate) fn wake(&mut self) {
-        if let Some(waker) = self.waker.take() {
-            waker.wake();
-        }
+        self.waker.wake();
     }
 
     /// Returns whether the machine has a step to take now.

@@ -130,7 +130,9 @@ impl Sampler {
                 let p = u64::from(rng.next_u32());
                 let right = knots.partition_point(|&(at, _)| at <= p).clamp(1, knots.len() - 1);
                 let ((p0, v0), (p1, v1)) = (knots[right - 1], knots[right]);
-                v0 + (v1.saturating_sub(v0) as u128 * (p - p0) as u128 / (p1 - p0) as u128) as u64
+                let (rise, width) = (v1.saturating_sub(v0), p1 - p0);
+                // Probabilities have 32 bits, so neither product overflows.
+                v0 + rise / width * (p - p0) + rise % width * (p - p0) / width
             }
         }
     }

@@ -14,6 +14,7 @@
 //! | `clock.rs` | `NodeClock`: offset and drift |
 //! | `latency.rs` | [`LatencyDist`]: latency distributions, integers only |
 //! | `panics.rs` | converts panics of machines to values |
+//! | `task_waker.rs` | `TaskWaker`: wakes the task of a machine or of the event queue |
 //! | `plugin.rs` | the world as a madsim plugin |
 
 mod clock;
@@ -29,6 +30,7 @@ pub(crate) mod panics;
 pub(crate) mod plugin;
 mod skip;
 mod spec;
+mod task_waker;
 
 pub use self::control::{
     Control, DiskImpairment, EffectId, ErrorRule, InFlightMessage, Intercept, InterceptAction, LinkEffect,

@@ -97,7 +97,7 @@ impl Simulator for WorldPlugin {
     fn reset_node(&self, id: NodeId) {
         let host = self.nodes().ids.iter().position(|known| *known == Some(id));
         if let (Some(host), Some(shared)) = (host, self.shared.get()) {
-            shared.lock().core.hosts[host].waker = None;
+            shared.lock().core.hosts[host].waker = Default::default();
         }
     }
 }
