@@ -1,9 +1,12 @@
 //! The content of a log without its payload: the offsets of each batch, and a hash of the log up to it.
 
+use broker::collections::partition_point_from_end;
 use broker::ids::{LeaderEpoch, Offset};
 use broker::trace::BatchSummary;
 
 const CONTROL: u32 = 1 << 31;
+/// The number of links from which a chain limits its unused capacity.
+const LONG_CHAIN: usize = 1024;
 
 /// One batch. It is kept to 24 bytes, because there is one for every batch on every replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,15 +50,10 @@ impl Default for HashChain {
 }
 
 impl HashChain {
-    /// Returns the number of leading links that satisfy a monotonic condition. Most lookups concern the last
-    /// few.
+    /// Returns the number of leading links that satisfy a monotonic condition.
     #[inline]
     fn count_while(&self, is_below: impl Fn(&Link) -> bool) -> usize {
-        let older = self.links.len().saturating_sub(6);
-        match self.links[older..].iter().rposition(&is_below) {
-            Some(last) => older + last + 1,
-            None => self.links[..older].partition_point(is_below),
-        }
+        partition_point_from_end(&self.links, is_below)
     }
 
     /// Returns the chain of a log that starts at `start`, with the prefix of the first chain in `known` that
@@ -112,9 +110,14 @@ impl HashChain {
 
     /// Lets a long chain grow by a quarter instead of doubling.
     fn reserve(&mut self) {
-        if self.links.len() == self.links.capacity() && self.links.len() >= 1024 {
+        if self.links.len() == self.links.capacity() && self.links.len() >= LONG_CHAIN {
             self.links.reserve_exact(self.links.len() / 4);
         }
+    }
+
+    /// Allocates the memory for this many further batches at once.
+    pub fn reserve_for(&mut self, batches: usize) {
+        self.links.reserve_exact(batches);
     }
 
     /// Appends a batch and returns the hash up to its end.
@@ -161,6 +164,7 @@ impl HashChain {
             }
             is_merged
         });
+        self.links.shrink_to(LONG_CHAIN.max(2 * self.links.len()));
         self.merged_end = self.merged_end.max(self.batch_boundary(to));
     }
 

@@ -30,6 +30,7 @@ impl Model {
         if log.compacted.predates_run {
             chain.unanchor();
         }
+        chain.reserve_for(batches.len());
         for batch in batches {
             log.append_original(&mut chain, batch);
         }

@@ -179,7 +179,7 @@ impl AppendedBatch {
 
 #[cfg(test)]
 mod tests {
-    use broker::trace::{AppendRole, BatchSummary};
+    use broker::trace::{AppendRole, BatchSummary, Observation, ProducerSummary};
     use engine::trace::CrashMode;
 
     use super::SUMMARISED;
@@ -244,6 +244,28 @@ mod tests {
             batches[3].crc = crc;
             trace.crash(1, CrashMode::Process).open(1, 1, &batches);
             assert_eq!(trace.outcome("recovery-is-prefix"), expected);
+        }
+    }
+
+    #[test]
+    fn wrong_producer_state_is_found_after_a_reopened_log_was_summarised_again() {
+        let with_producer = |batch: &BatchSummary| BatchSummary {
+            producer_id: 7,
+            producer_epoch: 0,
+            base_sequence: batch.base_offset as i32,
+            ..*batch
+        };
+        let (batches, log_end) = (Vec::from_iter(batches().iter().map(with_producer)), 2 * BATCHES);
+        let states = |last_offset| {
+            let last_sequence = last_offset as i32;
+            let state = ProducerSummary { producer_id: 7, producer_epoch: 0, last_sequence, last_offset };
+            Observation::ProducerStates { log: log(), log_end, states: vec![state] }
+        };
+        for (last_offset, expected) in [(log_end - 1, CheckResult::Held), (5, CheckResult::Violated)] {
+            let mut trace = long();
+            trace.crash(1, CrashMode::Process).open(1, 1, &batches);
+            trace.node(1, states(log_end - 1)).node(1, states(last_offset));
+            assert_eq!(trace.outcome("producer-state-is-fold"), expected);
         }
     }
 

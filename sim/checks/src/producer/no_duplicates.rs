@@ -131,7 +131,9 @@ impl NoDuplicates {
             Observation::LogOpened { batches, .. } => {
                 let has_sequence = |batch: &&BatchSummary| batch.producer_id >= 0 && batch.base_sequence >= 0;
                 let idempotent = batches.iter().filter(|batch| has_sequence(batch) && !batch.is_control);
-                let folded = idempotent.map(|batch| (batch.producer_id, Sequence::of(batch))).collect();
+                // `collect` would keep the capacity for all batches.
+                let mut folded = VecMap::new();
+                idempotent.for_each(|batch| _ = folded.insert(batch.producer_id, Sequence::of(batch)));
                 self.sequences.insert((log, host), folded);
             }
             _ => {}

@@ -235,6 +235,11 @@ impl Check for ProducerStateIsFold {
                     let summary = format!("{} {description} ({})", model.name(host), model.log(index).id);
                     findings.violation(Violation::detected_at(event, model, Some(index), summary));
                 }
+                // A reopened log has all its batches again, and the next summary waits until it has caught up.
+                let end = model.log(index).summary.end;
+                if written.summarised < end && end <= *log_end {
+                    written.summarise(end);
+                }
             }
             _ => {}
         }
