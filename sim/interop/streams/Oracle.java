@@ -92,7 +92,7 @@ public class Oracle {
   static List<Output> ours(Case of, List<Input> inputs) throws Exception {
     var file = Files.write(Files.createTempFile("input", ".jsonl"), inputs.stream().map(one -> JSON.valueToTree(one).toString()).toList());
     var sql = new StringBuilder();
-    for (var topic : of.topics()) sql.append("CREATE %s %s (k STRING KEY, v STRING) WITH (format='kafka');".formatted("ab".contains(topic) ? "STREAM" : "TABLE", topic));
+    for (var topic : of.topics()) sql.append(("ab".contains(topic) ? "CREATE STREAM %s (k STRING" : "CREATE TABLE %s (k STRING PRIMARY").formatted(topic) + " KEY, v STRING) WITH (format='kafka');");
     sql.append("SELECT " + of.sql.replace(" MS", " MILLISECONDS") + (of.sql.contains("EMIT") ? "" : " EMIT CHANGES"));
     var process = new ProcessBuilder(kafkasim, "sql", sql.toString(), "--topic-file=" + file, "--format=json").redirectError(ProcessBuilder.Redirect.INHERIT).start();
     var outputs = new ArrayList<Output>();

@@ -19,6 +19,7 @@ fn the_reference_pages_are_current() {
         ("causes", causes()),
         ("configs", configs()),
         ("client-errors", client_errors()),
+        ("sql-functions", sql_functions()),
     ] {
         let path = dir.join(format!("{name}.md"));
         let page = format!("<!-- Generated; do not edit. To update: {UPDATE} -->\n\n{body}");
@@ -29,6 +30,42 @@ fn the_reference_pages_are_current() {
         let is_current = std::fs::read_to_string(&path).is_ok_and(|text| text == page);
         assert!(is_current, "docs/reference/{name}.md is missing or out of date; run `{UPDATE}`");
     }
+}
+
+const SQL_NOTATION: &str = "\
+# SQL functions
+
+The functions of ksqlDB that [stream applications](../guides/streams.md) can use. Unless a description says otherwise, a scalar function gives
+null if an argument is null, and an aggregate ignores nulls.
+
+| in a signature | meaning |
+|---|---|
+| `?`, `...` | The argument is optional, or may be given any number of times. |
+| `T`, `K`, `V`, `R`, `A` | Any type, which is the same wherever the letter is. |
+| `N`, `S`, `P` | The same, for a number, for `STRING` or `BYTES`, and for a type that is not nested. |
+| `ANY` | Any type. |
+| `DECIMAL` | Any decimal. As a result it is the widest argument's type, and `DECIMAL(0)` is that with scale 0. |
+| `(T) => R` | A lambda, such as `x => x + 1`. |
+| `UNIT` | `MILLISECONDS`, `SECONDS`, `MINUTES`, `HOURS` or `DAYS`. |
+| `PATTERN` | A pattern of Java's `DateTimeFormatter` with the letters `yuMdDEaHhmsSzZXxV`, and without optional sections. |
+| `REGEX` | A regular expression without lookaround, backreferences or Unicode classes. |
+
+If no signature fits, a number is widened (`INT`, `BIGINT`, `DECIMAL`, `DOUBLE`), or a string is converted to a time.
+";
+
+fn sql_functions() -> String {
+    let section = |(title, functions): (&str, Vec<&streams::functions::Header>)| {
+        let rows = functions.iter().map(|one| {
+            let signatures =
+                Vec::from_iter(one.signatures.split('|').map(|text| format!("`{}`", text.trim())));
+            [format!("`{}`", one.name), signatures.join(", "), one.description.to_owned()]
+        });
+        format!("\n## {title}\n\n{}", table(["function", "signatures", "result"], rows))
+    };
+    streams::functions::sections()
+        .into_iter()
+        .map(section)
+        .fold(SQL_NOTATION.to_owned(), |page, section| page + &section)
 }
 
 fn cli() -> String {

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use broker::collections::{VecMap, sort_by_key};
 use clap::Args;
 use scenarios::Report;
-use serde_json::{Value as Json, json};
 use streams::driver::Driver;
-use streams::format::{self, Column, RawRecord, Schema, to_json};
+use streams::format::{Encoding, RawRecord, Schema, cells, json};
 use streams::query::{Relation, Script};
 use streams::topology::{TopicId, Topology};
-use streams::value::{Record, Type};
+use streams::types::{Column, Type};
+use streams::value::Record;
 
 use super::args::Format;
 use super::screen::Screen;
@@ -45,7 +45,8 @@ pub struct SqlArgs {
 
 /// The fields of an object that describes a whole record. An object with any other field is a record's
 /// value.
-const ENVELOPE: [&str; 8] = ["topic", "key", "value", "timestamp", "partition", "offset", "headers", "n"];
+const ENVELOPE: [&str; 9] =
+    ["topic", "key", "value", "timestamp", "window", "partition", "offset", "headers", "n"];
 
 /// One record of a file.
 struct Line {
@@ -53,6 +54,8 @@ struct Line {
     place: String,
     topic: String,
     raw: RawRecord,
+    /// The record's partition and offset, as far as the line has them.
+    position: (Option<i32>, Option<i64>),
     /// The highest record timestamp in the input file up to this record, in milliseconds.
     time: i64,
 }
@@ -75,6 +78,7 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
             errors.into_iter().map(sql_diagnostic).collect(),
         )])
     })?;
+    script.notes.iter().for_each(|note| eprintln!("kafkasim: {note}"));
     let topology = Topology::new("sql", script);
     if let Some(line) =
         lines.first().filter(|_| lines.iter().all(|line| topology.find(&line.topic).is_none()))
@@ -88,6 +92,9 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (mut driver, mut written) = (Driver::new(&topology), Vec::new());
     for (n, line) in (1..).zip(lines).take(args.until.unwrap_or(usize::MAX)) {
         let Some(topic) = topology.find(&line.topic) else { continue };
+        let next = driver.next_position(topic);
+        (next.partition, next.offset) =
+            (line.position.0.unwrap_or(0), line.position.1.unwrap_or(next.offset));
         let results = driver.pipe(topic, line.raw);
         if results.is_empty() {
             eprintln!(
@@ -107,28 +114,51 @@ fn read(path: &Path) -> Result<Vec<Line>, Failure> {
     let text = std::fs::read_to_string(path)
         .map_err(|error| Failure::new(Exit::Io, format!("failed to read {}: {error}", path.display())))?;
     let (name, mut time) = (path.file_stem().unwrap_or_default().to_string_lossy(), 0);
-    let bytes = |json: &Json| {
-        (!json.is_null()).then(|| json.as_str().map_or_else(|| json.to_string(), str::to_owned).into_bytes())
-    };
-    let line = |(n, line): (usize, &str)| {
+    let line = |(n, text): (usize, &str)| {
         let place = format!("{}:{n}", path.display());
-        let refuse = |why: &str| Failure::new(Exit::ScenarioInvalid, format!("{place}: {why}"));
-        let json: Json =
-            serde_json::from_str(line).map_err(|_| refuse("invalid JSON; expected one record per line"))?;
-        let is_envelope =
-            json.get("value").is_some() && ["key", "topic"].iter().any(|field| json.get(field).is_some());
-        let own_time = json.get("timestamp").and_then(Json::as_u64).unwrap_or(0);
-        let is_envelope = is_envelope
-            && json.as_object().is_some_and(|all| all.keys().all(|field| ENVELOPE.contains(&field.as_str())));
-        let record = if is_envelope { json } else { json!({ "value": json, "timestamp": own_time }) };
-        let timestamp = record.get("timestamp").map_or(Some(0), Json::as_i64).filter(|at| *at >= 0);
-        let timestamp =
-            timestamp.ok_or_else(|| refuse("expected a timestamp in milliseconds since the Unix epoch"))?;
-        time = timestamp.max(time);
-        let raw = RawRecord { key: bytes(&record["key"]), value: bytes(&record["value"]), timestamp };
-        Ok(Line { place, topic: record["topic"].as_str().unwrap_or(&name).to_owned(), raw, time })
+        let line = parse_line(text, &name, &place)
+            .map_err(|why| Failure::new(Exit::ScenarioInvalid, format!("{place}: {why}")))?;
+        time = line.time.max(time);
+        Ok(Line { time, ..line })
     };
     (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()).map(line).collect()
+}
+
+/// Parses one line of a file. A key or value that is a JSON string stands for its content.
+fn parse_line(text: &str, default_topic: &str, place: &str) -> Result<Line, &'static str> {
+    let text = json::validated(text).ok_or("invalid JSON; expected one record per line")?;
+    let members = json::members(text).unwrap_or_default();
+    let member = |name: &str| members.iter().find(|(known, _)| known == name).map(|(_, text)| *text);
+    let is_envelope = member("value").and(member("key").or(member("topic"))).is_some()
+        && members.iter().all(|(name, _)| ENVELOPE.contains(&&**name));
+    let field = |name| member(name).filter(|text| is_envelope && *text != "null");
+    let timestamp = match member("timestamp").map_or(Some(0), |text| text.parse().ok()).filter(|at| *at >= 0)
+    {
+        None if is_envelope => return Err("expected a timestamp in milliseconds since the Unix epoch"),
+        timestamp => timestamp.unwrap_or(0),
+    };
+    let window = field("window")
+        .map(serde_json::from_str::<[i64; 2]>)
+        .transpose()
+        .map_err(|_| "expected a window as [start, end]")?;
+    let key = field("key").map(|key| {
+        json::unquoted(key) + &window.map(|[start, end]| format!("@{start}/{end}")).unwrap_or_default()
+    });
+    let value = if is_envelope { field("value") } else { Some(text).filter(|text| *text != "null") };
+    Ok(Line {
+        place: place.to_owned(),
+        topic: field("topic").map_or(default_topic.to_owned(), json::unquoted),
+        raw: RawRecord {
+            key: key.map(Vec::from),
+            value: value.map(|value| json::unquoted(value).into()),
+            timestamp,
+        },
+        position: (
+            field("partition").and_then(|text| text.parse().ok()),
+            field("offset").and_then(|text| text.parse().ok()),
+        ),
+        time: timestamp,
+    })
 }
 
 /// Infers a stream for each topic, with a column for each field that occurs in its records.
@@ -136,39 +166,37 @@ fn infer_streams(lines: &[Line]) -> Vec<Relation> {
     let mut topics = VecMap::<&String, Vec<Column>>::new();
     for line in lines {
         let columns = topics.entry(&line.topic).or_default();
-        let fields: Option<serde_json::Map<_, _>> =
-            line.raw.value.as_ref().and_then(|value| serde_json::from_slice(value).ok());
+        let fields = line.raw.value.as_ref().and_then(|value| json::members(str::from_utf8(value).ok()?));
         for (name, field) in fields.into_iter().flatten() {
             let kind = match field {
-                Json::Null => continue,
-                Json::Bool(_) => Type::Boolean,
-                Json::Number(number) if number.is_i64() => Type::Bigint,
-                Json::Number(_) => Type::Double,
-                _ => Type::Varchar,
+                "null" => continue,
+                "true" | "false" => Type::Boolean,
+                _ if field.parse::<i64>().is_ok() => Type::Bigint,
+                _ if field.parse::<f64>().is_ok() => Type::Double,
+                _ => Type::String,
             };
-            match columns.iter_mut().find(|column| column.name.eq_ignore_ascii_case(&name)) {
-                None => columns.push(Column { name, kind }),
+            let is_number = |kind: &Type| matches!(kind, Type::Bigint | Type::Double);
+            match columns.iter_mut().find(|column| column.name == name.to_uppercase()) {
+                None => columns.push(Column::new(name.to_uppercase(), kind)),
                 Some(known) if known.kind == kind => {}
-                Some(known)
-                    if [known.kind, kind].iter().all(|one| matches!(one, Type::Bigint | Type::Double)) =>
-                {
-                    known.kind = Type::Double
+                Some(known) => {
+                    known.kind =
+                        if is_number(&known.kind) && is_number(&kind) { Type::Double } else { Type::String }
                 }
-                Some(known) => known.kind = Type::Varchar,
             }
         }
     }
     let relation = |(name, fields): (&String, Vec<Column>)| {
-        let text = |name: &str| vec![Column { name: name.to_owned(), kind: Type::Varchar }];
-        let (values, format) = if fields.is_empty() {
-            (text("ROWVAL"), format::Format::Kafka)
-        } else {
-            (fields, format::Format::Json)
+        let text = |name: &str| vec![Column::new(name, Type::String)];
+        let schema = match fields.is_empty() {
+            true => Schema { value_encoding: Encoding::Kafka, ..Schema::new(text("ROWKEY"), text("ROWVAL")) },
+            false => Schema::new(text("ROWKEY"), fields),
         };
-        let schema = Schema { keys: text("ROWKEY"), values, format, is_windowed: false, timestamp: None };
+        let (identifier, topic) = (name.to_uppercase(), name.clone());
         Relation {
             name: name.clone(),
-            topic: name.clone(),
+            identifier,
+            topic,
             is_table: false,
             schema,
             partitions: None,
@@ -188,16 +216,27 @@ fn changes(topology: &Topology, written: &[OutputRecord], format: Format) -> Str
     let section = |(id, Relation { topic, schema, .. }): (usize, &Relation)| {
         let own = written.iter().filter(|(_, topic, _)| *topic == id);
         let line = |(after, _, Record { key, value, timestamp, .. }): &OutputRecord| {
-            let mut line = json!({ "after": after, "topic": topic, "key": to_json(&key.value), "value": schema.object(value), "timestamp": timestamp });
-            key.window.into_iter().for_each(|window| line["window"] = json!(window));
-            format!("{line}\n")
+            let fields = [
+                ("after", after.to_string()),
+                ("topic", json::quoted(topic)),
+                ("key", schema.key_json(key)),
+                ("value", schema.value_json(value)),
+                ("timestamp", timestamp.to_string()),
+            ];
+            json::object(
+                fields
+                    .into_iter()
+                    .chain(key.window.map(|(start, end)| ("window", format!("[{start},{end}]")))),
+            ) + "\n"
         };
         let row = |(.., Record { key, value, timestamp, .. }): &OutputRecord| {
             let times = [timestamp.to_string()]
                 .into_iter()
                 .chain(key.window.map(|(start, end)| format!("{start}..{end}")));
-            let fields =
-                schema.key_fields(key).chain(value.fields().iter().cloned()).map(|field| field.to_string());
+            let fields = cells(
+                schema.keys.iter().chain(&schema.values),
+                schema.key_fields(key).chain(value.fields().to_vec()),
+            );
             times.chain(fields).chain(value.is_null().then(|| "<TOMBSTONE>".to_owned())).collect()
         };
         let times = ["ROWTIME"].into_iter().chain(schema.is_windowed.then_some("WINDOW")).map(str::to_owned);
@@ -216,13 +255,17 @@ fn pull_results(script: &Script, written: &[OutputRecord], format: Format) -> St
             script,
             written.iter().filter(|(_, topic, _)| *topic == pull.from).map(|(.., record)| record.clone()),
         );
-        let rows = rows.iter().map(|row| row.fields().iter());
         match format {
-            Format::Json => rows
-                .map(|row| format!("{}\n", Json::from_iter(pull.names.iter().zip(row.map(to_json)))))
-                .collect(),
+            Format::Json => {
+                rows.iter().map(|row| json::write_object(&pull.columns, row.fields()) + "\n").collect()
+            }
             Format::Human => {
-                table(&pull.text, pull.names.clone(), rows.map(|row| row.map(ToString::to_string).collect()))
+                let head = pull.columns.iter().map(|column| column.name.clone()).collect();
+                table(
+                    &pull.text,
+                    head,
+                    rows.iter().map(|row| cells(&pull.columns, row.fields().to_vec()).collect()),
+                )
             }
         }
     });

@@ -1,6 +1,7 @@
 //! Collects the warnings of a run, one sentence each.
 
 use broker::collections::VecMap;
+use broker::collections::VecSet;
 use reports::model::{OutageCause, UnfiredReason};
 use scenarios::model::{DiskMode, FaultAction, Measure, Target};
 
@@ -18,6 +19,7 @@ pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
         },
     );
     let mut warnings: Vec<String> = of_file.collect();
+    warnings.extend(sql_notes(outcome));
     warnings.extend(outcome.warnings.iter().cloned());
     warnings.extend(outcome.failure.clone());
     let is_listed = |host: &String| outcome.operations.exits.iter().any(|exit| exit.host == *host);
@@ -38,6 +40,17 @@ pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
         ));
     }
     warnings
+}
+
+/// Returns the notes of each SQL script about what is not simulated.
+fn sql_notes(outcome: &Outcome) -> Vec<String> {
+    let scripts: VecSet<&String> =
+        outcome.plan.members.iter().filter_map(|one| Some(&one.stream.as_ref()?.sql)).collect();
+    scripts
+        .into_iter()
+        .flat_map(|sql| streams::sql::compile(sql, &[]))
+        .flat_map(|script| script.notes)
+        .collect()
 }
 
 /// Points to `mode = "slow"` if a scripted stall of a disk has delayed no write.

@@ -7,19 +7,31 @@ use std::collections::VecDeque;
 use crate::format::RawRecord;
 use crate::task::Task;
 use crate::topology::{TopicId, Topology};
-use crate::value::{Millis, Record};
+use crate::value::{Millis, Position, Record};
 
 /// A test driver that holds a topology's state stores and processes one record at a time.
 pub struct Driver<'a> {
     topology: &'a Topology,
     task: Task,
     now: Millis,
+    /// The position of the next record of each topic.
+    next: Vec<Position>,
 }
 
 impl<'a> Driver<'a> {
     /// Creates a driver with empty state stores.
     pub fn new(topology: &'a Topology) -> Self {
-        Driver { topology, task: Task::new(0), now: 0 }
+        Driver {
+            topology,
+            task: Task::new(0),
+            now: 0,
+            next: vec![Position::default(); topology.topics.len()],
+        }
+    }
+
+    /// Returns the position that the next record of a topic gets, which the caller may change.
+    pub fn next_position(&mut self, topic: TopicId) -> &mut Position {
+        &mut self.next[topic]
     }
 
     /// Writes a record to a topic and processes it. Returns that record and all records that it caused in any
@@ -30,8 +42,10 @@ impl<'a> Driver<'a> {
         let codec = |topic: TopicId| &self.topology.topics[topic].codec;
         let (mut waiting, mut written) = (VecDeque::from([(topic, raw)]), Vec::new());
         while let Some((topic, raw)) = waiting.pop_front() {
+            let position = self.next[topic];
+            self.next[topic].offset = position.offset.saturating_add(1);
             let Some(record) = codec(topic).decode(&raw) else { continue };
-            self.task.process(self.topology, topic, record.clone(), self.now);
+            self.task.process(self.topology, (topic, position), record.clone(), self.now);
             written.push((topic, record));
             waiting.extend(self.task.output.drain(..).map(|(to, record)| (to, codec(to).encode(&record))));
         }

@@ -12,8 +12,10 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`value`] | values, keys, records |
+//! | [`types`], `cast`, `time` | their types, and conversions between those |
 //! | [`format`](mod@format) | their serialization |
-//! | [`expression`] | scalar expressions, and the table of functions |
+//! | [`expression`] | scalar expressions |
+//! | [`functions`] | the table of functions |
 //! | [`query`] | the logical form of a script |
 //! | [`sql`] | parses and checks SQL, and reports all errors |
 //! | [`topology`] | compiles a script to processors, stores and topics |
@@ -41,13 +43,17 @@
 //! ```
 
 pub mod assignor;
+mod cast;
 pub mod driver;
 pub mod expression;
 pub mod format;
+pub mod functions;
 pub mod query;
 pub mod reference;
 pub mod sql;
 pub mod store;
 pub mod task;
+mod time;
 pub mod topology;
+pub mod types;
 pub mod value;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::expression::{Expr, project};
 use crate::format::Schema;
-use crate::value::{Key, Millis, Record, Value};
+use crate::types::Column;
+use crate::value::{Key, Millis, Position, Record, Value};
 
 /// All statements of an application. Queries refer to relations by their index in `relations`, and are
 /// connected only through topics.
@@ -13,12 +14,17 @@ pub struct Script {
     pub relations: Vec<Relation>,
     pub queries: Vec<Query>,
     pub pulls: Vec<PullQuery>,
+    /// Sentences about what the script names but is not simulated.
+    pub notes: Vec<String>,
 }
 
 /// A stream or a table: a topic with a schema.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Relation {
+    /// The name as it is written.
     pub name: String,
+    /// The name by which statements refer to the relation, which is in upper case unless it was quoted.
+    pub identifier: String,
     pub topic: String,
     pub is_table: bool,
     pub schema: Schema,
@@ -35,21 +41,29 @@ pub struct Relation {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Query {
     pub from: usize,
-    pub join: Option<Join>,
+    /// The joins. The left side of each is the result of the earlier ones.
+    pub joins: Vec<Join>,
     /// The `WHERE` condition.
     pub filter: Option<Expr>,
     /// The key expressions of `GROUP BY` or `PARTITION BY`. `None` if the records already have the required
     /// key.
     pub new_key: Option<Vec<Expr>>,
     pub grouping: Option<Grouping>,
-    /// The argument of `EXPLODE`, allowed only on a stream without a join or grouping.
-    pub explode: Option<Expr>,
+    /// The arrays of `EXPLODE`, allowed only on a stream without grouping.
+    pub explode: Vec<Expr>,
     /// The value columns of the result.
     pub select: Vec<Expr>,
     pub into: usize,
 }
 
-/// The join of a query. Each two-element array holds the left side's value, then the right side's.
+impl Query {
+    /// Returns the relations that the query reads.
+    pub fn inputs(&self) -> impl Iterator<Item = usize> {
+        [self.from].into_iter().chain(self.joins.iter().map(|join| join.with))
+    }
+}
+
+/// One join of a query. Each two-element array holds the left side's value, then the right side's.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Join {
     /// The index of the right-hand relation.
@@ -102,15 +116,41 @@ pub struct Grouping {
     pub having: Option<Expr>,
 }
 
-/// An aggregate function. All of them ignore nulls.
+/// What a group keeps of the values of one expression. Nulls are ignored unless a variant says otherwise.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Aggregate {
     Count,
     Sum,
     Min,
     Max,
-    Earliest,
-    Latest,
+    Earliest {
+        keeps_nulls: bool,
+    },
+    Latest {
+        keeps_nulls: bool,
+    },
+    /// An array of the values, in the order of their arrival.
+    List {
+        limit: Limit,
+        keeps_nulls: bool,
+    },
+    /// An array of the distinct values, including null, in the order of their first arrival.
+    Set,
+    /// An array of the highest values in descending order. Structs are ordered by their first field, and then by their arrival.
+    Top {
+        count: usize,
+        is_distinct: bool,
+    },
+    /// A map from each value, including null, to how often it occurs.
+    Histogram,
+}
+
+/// The values that an [`Aggregate::List`] keeps.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Limit {
+    None,
+    First(usize),
+    Last(usize),
 }
 
 /// The window type of an aggregation.
@@ -138,7 +178,7 @@ pub struct PullQuery {
     pub text: String,
     pub from: usize,
     pub filter: Option<Expr>,
-    pub names: Vec<String>,
+    pub columns: Vec<Column>,
     pub select: Vec<Expr>,
 }
 
@@ -146,7 +186,7 @@ impl PullQuery {
     /// Evaluates the query on the table that results from `changes`, and returns the rows in key order.
     pub fn evaluate(&self, script: &Script, changes: impl IntoIterator<Item = Record>) -> Vec<Value> {
         let schema = &script.relations[self.from].schema;
-        let rows = table(changes.into_iter().map(|record| schema.widen(record)));
+        let rows = table(changes.into_iter().map(|record| schema.widen(record, Position::default())));
         let rows =
             rows.iter().filter(|(key, row)| self.filter.as_ref().is_none_or(|one| one.is_true(key, row)));
         rows.map(|(key, row)| project(&self.select, key, row)).collect()

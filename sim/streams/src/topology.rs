@@ -35,8 +35,11 @@ pub(crate) enum Processor {
     Source(TopicId),
     Sink(TopicId),
     Filter(Expr),
-    Explode(Expr),
+    Explode(Vec<Expr>),
     Project(Vec<Expr>),
+    /// `PARTITION BY`.
+    PartitionBy(Vec<Expr>),
+    /// The key of a group or of a join.
     SelectKey {
         by: Vec<Expr>,
         keeps_null: bool,
@@ -219,17 +222,21 @@ struct Builder {
 impl Builder {
     fn query(&mut self, script: &Script, query: &Query) {
         let is_table = script.relations[query.from].is_table;
-        let mut flow = match &query.join {
-            None if is_table => self.table(query.from, "source").0,
-            None => self.source(query.from),
-            Some(join) if is_table => self.join_tables(query.from, join),
-            Some(join) => self.join_stream(query.from, join),
+        let mut flow = match query.joins.is_empty() {
+            true if is_table => self.table(query.from, "source").0,
+            _ if is_table => self.join_tables(query.from, &query.joins),
+            _ => self.join_streams(query.from, &query.joins),
         };
         if let Some(filter) = &query.filter {
             flow = self.then(&flow, Processor::Filter(filter.clone()));
         }
         if let Some(by) = query.new_key.clone() {
-            flow = self.then(&flow, Processor::SelectKey { by, keeps_null: query.grouping.is_none() });
+            let step = if query.grouping.is_some() {
+                Processor::SelectKey { by, keeps_null: false }
+            } else {
+                Processor::PartitionBy(by)
+            };
+            flow = self.then(&flow, step);
         }
         let aggregation = query.grouping.as_ref().map(|grouping| {
             if query.new_key.is_some() {
@@ -238,12 +245,20 @@ impl Builder {
             self.aggregate(&mut flow, grouping)
         });
         self.built.aggregations.push(aggregation);
-        if let Some(array) = &query.explode {
-            flow = self.then(&flow, Processor::Explode(array.clone()));
+        if !query.explode.is_empty() {
+            flow = self.then(&flow, Processor::Explode(query.explode.clone()));
         }
         flow = self.then(&flow, Processor::Project(query.select.clone()));
         self.then(&flow, Processor::Sink(query.into));
         let sink = &mut self.built.topics[query.into];
+        // As in ksqlDB, rounding can give a decimal one digit more than its type has. Differs from ksqlDB: it can still be read.
+        if let (false, Codec::Declared(schema)) = (sink.is_written, &mut sink.codec) {
+            schema
+                .keys
+                .iter_mut()
+                .chain(&mut schema.values)
+                .for_each(|column| column.kind = column.kind.with_carry_digit());
+        }
         sink.is_written = true;
         sink.partitioned_like = sink.partitioned_like.or((query.from < query.into).then_some(query.from));
     }
@@ -262,15 +277,33 @@ impl Builder {
         Aggregation { input: flow.topic, store }
     }
 
-    fn join_stream(&mut self, from: TopicId, join: &Join) -> Flow {
-        let partitioned_like = if join.on[1].is_none() { join.with } else { from };
-        let left = self.keyed(from, join, 0, partitioned_like);
+    /// Builds something whose internal topics have the number of a join in their names, unless it is the first.
+    fn of_join<T>(&mut self, n: usize, build: impl FnOnce(&mut Self) -> T) -> T {
+        let length = self.prefix.len();
+        self.prefix.extend((n > 0).then(|| format!("-join{}", n + 1)));
+        let built = build(self);
+        self.prefix.truncate(length);
+        built
+    }
+
+    fn join_streams(&mut self, from: TopicId, joins: &[Join]) -> Flow {
+        let source = self.source(from);
+        joins
+            .iter()
+            .enumerate()
+            .fold(source, |left, (n, join)| self.of_join(n, |own| own.join_stream(left, join)))
+    }
+
+    fn join_stream(&mut self, left: Flow, join: &Join) -> Flow {
+        let partitioned_like = if join.on[1].is_none() { join.with } else { left.topic };
+        let left = self.keyed(left, join, 0, partitioned_like);
         let Some(within) = join.within else {
             let (right, table) = self.table(join.with, "right");
             self.merge_subtopologies(&left, &right);
             return self.then(&left, Processor::Lookup { join: join.clone(), table });
         };
-        let right = self.keyed(join.with, join, 1, partitioned_like);
+        let right = self.source(join.with);
+        let right = self.keyed(right, join, 1, partitioned_like);
         let stores = [self.store(&left, "left"), self.store(&right, "right")];
         let waits = join.is_outer.contains(&true) && !within.is_eager;
         let unmatched = waits.then(|| self.store(&left, "unmatched"));
@@ -279,16 +312,30 @@ impl Builder {
     }
 
     /// Builds one side of a join, repartitioned by its join expression if it has one.
-    fn keyed(&mut self, topic: TopicId, join: &Join, side: usize, partitioned_like: TopicId) -> Flow {
-        let flow = self.source(topic);
+    fn keyed(&mut self, flow: Flow, join: &Join, side: usize, partitioned_like: TopicId) -> Flow {
         let Some(by) = join.on[side].clone() else { return flow };
         let keeps_null = join.is_outer.contains(&true);
         let flow = self.then(&flow, Processor::SelectKey { by: vec![by], keeps_null });
         self.repartition(&flow, ["left", "right"][side], partitioned_like)
     }
 
-    fn join_tables(&mut self, from: TopicId, join: &Join) -> Flow {
-        let ((left, lefts), (right, rights)) = (self.table(from, "left"), self.table(join.with, "right"));
+    /// Only the last result has a cache, for the reason that a source has none.
+    fn join_tables(&mut self, from: TopicId, joins: &[Join]) -> Flow {
+        let mut left = self.table(from, "left");
+        for (n, join) in joins.iter().enumerate() {
+            left = self.of_join(n, |own| own.join_table(left, join, n + 1 == joins.len()));
+        }
+        left.0
+    }
+
+    /// Joins a table, given as its flow and store, with a further one. Returns the result in the same form.
+    fn join_table(
+        &mut self,
+        (left, lefts): (Flow, TopicId),
+        join: &Join,
+        is_cached: bool,
+    ) -> (Flow, TopicId) {
+        let (right, rights) = self.table(join.with, "right");
         let joined = match join.on[0].clone() {
             None => {
                 let step = |side, other| Processor::TableJoin { join: join.clone(), side, other };
@@ -308,7 +355,7 @@ impl Builder {
             }
         };
         let store = self.store(&joined, "join");
-        self.then(&joined, Processor::Materialize { store, is_cached: true })
+        (self.then(&joined, Processor::Materialize { store, is_cached }), store)
     }
 
     /// Materializes a source topic as a table, and returns its flow and store.

@@ -1,32 +1,17 @@
 //! Values, keys and records.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use bigdecimal::BigDecimal;
 
 /// A timestamp in milliseconds since the Unix epoch, or a duration in milliseconds.
 pub type Millis = i64;
 
-/// The type of a column. Differs from ksqlDB: `INT` is `BIGINT`; there are no decimals, dates, maps or
-/// structs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Type {
-    Boolean,
-    Bigint,
-    Double,
-    Varchar,
-    /// `ARRAY<VARCHAR>`, the only supported array type. Its values are [`Value::Row`].
-    Array,
-    /// The type of `NULL` and of expressions with errors. It is compatible with every type.
-    Unknown,
-}
-
-impl fmt::Display for Type {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&format!("{self:?}").to_uppercase())
-    }
-}
-
 /// A SQL value: a single field or a row of fields. Values of the same type are ordered as in SQL.
+/// [`Type`](crate::types::Type) says how times and nested types are represented.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
     #[default]
@@ -37,6 +22,9 @@ pub enum Value {
     Double(i64),
     Text(Arc<str>),
     Row(Arc<[Value]>),
+    /// A decimal, with the scale of its type.
+    Decimal(Arc<BigDecimal>),
+    Bytes(Arc<[u8]>),
 }
 
 /// Flips the bits of negative doubles so that they sort in numeric order. It is its own inverse.
@@ -45,10 +33,23 @@ fn ordered(bits: i64) -> i64 {
 }
 
 impl Value {
-    /// Creates a `DOUBLE`. NaN and the infinities, which JSON cannot represent, become null, and -0 becomes
-    /// 0.
+    /// Creates a `DOUBLE`. All NaNs become the same one, which is above every number.
+    ///
+    /// Differs from ksqlDB: -0 becomes 0.
     pub fn double(number: f64) -> Value {
-        if number.is_finite() { Value::Double(ordered((number + 0.0).to_bits() as i64)) } else { Value::Null }
+        Value::Double(ordered(if number.is_nan() { f64::NAN } else { number + 0.0 }.to_bits() as i64))
+    }
+
+    /// Creates a map. Of entries with equal keys, the last one is kept.
+    pub fn map(entries: impl IntoIterator<Item = (Value, Value)>) -> Value {
+        let mut sorted = BTreeMap::new();
+        sorted.extend(entries);
+        Value::row(sorted.into_iter().map(|(key, value)| Value::row([key, value])))
+    }
+
+    /// Returns the keys and values of a map, in key order.
+    pub fn entries(&self) -> impl Iterator<Item = (Value, Value)> {
+        self.fields().iter().map(|entry| (entry.field(0), entry.field(1)))
     }
 
     /// Creates a row from these fields.
@@ -71,51 +72,60 @@ impl Value {
         self.fields().get(n).cloned().unwrap_or_default()
     }
 
-    /// Returns the integer if the value is a `BIGINT`.
+    /// Returns the integer that represents the value, if one does.
     pub fn int(&self) -> Option<i64> {
         if let Value::Int(number) = self { Some(*number) } else { None }
     }
 
-    /// Returns the string if the value is a `VARCHAR`.
+    /// Returns the string if the value is a `STRING`.
     pub fn text(&self) -> Option<&str> {
         if let Value::Text(text) = self { Some(text) } else { None }
     }
 
-    /// Returns the value as a float if it is a `BIGINT` or a `DOUBLE`.
+    /// Returns the value as a float if it is a number.
     pub fn number(&self) -> Option<f64> {
         match self {
             Value::Int(number) => Some(*number as f64),
             Value::Double(bits) => Some(f64::from_bits(ordered(*bits) as u64)),
+            Value::Decimal(number) => number.to_plain_string().parse().ok(),
             _ => None,
         }
     }
 
-    /// Converts the value as SQL's `CAST` does. Returns `None` if it cannot be converted.
-    pub fn cast(&self, to: Type) -> Option<Value> {
-        Some(match (self, to) {
-            (Value::Null, _)
-            | (_, Type::Unknown)
-            | (Value::Int(_), Type::Bigint)
-            | (Value::Row(_), Type::Array)
-            | (Value::Bool(_), Type::Boolean)
-            | (Value::Text(_), Type::Varchar) => self.clone(),
-            (_, Type::Varchar) => self.to_string().as_str().into(),
-            (Value::Text(text), Type::Bigint) => Value::Int(text.trim().parse().ok()?),
-            (Value::Text(text), Type::Double) => Value::double(text.trim().parse().ok()?),
-            (_, Type::Array) => {
-                let texts: Vec<Option<String>> = serde_json::from_str(self.text()?).ok()?;
-                Value::row(texts.iter().map(|one| one.as_deref().map_or(Value::Null, Value::from)))
-            }
-            (_, Type::Boolean) => Value::Bool(self.text()?.to_lowercase().parse().ok()?),
-            (_, Type::Bigint) => Value::Int(self.number()? as i64),
-            (_, Type::Double) => Value::double(self.number()?),
-        })
+    /// Returns the value as a decimal if it is a finite number. A double gives its shortest representation.
+    pub fn decimal(&self) -> Option<BigDecimal> {
+        match self {
+            Value::Int(number) => Some((*number).into()),
+            Value::Decimal(number) => Some((**number).clone()),
+            other => other.number()?.to_string().parse().ok(),
+        }
     }
 }
 
-impl From<&str> for Value {
-    fn from(text: &str) -> Value {
-        Value::Text(text.into())
+macro_rules! conversions {
+    ($($from:ty: $convert:expr;)+) => {
+        $(impl From<$from> for Value {
+            fn from(value: $from) -> Value {
+                ($convert)(value)
+            }
+        })+
+    };
+}
+
+conversions! {
+    bool: Value::Bool;
+    i64: Value::Int;
+    usize: |count| Value::Int(count as i64);
+    f64: Value::double;
+    BigDecimal: |number| Value::Decimal(Arc::new(number));
+    &str: |text: &str| Value::Text(text.into());
+    String: |text: String| Value::Text(text.into());
+    Vec<u8>: |bytes: Vec<u8>| Value::Bytes(bytes.into());
+}
+
+impl<T: Into<Value>> From<Option<T>> for Value {
+    fn from(value: Option<T>) -> Value {
+        value.map_or(Value::Null, Into::into)
     }
 }
 
@@ -126,7 +136,9 @@ impl fmt::Display for Value {
             Value::Bool(truth) => write!(f, "{truth}"),
             Value::Int(number) => write!(f, "{number}"),
             Value::Double(_) => write!(f, "{:?}", self.number().unwrap_or_default()),
+            Value::Decimal(number) => f.write_str(&number.to_plain_string()),
             Value::Text(text) => f.write_str(text),
+            Value::Bytes(bytes) => f.write_str(&BASE64_STANDARD.encode(bytes)),
             Value::Row(fields) => {
                 write!(f, "({})", fields.iter().map(Value::to_string).collect::<Vec<_>>().join(", "))
             }
@@ -182,4 +194,11 @@ impl Record {
     pub fn new(key: impl Into<Key>, value: Value, timestamp: Millis) -> Record {
         Record { key: key.into(), value, old: Value::Null, timestamp }
     }
+}
+
+/// The location of a record in its topic: `ROWPARTITION` and `ROWOFFSET`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Position {
+    pub partition: i32,
+    pub offset: i64,
 }

@@ -30,7 +30,7 @@ fn until_limits_a_pull_query_and_an_invalid_line_is_reported() {
     let dir = directory(&[("a.jsonl", "{\"n\": 1}\n{\"n\": 2.5}\n{\"n\": 4}\n"), ("b.jsonl", "{}\n{")]);
     let sql = "CREATE TABLE t AS SELECT SUM(n) s FROM a GROUP BY 1; SELECT s FROM t";
     let ended = kafkasim(dir.path(), &["sql", sql, "--topic-file=a.jsonl", "--until=2", "--format=json"]);
-    assert_eq!(ended.out, "{\"s\":3.5}\n", "{ended:?}");
+    assert_eq!(ended.out, "{\"S\":3.5}\n", "{ended:?}");
     let ended = kafkasim(dir.path(), &["sql", sql, "--topic-file=b.jsonl"]);
     assert!(ended.code == Some(65) && ended.err.contains("b.jsonl:2: invalid JSON"), "{ended:?}");
 }
@@ -47,12 +47,38 @@ fn the_application_of_the_guide_passes_and_serves_queries() {
 fn sql_errors_have_positions_in_the_scenario_file() {
     let dir = directory(&[(
         "s.toml",
-        &scenario().replace("SUM(amount)", "SUM(amonut)").replace("shop = 'a'", "shop = 1"),
+        &scenario().replace("SUM(amount)", "SUM(amonut)").replace("* FROM revenue", "* FROM revenu"),
     )]);
     let ended = kafkasim(dir.path(), &["run", "s.toml"]);
-    for expected in ["s.toml:20:42", "did you mean `amount`?", "s.toml:22:29", "2 errors"] {
+    for expected in ["s.toml:20:42", "did you mean `AMOUNT`?", "s.toml:22:15", "2 errors"] {
         assert!(ended.err.contains(expected), "{expected}: {}", ended.err);
     }
+}
+
+#[test]
+fn a_line_has_a_window_and_a_position_and_a_registry_format_has_a_note() {
+    let line =
+        r#"{"key": {"a": 1, "b": 2}, "value": {"n": 1.50}, "window": [0, 5], "partition": 3, "offset": 8}"#;
+    let sql =
+        "CREATE STREAM v (a INT KEY, b INT KEY, n DECIMAL(3, 2)) WITH (format='avro', window_type='session');
+        SELECT n, ROWPARTITION + ROWOFFSET AS place FROM v";
+    let ended = kafkasim(
+        directory(&[("v.jsonl", line)]).path(),
+        &["sql", sql, "--topic-file=v.jsonl", "--format=json"],
+    );
+    let expected = r#"{"after":1,"topic":"query_1","key":{"A":1,"B":2},"value":{"N":1.50,"PLACE":11},"timestamp":0,"window":[0,5]}"#;
+    assert_eq!(
+        (ended.out.trim(), ended.err.contains("the AVRO encoding of v is not simulated")),
+        (expected, true)
+    );
+}
+
+#[test]
+fn several_joins_and_collecting_aggregates_are_exact_after_a_crash() {
+    let text = read(&root(), "scenarios/streams/enriched-orders.toml");
+    let out = run(&text.replace("value_format='json'", "value_format='avro'"), 0);
+    assert_has(&out, &["PASS: ", "the AVRO encoding of orders is not simulated"]);
+    assert_caught(&text.replace("[checks]\nstream-results = \"error\"", ""), "W06", "stream-results");
 }
 
 #[test]
@@ -97,7 +123,7 @@ fn plain_lines_keep_their_timestamps_and_unqueried_outputs_are_printed() {
     let ended =
         kafkasim(dir.path(), &["sql", sql, "--topic-file=a.jsonl", "--topic-file=b.jsonl", "--format=json"]);
     assert!(
-        ended.out.contains("{\"ROWVAL\":\"plain\"}") && ended.out.ends_with("}\n{\"m\":95}\n"),
+        ended.out.contains("{\"ROWVAL\":\"plain\"}") && ended.out.ends_with("}\n{\"M\":95}\n"),
         "{ended:?}"
     );
 }

@@ -259,8 +259,8 @@ fn unmatched_records(name: &str, spec: &StreamSpec, end: &EndOfRun, model: &Mode
     let reads_all = model.config().groups[name].skipping_reset_policy.is_none()
         && model.offset_moves().iter().all(|moved| *moved.request.group != *name);
     script.queries.iter().filter(|_| end.settled && reads_all).find_map(|query| {
-        let join = query.join.as_ref().filter(|join| !join.is_outer[0] && script.relations[join.with].is_table)?;
-        let is_plain = query.filter.is_none() && query.grouping.is_none() && !script.relations[query.from].is_table;
+        let join = query.joins.first().filter(|join| query.joins.len() == 1 && !join.is_outer[0] && script.relations[join.with].is_table)?;
+        let is_plain = query.filter.is_none() && query.explode.is_empty() && query.grouping.is_none() && !script.relations[query.from].is_table;
         let [input, output]: [usize; 2] = is_plain.then(|| [query.from, query.into].map(count))?;
         let [stream, table] = [query.from, join.with].map(|topic| &spec.topology.topics[topic].name);
         (input.saturating_sub(output) * 10 > input).then(|| Notice {

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 
 use broker::collections::VecMap;
+use broker::ids::TopicPartition;
 use broker::time::Instant;
 use engine::history::{HistoryEvent, StreamEvent, task_name};
 use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::{QueryResult, Stream, TaskMigration};
 use streams::assignor::TaskId;
+use streams::format::cells;
 use streams::reference::{Entry, compare};
+use streams::value::Position;
 
 use crate::stream::{committed_records, partitions};
 use crate::{EndOfRun, Model, StreamSpec};
@@ -70,8 +73,10 @@ impl StreamMeter {
                 let changes =
                     partitions(spec, pull.from, end).flat_map(|one| committed_records(name, one, end, model));
                 let rows = pull.evaluate(script, changes.map(|(.., record)| record));
-                let rows = rows.iter().map(|row| row.fields().iter().map(ToString::to_string).collect());
-                QueryResult { query: pull.text.clone(), columns: pull.names.clone(), rows: rows.collect() }
+                let (columns, rows) =
+                    (pull.columns.iter().map(|one| one.name.clone()).collect(), rows.iter());
+                let rows = rows.map(|row| cells(&pull.columns, row.fields().to_vec()).collect());
+                QueryResult { query: pull.text.clone(), columns, rows: rows.collect() }
             });
             let measured = self.measured.entry(name.clone()).or_default();
             measured.query_results = results.collect();
@@ -89,9 +94,13 @@ fn records_in_open_windows(name: &str, spec: &StreamSpec, end: &EndOfRun, model:
     if finals.peek().is_none() {
         return 0;
     }
-    let entry =
-        |(_, is_from_application, record)| Entry { record, is_from_application, follows_task_start: false };
-    let entries = |partition| committed_records(name, partition, end, model).into_iter().map(entry).collect();
+    let entries = |partition: &TopicPartition| {
+        let entry = |(offset, is_from_application, record)| {
+            let position = Position { partition: partition.partition, offset };
+            Entry { record, position, is_from_application, follows_task_start: false }
+        };
+        committed_records(name, partition, end, model).into_iter().map(entry).collect()
+    };
     let logs: Vec<Vec<Vec<Entry>>> = (0..spec.topology.topics.len())
         .map(|topic| partitions(spec, topic, end).map(entries).collect())
         .collect();

@@ -7,6 +7,7 @@ use broker::ids::{Offset, TopicPartition};
 use engine::history::{HistoryEvent, PositionReason};
 use engine::trace::{EventData, TraceEvent};
 use streams::reference::{Difference, Entry, compare};
+use streams::value::Position;
 
 use super::history::ProcessingHistory;
 use super::skips::{SkippedInput, Skips};
@@ -116,7 +117,8 @@ impl AppProgress {
                     .starts
                     .get(partition)
                     .is_some_and(|starts| starts.range(since_last).next().is_some());
-                Entry { record, is_from_application: is_own, follows_task_start: is_first }
+                let position = Position { partition: partition.partition, offset };
+                Entry { record, position, is_from_application: is_own, follows_task_start: is_first }
             });
         entries.collect()
     }
@@ -253,8 +255,9 @@ fn has_all_records(spec: &StreamSpec, progress: &AppProgress, relation: usize, m
     !has_lost(relation, script.relations[relation].is_table)
         && !(script.relations.len()..spec.topology.topics.len()).any(|internal| has_lost(internal, true))
         && queries.all(|query| {
-            let mut inputs = [query.from].into_iter().chain(query.join.as_ref().map(|join| join.with));
-            !inputs.any(|input| has_lost(input, script.relations[query.from].is_table) || was_replaced(input))
+            !query
+                .inputs()
+                .any(|input| has_lost(input, script.relations[query.from].is_table) || was_replaced(input))
         })
 }
 

@@ -3,8 +3,10 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use bigdecimal::BigDecimal;
+
 use super::DifferenceCause;
-use crate::query::{Aggregate, Grouping, Windows};
+use crate::query::{Aggregate, Grouping, Limit, Windows};
 use crate::value::{Key, Millis, Record, Value, Window};
 
 /// The tolerated rounding error of a sum, relative to the total magnitude of its terms: about a thousand
@@ -135,29 +137,40 @@ impl<'a> Groups<'a> {
         }
     }
 
-    /// Returns the expected rows of the groups that should have been emitted and pass `HAVING`. A sum of
-    /// doubles depends on the order of its terms, including those added and later subtracted (`passed`), so
-    /// the `stored` sum is accepted if it is within rounding error.
-    pub fn results(&self, stored: &BTreeMap<Key, Value>, passed: &[Record]) -> impl Iterator<Item = Record> {
-        self.rows.iter().filter(|(key, _)| !self.open.contains(key)).filter_map(|(key, rows)| {
+    /// Returns the expected rows of the groups that should have been emitted and pass `HAVING`. `stored` are the aggregates
+    /// that the application has, and `passed` the changes of a table that it has aggregated.
+    pub fn results(
+        &self,
+        stored: &BTreeMap<Key, Value>,
+        passed: &[Record],
+        reads_table: bool,
+    ) -> impl Iterator<Item = Record> {
+        let is_ordered = !reads_table && !matches!(self.grouping.windows, Some(Windows::Session { .. }));
+        self.rows.iter().filter(|(key, _)| !self.open.contains(key)).filter_map(move |(key, rows)| {
             let row =
                 Value::row(self.grouping.aggregates.iter().enumerate().map(|(n, (aggregate, argument))| {
-                    let values = rows.iter().map(|row| argument.eval(key, row)).filter(|one| !one.is_null());
-                    let (exact, kept) = (
-                        evaluate_aggregate(*aggregate, values.collect()),
-                        stored.get(key).map(|row| row.field(n)),
+                    let exact = evaluate_aggregate(
+                        *aggregate,
+                        rows.iter().map(|row| argument.eval(key, row)).collect(),
                     );
-                    let Some(kept @ Value::Double(_)) = kept.filter(|_| *aggregate == Aggregate::Sum) else {
-                        return exact;
+                    let is_equivalent = |kept: &Value| match (aggregate, kept) {
+                        // A sum of doubles depends on the order of its terms, including those added and later subtracted.
+                        (Aggregate::Sum, Value::Double(_)) => {
+                            let ever =
+                                passed.iter().filter(|one| one.key == *key).map(|one| &one.value).chain(rows);
+                            let size: f64 =
+                                ever.filter_map(|row| argument.eval(key, row).number()).map(f64::abs).sum();
+                            kept.number()
+                                .zip(exact.number())
+                                .is_some_and(|(a, b)| (a - b).abs() <= ROUNDING * size)
+                        }
+                        // The order depends on when a table's rows changed, or on when sessions merged.
+                        (Aggregate::List { .. } | Aggregate::Set, _) => {
+                            !is_ordered && histogram(kept.fields()) == histogram(exact.fields())
+                        }
+                        _ => false,
                     };
-                    let ever = passed.iter().filter(|one| one.key == *key).map(|one| &one.value).chain(rows);
-                    let size: f64 =
-                        ever.filter_map(|row| argument.eval(key, row).number()).map(f64::abs).sum();
-                    let is_near = kept
-                        .number()
-                        .zip(exact.number())
-                        .is_some_and(|(a, b)| (a - b).abs() <= ROUNDING * size);
-                    if is_near { kept } else { exact }
+                    stored.get(key).map(|row| row.field(n)).filter(is_equivalent).unwrap_or(exact)
                 }));
             let passes = self.grouping.having.as_ref().is_none_or(|having| having.is_true(key, &row));
             passes.then(|| Record::new(key.clone(), row, 0))
@@ -189,19 +202,48 @@ impl<'a> Groups<'a> {
     }
 }
 
-fn evaluate_aggregate(aggregate: Aggregate, values: Vec<Value>) -> Value {
-    let result = match (aggregate, values.first()) {
-        (Aggregate::Count, _) => return Value::Int(values.len() as i64),
-        (Aggregate::Sum, Some(Value::Double(_))) => {
-            return Value::double(values.iter().filter_map(Value::number).sum());
+/// Evaluates an aggregate over all values of a group, in the order of their arrival.
+fn evaluate_aggregate(aggregate: Aggregate, mut values: Vec<Value>) -> Value {
+    use Aggregate::*;
+    if !matches!(
+        aggregate,
+        Earliest { keeps_nulls: true }
+            | Latest { keeps_nulls: true }
+            | List { keeps_nulls: true, .. }
+            | Set
+            | Histogram
+    ) {
+        values.retain(|one| !one.is_null());
+    }
+    if matches!(aggregate, Set | Top { is_distinct: true, .. }) {
+        let mut seen = BTreeSet::new();
+        values.retain(|one| seen.insert(one.clone()));
+    }
+    match (aggregate, values.first()) {
+        (Count, _) => values.len().into(),
+        (Sum, Some(Value::Double(_))) => Value::double(values.iter().filter_map(Value::number).sum()),
+        (Sum, Some(Value::Decimal(_))) => values.iter().filter_map(Value::decimal).sum::<BigDecimal>().into(),
+        (Sum, _) => Value::Int(values.iter().filter_map(Value::int).fold(0, i64::wrapping_add)),
+        (Min, _) => values.into_iter().min().into(),
+        (Max, _) => values.into_iter().max().into(),
+        (Earliest { .. }, first) => first.cloned().into(),
+        (Latest { .. }, _) => values.pop().into(),
+        (List { limit: Limit::First(count), .. }, _) => Value::row(values.into_iter().take(count)),
+        (List { limit: Limit::Last(count), .. }, _) => {
+            Value::row(values.split_off(values.len().saturating_sub(count)))
         }
-        (Aggregate::Sum, _) => {
-            return Value::Int(values.iter().filter_map(Value::int).fold(0, i64::wrapping_add));
+        (List { .. } | Set, _) => Value::row(values),
+        (Top { count, .. }, _) => {
+            let rank = |one: &Value| if let Value::Row(_) = one { one.field(0) } else { one.clone() };
+            values.sort_by_key(|one| std::cmp::Reverse(rank(one)));
+            Value::row(values.into_iter().filter(|one| !rank(one).is_null()).take(count))
         }
-        (Aggregate::Min, _) => values.iter().min(),
-        (Aggregate::Max, _) => values.iter().max(),
-        (Aggregate::Earliest, first) => first,
-        (Aggregate::Latest, _) => values.last(),
-    };
-    result.cloned().unwrap_or_default()
+        (Histogram, _) => histogram(&values),
+    }
+}
+
+fn histogram(values: &[Value]) -> Value {
+    let mut sorted = values.to_vec();
+    sorted.sort_unstable();
+    Value::map(sorted.chunk_by(Value::eq).map(|equal| (equal[0].clone(), equal.len().into())))
 }

@@ -20,12 +20,13 @@ use self::rows::{Choice, Requirement};
 use crate::expression::project;
 use crate::query::{Query, table};
 use crate::topology::{Aggregation, TopicId, Topology};
-use crate::value::{Key, Millis, Record, Value};
+use crate::value::{Key, Millis, Position, Record, Value};
 
 /// A committed record of a topic, with what is known about its writer and readers.
 #[derive(Debug, Clone)]
 pub struct Entry {
     pub record: Record,
+    pub position: Position,
     /// Whether the application itself wrote the record.
     pub is_from_application: bool,
     /// Whether a task (re)started between the previous record and this one, which resets its stream time.
@@ -90,8 +91,8 @@ pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison 
         script.queries.iter().zip(&topology.aggregations).filter(|(one, _)| one.into == relation)
     {
         scattered.extend(relies_on_keys(topology, query).flat_map(|topic| scattered_keys(&logs[topic])));
-        keeps_keys &= query.new_key.is_none()
-            && query.join.as_ref().is_none_or(|join| join.on.iter().all(Option::is_none));
+        keeps_keys &=
+            query.new_key.is_none() && query.joins.iter().all(|join| join.on.iter().all(Option::is_none));
         match aggregation {
             Some(aggregation) => comparer.aggregation(query, *aggregation),
             None => events.extend(
@@ -113,7 +114,7 @@ pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison 
     for difference in comparer.found.differences.iter_mut().filter(|one| is_affected(&one.key)) {
         difference.cause.get_or_insert(DifferenceCause::Scattered);
     }
-    let has_join = script.queries.iter().any(|query| query.into == relation && query.join.is_some());
+    let has_join = script.queries.iter().any(|query| query.into == relation && !query.joins.is_empty());
     if has_join || script.relations[relation].schema.timestamp.is_some() {
         comparer.found.differences.iter_mut().for_each(|difference| difference.timestamps = None);
     }
@@ -127,11 +128,11 @@ fn records(log: &[Vec<Entry>]) -> impl Iterator<Item = Record> {
 /// Returns the topics in which a query requires each key to be in only one partition.
 fn relies_on_keys(topology: &Topology, query: &Query) -> impl Iterator<Item = TopicId> {
     let by_key = query
-        .join
-        .as_ref()
+        .joins
+        .first()
         .map_or(query.grouping.is_some() && query.new_key.is_none(), |join| join.on[0].is_none());
     let left = (by_key || topology.script.relations[query.from].is_table).then_some(query.from);
-    left.into_iter().chain(query.join.as_ref().filter(|join| join.on[1].is_none()).map(|join| join.with))
+    left.into_iter().chain(query.joins.iter().filter(|join| join.on[1].is_none()).map(|join| join.with))
 }
 
 /// Returns the keys that other producers have written to several partitions.
@@ -261,14 +262,18 @@ impl Comparer<'_> {
             });
         } else {
             let row = |one: &Entry| {
-                (one.follows_task_start, rows::filter_and_rekey(query, from.schema.widen(one.record.clone())))
+                (
+                    one.follows_task_start,
+                    rows::filter_and_rekey(query, from.schema.widen(one.record.clone(), one.position)),
+                )
             };
             logs[input].iter().for_each(|log| groups.add(log.iter().map(row)));
         }
         self.found.in_open_windows += groups.in_open_windows;
         let stored = table(records(&logs[store]));
         let passed: Vec<Record> = records(&logs[input]).filter(|_| from.is_table).collect();
-        let expected = table(groups.results(&stored, &passed).filter_map(|row| self.result(query, row)));
+        let expected =
+            table(groups.results(&stored, &passed, from.is_table).filter_map(|row| self.result(query, row)));
         let mut timestamps = std::mem::take(&mut groups.timestamps);
         for Entry { record, .. } in
             [store, query.into].into_iter().flat_map(|topic| logs[topic].iter().flatten())
@@ -307,7 +312,7 @@ impl Comparer<'_> {
         let (relations, found) = (&self.topology.script.relations, table(self.written(query.into)));
         let (reads_table, schema) = (relations[query.from].is_table, &relations[query.into].schema);
         let is_foreign =
-            reads_table && query.join.as_ref().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
+            reads_table && query.joins.first().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
         for key in expected.keys().chain(found.keys()).collect::<BTreeSet<_>>() {
             self.found.examined += 1;
             let [due, has] = [&expected, &found].map(|rows| rows.get(key).unwrap_or(&Value::Null));
@@ -317,7 +322,8 @@ impl Comparer<'_> {
             let RowDetails { surplus, cause, timestamps } = explain(key);
             let cause = cause
                 .or((is_foreign && (due.is_null() || surplus > 0)).then_some(DifferenceCause::Overtaken));
-            let what = format!("row {key} is {}, expected {}", schema.object(has), schema.object(due));
+            let what =
+                format!("row {key} is {}, expected {}", schema.value_json(has), schema.value_json(due));
             let only_grows = !reads_table && !schema.is_windowed;
             // Late records are reported once as a count, not for each row that lacks them.
             if cause != Some(DifferenceCause::Late) {

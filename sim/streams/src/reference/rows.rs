@@ -3,12 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Logs, records};
-use crate::expression::{explode, key_of};
+use super::Logs;
+use crate::expression::{explode, group_key, partition_key};
 use crate::query::{Join, JoinWindow, Query, Script, table};
-use crate::value::{Record, Value};
+use crate::value::{Key, Millis, Record, Value};
 
-#[derive(Clone, Copy, PartialEq)]
+/// How certain a row is, from most to least.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Requirement {
     Must,
     /// The row must be in the query's output, unless an input record arrived after the grace period.
@@ -23,8 +24,14 @@ pub(super) struct Choice {
 }
 
 impl Choice {
-    fn expected_rows(record: Record, requirement: Requirement) -> Choice {
+    fn only(record: Record, requirement: Requirement) -> Choice {
         Choice { options: [record].into(), requirement }
+    }
+
+    /// Returns each alternative row with the requirement that it has by itself.
+    fn alternatives(&self) -> impl Iterator<Item = (&Record, Requirement)> {
+        let requirement = if self.options.len() == 1 { self.requirement } else { Requirement::May };
+        self.options.iter().map(move |row| (row, requirement))
     }
 
     /// Transforms each alternative row. If `change` drops one of them, the query may also emit no row.
@@ -39,27 +46,36 @@ impl Choice {
 pub(super) fn expected_rows(script: &Script, query: &Query, logs: &Logs) -> impl Iterator<Item = Choice> {
     let is_table = script.relations[query.from].is_table;
     let read = |relation: usize| -> Vec<Record> {
-        let all = records(&logs[relation]).map(|record| script.relations[relation].schema.widen(record));
+        let all = logs[relation]
+            .iter()
+            .flatten()
+            .map(|one| script.relations[relation].schema.widen(one.record.clone(), one.position));
         if is_table {
             table(all).into_iter().map(|(key, row)| Record::new(key, row, 0)).collect()
         } else {
             all.collect()
         }
     };
-    let rows = match &query.join {
-        Some(join) => joined(join, [read(query.from), read(join.with)], is_table),
-        None => {
-            read(query.from).into_iter().map(|row| Choice::expected_rows(row, Requirement::Must)).collect()
+    let mut rows =
+        Vec::from_iter(read(query.from).into_iter().map(|row| Choice::only(row, Requirement::Must)));
+    for join in &query.joins {
+        let right = read(join.with);
+        let joined = Joined { join, is_table, rights: by_key(join, &right) };
+        let all = match join.within {
+            Some(within) => joined.with_stream(&rows, &right, within),
+            None => joined.with_table(&rows),
+        };
+        rows =
+            all.into_iter().map(|choice| choice.map(|row| (!row.value.is_null()).then_some(row))).collect();
+    }
+    rows.into_iter().map(|choice| choice.map(|row| filter_and_rekey(query, row))).flat_map(|choice| {
+        if query.explode.is_empty() {
+            return vec![choice];
         }
-    };
-    rows.into_iter().map(|choice: Choice| choice.map(|row| filter_and_rekey(query, row))).flat_map(|choice| {
-        match query.explode.as_ref().zip(choice.options.first()) {
-            Some((array, only)) => explode(array, only)
-                .into_iter()
-                .map(|row| Choice::expected_rows(row, choice.requirement))
-                .collect(),
-            None => vec![choice],
-        }
+        let rows = |(row, requirement)| {
+            explode(&query.explode, row).into_iter().map(move |row| Choice::only(row, requirement))
+        };
+        choice.alternatives().flat_map(rows).collect()
     })
 }
 
@@ -67,66 +83,107 @@ pub(super) fn expected_rows(script: &Script, query: &Query, logs: &Logs) -> impl
 pub(super) fn filter_and_rekey(query: &Query, mut row: Record) -> Option<Record> {
     let passes = query.filter.as_ref().is_none_or(|filter| filter.is_true(&row.key, &row.value));
     if let Some(by) = &query.new_key {
-        row.key = key_of(by, &row.key, &row.value).into();
+        row.key = if query.grouping.is_some() {
+            group_key(by, &row.key, &row.value).into()
+        } else {
+            partition_key(by, &row.key, &row.value)
+        };
     }
     (passes && (query.grouping.is_none() || !row.key.value.is_null())).then_some(row)
 }
 
-fn joined(join: &Join, sides: [Vec<Record>; 2], is_table: bool) -> Vec<Choice> {
-    let ends = sides.each_ref().map(|side| side.iter().map(|row| row.timestamp).max().unwrap_or(0));
-    let mut by_key: BTreeMap<Value, [Vec<&Record>; 2]> = BTreeMap::new();
-    for (side, rows) in sides.iter().enumerate() {
-        for row in rows.iter().filter(|row| !row.value.is_null()) {
-            let key =
-                join.on[side].as_ref().map_or(row.key.value.clone(), |on| on.eval(&row.key, &row.value));
-            by_key.entry(key).or_default()[side].push(row);
-        }
+/// Returns the value on which a row of one side is joined.
+fn join_key(join: &Join, side: usize, row: &Record) -> Value {
+    join.on[side].as_ref().map_or(row.key.value.clone(), |on| on.eval(&row.key, &row.value))
+}
+
+fn by_key<'a>(join: &Join, rights: &'a [Record]) -> BTreeMap<Value, Vec<&'a Record>> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for row in rights.iter().filter(|row| !row.value.is_null()) {
+        all.entry(join_key(join, 1, row)).or_default().push(row);
     }
-    let mut all = Vec::new();
-    for (key, [lefts, rights]) in &by_key {
-        let row = |own: &Record, pair: [&Value; 2], timestamp| {
-            Record::new(
-                if is_table { own.key.clone() } else { key.clone().into() },
-                join.row(pair),
-                timestamp,
-            )
+    all
+}
+
+/// One join with the rows of its right side.
+struct Joined<'a> {
+    join: &'a Join,
+    /// Whether both sides are tables.
+    is_table: bool,
+    rights: BTreeMap<Value, Vec<&'a Record>>,
+}
+
+impl Joined<'_> {
+    /// Returns a left row's key in the result, and the right rows with its join key.
+    fn partners(&self, left: &Record) -> (Key, &[&Record]) {
+        let key = join_key(self.join, 0, left);
+        let partners = self.rights.get(&key).filter(|_| !key.is_null()).map_or(&[][..], Vec::as_slice);
+        (if self.is_table { left.key.clone() } else { key.into() }, partners)
+    }
+
+    fn row(&self, key: &Key, pair: [&Value; 2], timestamp: Millis) -> Record {
+        Record::new(key.clone(), self.join.row(pair), timestamp)
+    }
+
+    /// Returns the right rows as results without a match, for the keys that have a requirement.
+    fn unmatched_rights(&self, requirement: impl Fn(&Value) -> Option<Requirement>) -> Vec<Choice> {
+        let rows = self.rights.iter().flat_map(|(key, rows)| rows.iter().map(move |right| (key, right)));
+        let choice = |(key, right): (&Value, &&Record)| {
+            Some(Choice::only(
+                self.row(&key.clone().into(), [&Value::Null, &right.value], right.timestamp),
+                requirement(key)?,
+            ))
         };
-        let partners = if key.is_null() { &[] } else { &rights[..] };
-        // An unmatched stream record is optional: the join may wait for a match forever, or emit the record
-        // just before a match arrives.
-        let if_unmatched = if is_table || key.is_null() { Requirement::Must } else { Requirement::May };
-        for left in lefts {
-            let with = |right: &Value, timestamp| row(left, [&left.value, right], timestamp);
-            let Some(JoinWindow { before, after, grace, .. }) = join.within else {
-                // A stream record may have been joined with any version of the table's row, or with none.
-                let none = (!is_table || partners.is_empty()).then_some(&Value::Null);
-                let versions = partners.iter().map(|right| &right.value).chain(none);
-                all.push(Choice {
-                    options: versions.map(|right| with(right, left.timestamp)).collect(),
-                    requirement: Requirement::Must,
-                });
-                continue;
-            };
+        rows.filter_map(choice).collect()
+    }
+
+    /// A stream record may have been joined with any version of the table's row, or with none.
+    fn with_table(&self, lefts: &[Choice]) -> Vec<Choice> {
+        let versions = |left: &Record| {
+            let (key, partners) = self.partners(left);
+            let none = (!self.is_table || partners.is_empty()).then_some(&Value::Null);
+            let rights =
+                partners.iter().map(|right| &right.value).chain(none).filter(|_| !left.value.is_null());
+            Vec::from_iter(rights.map(|right| self.row(&key, [&left.value, right], left.timestamp)))
+        };
+        let choice = |left: &Choice| Choice {
+            options: left.options.iter().flat_map(versions).collect(),
+            requirement: left.requirement,
+        };
+        let keys: BTreeSet<&Value> =
+            lefts.iter().flat_map(|one| &one.options).map(|left| &left.key.value).collect();
+        let unmatched =
+            self.unmatched_rights(|key| (self.is_table && !keys.contains(key)).then_some(Requirement::Must));
+        lefts.iter().map(choice).chain(unmatched).collect()
+    }
+
+    fn with_stream(
+        &self,
+        lefts: &[Choice],
+        rights: &[Record],
+        JoinWindow { before, after, grace, .. }: JoinWindow,
+    ) -> Vec<Choice> {
+        let lefts = Vec::from_iter(lefts.iter().flat_map(Choice::alternatives));
+        let left_end = lefts.iter().map(|(row, _)| row.timestamp).max().unwrap_or(0);
+        let right_end = rights.iter().map(|row| row.timestamp).max().unwrap_or(0);
+        // An unmatched record is optional: the join may wait for a match forever, or emit the record just before a match arrives.
+        let if_unmatched = |key: &Value| if key.is_null() { Requirement::Must } else { Requirement::May };
+        let mut all = self.unmatched_rights(|key| Some(if_unmatched(key)));
+        for (left, certainty) in lefts.into_iter().filter(|(left, _)| !left.value.is_null()) {
+            let (key, partners) = self.partners(left);
             for right in partners
                 .iter()
                 .filter(|right| (-before..=after).contains(&(right.timestamp - left.timestamp)))
             {
-                let age = (ends[0] - left.timestamp).max(ends[1] - right.timestamp);
+                let age = (left_end - left.timestamp).max(right_end - right.timestamp);
                 let requirement =
                     if age < before + after + grace { Requirement::Must } else { Requirement::Should };
-                all.push(Choice::expected_rows(
-                    with(&right.value, left.timestamp.max(right.timestamp)),
-                    requirement,
-                ));
+                let row = self.row(&key, [&left.value, &right.value], left.timestamp.max(right.timestamp));
+                all.push(Choice::only(row, requirement.max(certainty)));
             }
-            all.push(Choice::expected_rows(with(&Value::Null, left.timestamp), if_unmatched));
+            let row = self.row(&key, [&left.value, &Value::Null], left.timestamp);
+            all.push(Choice::only(row, if_unmatched(&key.value).max(certainty)));
         }
-        for right in rights.iter().filter(|_| !is_table || lefts.is_empty()) {
-            all.push(Choice::expected_rows(
-                row(right, [&Value::Null, &right.value], right.timestamp),
-                if_unmatched,
-            ));
-        }
+        all
     }
-    all.into_iter().map(|choice| choice.map(|row| (!row.value.is_null()).then_some(row))).collect()
 }

@@ -2,22 +2,31 @@
 //!
 //! | file | purpose |
 //! |---|---|
-//! | `syntax.rs` | the statement parser; tokens and expressions come from `sqlparser` |
-//! | `scope.rs` | name resolution and type checking of expressions |
-//! | `select.rs` | analysis of `SELECT` |
-//! | `statement.rs` | what each statement adds to the script |
+//! | `syntax/` | the parser |
+//! | `statement.rs`, `properties.rs` | what each statement adds to the script |
+//! | `select.rs`, `from.rs`, `projection.rs` | analysis of `SELECT` |
+//! | `scope.rs` | name resolution in expressions |
+//! | `operators.rs`, `unify.rs` | type checking of operators |
+//! | `calls.rs`, `signature.rs` | type checking of function calls |
 //!
-//! Differs from ksqlDB: names keep their case but match case-insensitively. A query has at most one join. A
-//! key that is not selected remains the key.
+//! Differs from ksqlDB: a topic without `KAFKA_TOPIC` has the name of its relation as it is written, not in upper case.
 
+mod calls;
+mod from;
+mod operators;
+mod projection;
+mod properties;
 mod scope;
 mod select;
+mod signature;
 mod statement;
 mod syntax;
+mod unify;
 
-use sqlparser::tokenizer::{Location, Span};
-
+use self::syntax::{Item, Span, Statement};
+use crate::format::{Encoding, Schema};
 use crate::query::{Relation, Script};
+use crate::types::Column;
 
 /// A compile error in a SQL script.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,14 +45,24 @@ pub struct SqlError {
 ///
 /// Returns all errors in source order. A statement that cannot be parsed contributes only its first error.
 pub fn compile(text: &str, implied: &[Relation]) -> Result<Script, Vec<SqlError>> {
+    let statements = syntax::parse(text);
+    let uses_position = uses_position(text, statements.iter().flatten());
+    let with_position = |one: &Relation| Relation {
+        schema: Schema { has_position: uses_position, ..one.schema.clone() },
+        ..one.clone()
+    };
     let mut compiler = Compiler {
         text,
-        implied,
+        implied: implied.iter().map(with_position).collect(),
         script: Script::default(),
         errors: Vec::new(),
         failed_relations: Vec::new(),
+        read_only: Vec::new(),
+        types: Vec::new(),
+        default_encodings: properties::DEFAULT_ENCODINGS,
+        uses_position,
     };
-    for statement in syntax::parse(text) {
+    for statement in statements {
         match statement {
             Ok(statement) => compiler.statement(&statement),
             Err(syntax_error) => {
@@ -57,35 +76,53 @@ pub fn compile(text: &str, implied: &[Relation]) -> Result<Script, Vec<SqlError>
         }
     }
     if compiler.errors.is_empty() && compiler.script.queries.is_empty() && compiler.script.pulls.is_empty() {
-        compiler.error(Span::empty(), "the script has no query", "add `CREATE TABLE name AS SELECT ...;`");
+        compiler.error(Span::default(), "the script has no query", "add `CREATE TABLE name AS SELECT ...;`");
     }
     compiler.errors.sort_by_key(|error| error.span.start);
     compiler.errors.dedup();
     if compiler.errors.is_empty() { Ok(compiler.script) } else { Err(compiler.errors) }
 }
 
+/// Returns whether a script can read `ROWPARTITION` or `ROWOFFSET`: by name, or by `*` in a join with `PARTITION BY`.
+fn uses_position<'a>(text: &str, mut statements: impl Iterator<Item = &'a Statement>) -> bool {
+    let selects_all = |statement: &Statement| match statement {
+        Statement::Derive(_, select) | Statement::Insert(_, select) | Statement::Select((select, _)) => {
+            !select.joins.is_empty()
+                && !select.partition_by.is_empty()
+                && select.items.0.iter().any(|item| matches!(item, Item::All(_)))
+        }
+        _ => false,
+    };
+    ["ROWPARTITION", "ROWOFFSET"].iter().any(|name| text.to_uppercase().contains(name))
+        || statements.any(selects_all)
+}
+
 struct Compiler<'a> {
     text: &'a str,
-    implied: &'a [Relation],
+    implied: Vec<Relation>,
     script: Script,
     errors: Vec<SqlError>,
     /// The relations whose definitions failed to compile. Using them causes no further error.
     failed_relations: Vec<String>,
+    /// The relations that were created with `SOURCE`.
+    read_only: Vec<usize>,
+    /// The types of `CREATE TYPE`.
+    types: Vec<Column>,
+    /// The formats of keys and of values where a declaration names none.
+    default_encodings: [Encoding; 2],
+    uses_position: bool,
 }
 
 impl Compiler<'_> {
     fn error(&mut self, span: Span, message: impl Into<String>, help: impl Into<String>) {
-        self.errors.push(SqlError { span: self.bytes(span), message: message.into(), help: help.into() });
+        self.errors.push(SqlError { span: span.start..span.end, message: message.into(), help: help.into() });
     }
 
-    fn bytes(&self, span: Span) -> std::ops::Range<usize> {
-        let offset = |at: Location| {
-            let lines = self.text.split_inclusive('\n').take(at.line.saturating_sub(1) as usize);
-            let line: usize = lines.map(str::len).sum();
-            let before = self.text[line..].chars().take(at.column.saturating_sub(1) as usize);
-            line + before.map(char::len_utf8).sum::<usize>()
-        };
-        offset(span.start)..offset(span.end)
+    /// Reports the rules that are broken. Each says whether it is, and has a message and a help.
+    fn check<const N: usize>(&mut self, span: Span, rules: [(bool, impl Into<String>, &str); N]) {
+        for (_, message, help) in rules.into_iter().filter(|(is_broken, ..)| *is_broken) {
+            self.error(span, message, help);
+        }
     }
 }
 

@@ -1,82 +1,164 @@
 //! Semantic analysis of statements: what each adds to the script.
 
-use sqlparser::ast::Ident;
-use sqlparser::tokenizer::Span;
+use std::collections::BTreeSet;
 
+use super::scope::is_reserved;
 use super::select::AnalyzedSelect;
-use super::syntax::{ColumnDef, CreateHeader, Select, Statement};
+use super::syntax::{ColumnDef, CreateHeader, Name, Select, Span, Statement, TypeName};
 use super::{Compiler, suggest};
-use crate::format::{Column, Format, Schema};
+use crate::cast::MAX_PRECISION;
+use crate::format::Schema;
 use crate::query::{Query, Relation};
-use crate::value::Type;
-
-const PROPERTIES: [&str; 7] =
-    ["KAFKA_TOPIC", "VALUE_FORMAT", "KEY_FORMAT", "FORMAT", "PARTITIONS", "REPLICAS", "TIMESTAMP"];
-const FORMATS: [(&str, Format); 3] =
-    [("JSON", Format::Json), ("DELIMITED", Format::Delimited), ("KAFKA", Format::Kafka)];
+use crate::types::{Column, Type};
 
 impl Compiler<'_> {
     pub(super) fn statement(&mut self, statement: &Statement) {
-        match statement {
-            Statement::Declare(head, columns) => self.declare(head, columns),
-            Statement::Derive(head, select) => match self.select(select) {
-                Some(selected) => self.derive(head, selected),
-                None => self.failed_relations.push(head.name.value.clone()),
-            },
-            Statement::Insert(name, select) => self.insert(name, select),
-            Statement::Select((select, span)) => self.bare_select(select, *span),
-            Statement::NoOp => {}
-        }
+        let (head, created) = match statement {
+            Statement::Declare(head, columns) => (head, self.declare(head, columns)),
+            Statement::Derive(head, select) => {
+                (head, self.select(select, true).map(|selected| self.derive(head, selected, true)))
+            }
+            Statement::Insert(name, select) => return self.insert(name, select),
+            Statement::Select((select, span)) => return self.bare_select(select, *span),
+            Statement::Set(name, value) => return self.set(name, value),
+            Statement::CreateType(name, kind) => {
+                let is_known = Type::NAMED.iter().any(|(known, _)| *known == name.text)
+                    || self.types.iter().any(|one| one.name == name.text);
+                self.check(name.span, [(is_known, "this type already exists", "rename this one")]);
+                let kind = self.resolve_type(kind);
+                return self.types.extend(kind.map(|kind| Column::new(&name.text, kind)));
+            }
+        };
+        self.failed_relations.extend(created.is_none().then(|| head.name.text.clone()));
     }
 
-    pub(super) fn relation(&mut self, name: &Ident) -> Option<usize> {
-        let is_match = |other: &String| other.eq_ignore_ascii_case(&name.value);
+    pub(super) fn resolve_type(&mut self, written: &TypeName) -> Option<Type> {
+        Some(match written {
+            TypeName::Array(element) => Type::Array(self.resolve_type(element)?.into()),
+            TypeName::Map(key, value) => {
+                Type::Map(self.resolve_type(key)?.into(), self.resolve_type(value)?.into())
+            }
+            TypeName::Struct(fields) => {
+                let fields = fields
+                    .iter()
+                    .map(|(name, kind)| Some((name, self.resolve_type(kind)?)))
+                    .collect::<Option<Vec<_>>>()?;
+                self.struct_of(fields)?
+            }
+            TypeName::Named(name, parameters) if name.text == "DECIMAL" => match parameters[..] {
+                [precision @ 1..=MAX_PRECISION, scale] if scale <= precision => {
+                    Type::Decimal { precision, scale }
+                }
+                _ => {
+                    let help = format!(
+                        "write DECIMAL(precision, scale), with a precision from the scale up to {MAX_PRECISION}"
+                    );
+                    self.error(name.span, "this decimal type is invalid", help);
+                    return None;
+                }
+            },
+            TypeName::Named(name, _) => {
+                let known = Vec::from_iter(
+                    Type::NAMED
+                        .map(|(name, kind)| Column::new(name, kind))
+                        .into_iter()
+                        .chain(self.types.clone()),
+                );
+                let Some(found) = known.iter().find(|one| one.name == name.text) else {
+                    let help = suggest(
+                        &name.text,
+                        known
+                            .iter()
+                            .map(|one| one.name.as_str())
+                            .chain(["DECIMAL", "ARRAY", "MAP", "STRUCT"]),
+                    );
+                    self.error(name.span, format!("unknown type `{}`", name.written), help);
+                    return None;
+                };
+                found.kind.clone()
+            }
+        })
+    }
+
+    pub(super) fn struct_of<'n>(
+        &mut self,
+        fields: impl IntoIterator<Item = (&'n Name, Type)>,
+    ) -> Option<Type> {
+        let mut all = Vec::<Column>::new();
+        for (name, kind) in fields {
+            if all.iter().any(|known| known.name == name.text) {
+                self.error(name.span, format!("duplicate field `{}`", name.written), "rename this one");
+                return None;
+            }
+            all.push(Column::new(&name.text, kind));
+        }
+        Some(Type::Struct(all.into()))
+    }
+
+    pub(super) fn relation(&mut self, name: &Name) -> Option<usize> {
         let relations = &mut self.script.relations;
-        let found = relations.iter().position(|one| is_match(&one.name));
-        if found.is_some() || self.failed_relations.iter().any(is_match) {
+        let found = relations.iter().position(|one| one.identifier == name.text);
+        if found.is_some() || self.failed_relations.contains(&name.text) {
             return found;
         }
         let is_free = |one: &&Relation| relations.iter().all(|other| other.topic != one.topic);
-        if let Some(implied) = self.implied.iter().filter(is_free).find(|one| is_match(&one.name)) {
+        if let Some(implied) =
+            self.implied.iter().filter(is_free).find(|one| one.name.eq_ignore_ascii_case(&name.text))
+        {
             relations.push(implied.clone());
             return Some(relations.len() - 1);
         }
         let known = relations.iter().chain(self.implied.iter().filter(is_free));
-        let help = suggest(&name.value, known.map(|one| one.name.as_str()));
-        self.error(name.span, format!("unknown stream or table `{}`", name.value), help);
+        let help = suggest(&name.text, known.map(|one| one.name.as_str()));
+        self.error(name.span, format!("unknown stream or table `{}`", name.written), help);
         None
     }
 
-    fn declare(&mut self, head: &CreateHeader, columns: &[ColumnDef]) {
-        let mut schema = Schema {
-            keys: vec![],
-            values: vec![],
-            format: Format::Json,
-            is_windowed: false,
-            timestamp: None,
-        };
-        for ColumnDef { name, kind, is_key } in columns {
-            let known = schema.keys.iter().chain(&schema.values).map(|one| one.name.as_str());
-            if known.chain(["ROWTIME"]).any(|known| known.eq_ignore_ascii_case(&name.value)) {
-                self.error(name.span, format!("duplicate column `{}`", name.value), "rename this one");
-                continue;
-            }
-            let column = Column { name: name.value.clone(), kind: self.kind(&kind.0, kind.1) };
-            if *is_key { schema.keys.push(column) } else { schema.values.push(column) }
+    fn declare(&mut self, head: &CreateHeader, columns: &[ColumnDef]) -> Option<()> {
+        let (mut keys, mut values, mut is_complete) = (Vec::new(), Vec::new(), true);
+        for (n, ColumnDef { name, kind, key }) in columns.iter().enumerate() {
+            let constraint = if head.is_table {
+                "the key of a table is a PRIMARY KEY"
+            } else {
+                "the key of a stream is a KEY"
+            };
+            let rules = [
+                (
+                    columns[..n].iter().any(|one| one.name.text == name.text),
+                    format!("duplicate column `{}`", name.written),
+                    "rename this one",
+                ),
+                (
+                    is_reserved(&name.text),
+                    format!("`{}` is a reserved column name", name.written),
+                    "rename it",
+                ),
+                (*key == Some(!head.is_table), constraint.to_owned(), "write that after the type"),
+            ];
+            self.check(name.span, rules);
+            let column = self.resolve_type(kind).map(|kind| Column::new(&name.text, kind));
+            is_complete &= column.is_some();
+            if key.is_some() { keys.extend(column) } else { values.extend(column) }
         }
-        if head.is_table && schema.keys.is_empty() {
-            self.error(
-                head.name.span,
-                "a table needs a primary key",
-                "write PRIMARY KEY after the type of a column",
-            );
-        }
-        self.create(head, schema);
+        let lacks_key = head.is_table && columns.iter().all(|one| one.key.is_none());
+        self.check(
+            head.name.span,
+            [(lacks_key, "a table needs a primary key", "write PRIMARY KEY after the type of a column")],
+        );
+        let [key_encoding, value_encoding] = self.default_encodings;
+        self.create(head, Schema { key_encoding, value_encoding, ..Schema::new(keys, values) }, true);
+        is_complete.then_some(()).or_else(|| self.script.relations.pop().and(None))
     }
 
-    fn derive(&mut self, head: &CreateHeader, selected: AnalyzedSelect) {
-        if head.is_table != selected.is_table {
-            let kind = if selected.is_table { "TABLE" } else { "STREAM" };
+    /// Adds a query and its result. That of a persistent query has the formats of its source, unless it names others.
+    fn derive(
+        &mut self,
+        head: &CreateHeader,
+        AnalyzedSelect { query, is_table, mut schema }: AnalyzedSelect,
+        is_persistent: bool,
+    ) {
+        if head.is_table != is_table {
+            let kind = if is_table { "TABLE" } else { "STREAM" };
             let or =
                 if head.is_table { ", add GROUP BY, or declare its source with CREATE TABLE" } else { "" };
             self.error(
@@ -85,94 +167,104 @@ impl Compiler<'_> {
                 format!("write CREATE {kind}{or}"),
             );
         }
-        self.create(head, selected.schema);
-        self.script.queries.push(selected.query);
+        let source = &self.script.relations[query.from];
+        if is_persistent && !self.implied.contains(source) {
+            (schema.key_encoding, schema.value_encoding) =
+                (source.schema.key_encoding, source.schema.value_encoding);
+        }
+        self.create(head, schema, false);
+        self.script.queries.push(query);
     }
 
-    /// Handles a bare `SELECT`, which is either a pull query on a table or a persistent query with a
+    /// Handles a bare `SELECT`, which is either a pull query on a table or a push query, whose result is a relation with a
     /// generated name.
     fn bare_select(&mut self, select: &Select, span: Span) {
         let Some(from) = self.relation(&select.from.name) else { return };
-        let is_plain = select.emit.is_none() && select.join.is_none() && select.group_by.is_empty();
+        let is_plain = select.emit.is_none() && select.joins.is_empty() && select.group_by.is_empty();
         if is_plain && self.script.relations[from].is_table {
-            self.pull(select, from, span);
-        } else if let Some(selected) = self.select(select) {
-            let name = Ident::with_span(span, format!("query_{}", self.script.queries.len() + 1));
-            self.derive(
-                &CreateHeader { name, is_table: selected.is_table, properties: Vec::new() },
-                selected,
-            );
+            let pull = self.pull(select, from, span);
+            self.script.pulls.extend(pull);
+        } else if let Some(selected) = self.select(select, false) {
+            let written = format!("query_{}", self.script.queries.len() + 1);
+            let name = Name { text: written.to_uppercase(), written, span };
+            let head = CreateHeader {
+                name,
+                is_table: selected.is_table,
+                is_read_only: false,
+                properties: Vec::new(),
+            };
+            self.derive(&head, selected, false);
         }
     }
 
-    fn insert(&mut self, name: &Ident, select: &Select) {
-        let (Some(into), Some(selected)) = (self.relation(name), self.select(select)) else { return };
+    fn insert(&mut self, name: &Name, select: &Select) {
+        let (Some(into), Some(selected)) = (self.relation(name), self.select(select, true)) else { return };
         let target = &self.script.relations[into];
         let [has, gets] = [&target.schema, &selected.schema].map(|schema| {
-            let keys = schema.keys.iter().map(|one| format!("{} KEY", one.kind));
-            keys.chain(schema.values.iter().map(|one| one.kind.to_string())).collect::<Vec<_>>().join(", ")
+            let keys = schema.keys.iter().map(|one| format!("{one} KEY"));
+            Vec::from_iter(keys.chain(schema.values.iter().map(Column::to_string))).join(", ")
         });
-        if target.is_table || selected.is_table {
-            self.error(
-                name.span,
-                "INSERT INTO is supported only for streams",
+        let rules = [
+            (
+                target.is_table || selected.is_table,
+                "INSERT INTO is supported only for streams".to_owned(),
                 "write CREATE TABLE ... AS SELECT",
-            );
-        } else if self.reads(&selected.query, into) {
-            self.error(name.span, "this query would read its own output", "insert into another stream");
-        } else if has != gets {
-            self.error(
-                name.span,
-                format!("`{name}` has columns ({has}), but the query produces ({gets})"),
-                "select columns with the target's types, in the same order",
-            );
-        } else {
-            self.script.queries.push(Query { into, ..selected.query });
+            ),
+            (
+                self.read_only.contains(&into),
+                "a SOURCE stream is read-only".to_owned(),
+                "declare it without SOURCE",
+            ),
+            (
+                self.reads(&selected.query, into),
+                "this query would read its own output".to_owned(),
+                "insert into another stream",
+            ),
+            (
+                has != gets || target.schema.is_windowed != selected.schema.is_windowed,
+                format!("`{}` has columns ({has}), but the query produces ({gets})", name.written),
+                "select columns with the target's names and types, in the same order",
+            ),
+        ];
+        match rules.into_iter().find(|(is_broken, ..)| *is_broken) {
+            Some((_, message, help)) => self.error(name.span, message, help),
+            None => self.script.queries.push(Query { into, ..selected.query }),
         }
     }
 
     /// Returns whether a query reads a relation, directly or through other queries.
     fn reads(&self, query: &Query, relation: usize) -> bool {
-        let inputs =
-            |query: &Query| [query.from].into_iter().chain(query.join.as_ref().map(|join| join.with));
-        let (mut waiting, mut seen) = (Vec::from_iter(inputs(query)), std::collections::BTreeSet::new());
+        let (mut waiting, mut seen) = (Vec::from_iter(query.inputs()), BTreeSet::new());
         while let Some(next) = waiting.pop() {
             if seen.insert(next) {
-                waiting.extend(self.script.queries.iter().filter(|one| one.into == next).flat_map(inputs));
+                waiting.extend(
+                    self.script.queries.iter().filter(|one| one.into == next).flat_map(Query::inputs),
+                );
             }
         }
         seen.contains(&relation)
     }
 
-    fn create(&mut self, head: &CreateHeader, schema: Schema) {
-        let (name, span) = (head.name.value.clone(), self.bytes(head.name.span));
+    fn create(&mut self, head: &CreateHeader, schema: Schema, is_declared: bool) {
+        let Name { text: identifier, written: name, span } = head.name.clone();
+        let (schema, is_table) = (Schema { has_position: self.uses_position, ..schema }, head.is_table);
         let mut relation = Relation {
             topic: name.clone(),
             name,
-            is_table: head.is_table,
+            identifier,
+            is_table,
             schema,
             partitions: None,
             replicas: None,
-            span,
+            span: span.start..span.end,
         };
-        for (property, (value, span)) in &head.properties {
-            let name = property.value.to_uppercase();
-            if !PROPERTIES.contains(&name.as_str()) {
-                self.error(
-                    property.span,
-                    format!("unknown property `{property}`"),
-                    suggest(&name, PROPERTIES),
-                );
-            } else if let Err(help) = set(&mut relation, &name, value) {
-                self.error(*span, format!("{name} cannot be `{value}`"), help);
-            }
-        }
-        let (others, span) = (&self.script.relations, head.name.span);
+        self.apply_properties(&mut relation, head, is_declared);
+        let others = &self.script.relations;
         let is_legal = |name: &str| {
             (1..=100).contains(&name.len())
                 && name.chars().all(|one| one.is_ascii_alphanumeric() || "._-".contains(one))
         };
-        if others.iter().any(|other| other.name.eq_ignore_ascii_case(&relation.name)) {
+        if others.iter().any(|other| other.identifier == relation.identifier) {
             self.error(
                 span,
                 format!("a stream or table named `{}` already exists", relation.name),
@@ -191,35 +283,7 @@ impl Compiler<'_> {
                 "use up to 100 of a-z, A-Z, 0-9, `.`, `_` and `-`",
             );
         }
+        self.read_only.extend(head.is_read_only.then_some(self.script.relations.len()));
         self.script.relations.push(relation);
     }
-}
-
-/// Applies one of [`PROPERTIES`] to a relation. On an invalid value, returns a hint about the valid ones.
-fn set(relation: &mut Relation, name: &str, value: &str) -> Result<(), String> {
-    let schema = &mut relation.schema;
-    let count =
-        || value.parse().ok().filter(|n| (1..=10_000).contains(n)).ok_or("write a number from 1 to 10000");
-    match name {
-        "KAFKA_TOPIC" => relation.topic = value.to_owned(),
-        "PARTITIONS" => relation.partitions = Some(count()?),
-        "REPLICAS" => relation.replicas = Some(count()?),
-        "TIMESTAMP" => {
-            let is_match = |one: &Column| one.name.eq_ignore_ascii_case(value) && one.kind == Type::Bigint;
-            schema.timestamp =
-                Some(schema.values.iter().position(is_match).ok_or("name a BIGINT column of the value")?);
-        }
-        _ => match FORMATS.iter().find(|(known, _)| known.eq_ignore_ascii_case(value)) {
-            None => return Err(suggest(value, FORMATS.map(|(name, _)| name))),
-            Some(_) if name == "KEY_FORMAT" => {}
-            Some((_, Format::Kafka)) if schema.values.len() != 1 => {
-                return Err("the KAFKA format needs exactly one value column".to_owned());
-            }
-            Some((_, Format::Delimited)) if schema.values.iter().any(|one| one.kind == Type::Array) => {
-                return Err("array columns need the JSON format".to_owned());
-            }
-            Some((_, format)) => schema.format = *format,
-        },
-    }
-    Ok(())
 }

@@ -2,35 +2,11 @@
 //! `KStreamSessionWindowAggregate`), and the buffer of final results (KIP-328).
 
 use super::ProcessorContext;
+use super::accumulate::{add_row, merge, subtract_row};
 use super::sliding::Sliding;
-use crate::expression::add;
-use crate::query::{Aggregate, Grouping, Windows};
+use crate::query::{Grouping, Windows};
 use crate::topology::TopicId;
 use crate::value::{Key, Millis, Record, Value};
-
-/// Combines the aggregate results of two sets of records, where null stands for an empty set. With `times` =
-/// -1, subtracts `next`.
-fn combine(aggregate: Aggregate, so_far: Value, next: Value, times: i64) -> Value {
-    let or_zero = |value: Value| if value.is_null() { Value::Int(0) } else { value };
-    match aggregate {
-        Aggregate::Count | Aggregate::Sum => add(&or_zero(so_far), &or_zero(next), times),
-        _ if so_far.is_null() => next,
-        _ if next.is_null() => so_far,
-        Aggregate::Min => so_far.min(next),
-        Aggregate::Max => so_far.max(next),
-        Aggregate::Earliest => so_far,
-        Aggregate::Latest => next,
-    }
-}
-
-/// Returns a group's aggregates after adding one row, or after subtracting it if `times` is -1.
-pub(super) fn fold(grouping: &Grouping, group: &Value, row: &Value, times: i64) -> Value {
-    Value::row(grouping.aggregates.iter().enumerate().map(|(n, (aggregate, argument))| {
-        let next = argument.eval(&Key::default(), row);
-        let next = if *aggregate == Aggregate::Count { Value::Int((!next.is_null()).into()) } else { next };
-        combine(*aggregate, group.field(n), next, times)
-    }))
-}
 
 impl ProcessorContext<'_> {
     pub(super) fn aggregate(&mut self, store: TopicId, grouping: &Grouping, record: &Record) {
@@ -54,10 +30,10 @@ impl ProcessorContext<'_> {
         }
         let (mut group, timestamp) = self.store(store).get(&record.key);
         if !record.old.is_null() && !group.is_null() {
-            group = fold(grouping, &group, &record.old, -1);
+            group = subtract_row(grouping, &group, &record.old);
         }
         if !record.value.is_null() {
-            group = fold(grouping, &group, &record.value, 1);
+            group = add_row(grouping, &group, &record.value);
         }
         self.update(store, Record::new(record.key.clone(), group, timestamp.max(record.timestamp)));
     }
@@ -77,7 +53,7 @@ impl ProcessorContext<'_> {
             let (key, rows) = (record.key.with_window((start, start + size)), self.store(store));
             let is_kept = start >= rows.retention_start(size + grouping.grace);
             let (group, timestamp) = if is_kept { rows.get(&key) } else { Default::default() };
-            let group = fold(grouping, &group, &record.value, 1);
+            let group = add_row(grouping, &group, &record.value);
             self.update(store, Record::new(key, group, timestamp.max(record.timestamp)));
         }
     }
@@ -95,19 +71,19 @@ impl ProcessorContext<'_> {
         }
         let mut group = Value::Null;
         for (window, (other, _)) in near {
-            let aggregates = grouping.aggregates.iter().enumerate();
-            group =
-                Value::row(aggregates.map(|(n, (one, _))| combine(*one, group.field(n), other.field(n), 1)));
+            group = merge(grouping, &group, &other);
             if merged != (at, at) {
                 self.update(store, Record::new(record.key.with_window(window), Value::Null, window.1));
             }
         }
-        let group = fold(grouping, &group, &record.value, 1);
+        let group = add_row(grouping, &group, &record.value);
         self.update(store, Record::new(record.key.with_window(merged), group, merged.1));
     }
 
     /// Buffers the latest result of each window and emits it `delay` after the window's end. The buffer is
     /// ordered by window end, then key.
+    ///
+    /// Differs from ksqlDB, which reads final results from the window store, and so loses those that have left its retention.
     pub(super) fn suppress(&mut self, store: TopicId, delay: Millis, record: Record) {
         let due = self.advance_stream_time(store, record.timestamp) - delay;
         let end = |key: &Key| key.window.map_or(0, |(_, end)| end);

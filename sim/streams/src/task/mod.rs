@@ -4,10 +4,12 @@
 //! | file | processors |
 //! |---|---|
 //! | `aggregate.rs` | unwindowed, hopping-window and session aggregations; suppression for final results |
+//! | `accumulate.rs` | how each aggregate changes with a value |
 //! | `sliding.rs` | sliding windows |
 //! | `join.rs` | joins by key |
 //! | `foreign_key.rs` | foreign-key joins |
 
+mod accumulate;
 mod aggregate;
 mod foreign_key;
 mod join;
@@ -15,11 +17,11 @@ mod sliding;
 
 use std::collections::BTreeMap;
 
-use crate::expression::{Expr, explode, key_of, project};
+use crate::expression::{Expr, explode, group_key, partition_key, project};
 use crate::format::Codec;
 use crate::store::Store;
 use crate::topology::{NodeId, Processor, TopicId, Topology};
-use crate::value::{Millis, Record, Value};
+use crate::value::{Millis, Position, Record, Value};
 
 /// The assumed size of a cached row. Differs from Kafka, which measures rows and has one budget for all
 /// stores.
@@ -45,9 +47,18 @@ impl Task {
         Task { cached_rows: (cache_bytes / CACHED_ROW_BYTES) as usize, ..Task::default() }
     }
 
-    /// Processes one record from a topic. `now` is the wall-clock time.
-    pub fn process(&mut self, topology: &Topology, topic: TopicId, record: Record, now: Millis) {
+    /// Processes one record from a position in a topic. `now` is the wall-clock time.
+    pub fn process(
+        &mut self,
+        topology: &Topology,
+        (topic, position): (TopicId, Position),
+        mut record: Record,
+        now: Millis,
+    ) {
         if let Some(node) = topology.nodes.iter().position(|node| node.step == Processor::Source(topic)) {
+            if let Codec::Declared(schema) = &topology.topics[topic].codec {
+                record = schema.widen(record, position);
+            }
             ProcessorContext { topology, task: self, node, now }.process(record);
         }
     }
@@ -76,10 +87,7 @@ impl ProcessorContext<'_> {
     fn process(&mut self, record: Record) {
         let topology = self.topology;
         match &topology.nodes[self.node].step {
-            Processor::Source(topic) => match &topology.topics[*topic].codec {
-                Codec::Declared(schema) => self.forward(schema.widen(record)),
-                _ => self.forward(record),
-            },
+            Processor::Source(_) => self.forward(record),
             Processor::Sink(topic) => self.task.output.push((*topic, record)),
             Processor::Filter(condition) => self.filter(condition, record),
             Processor::Explode(array) => {
@@ -88,6 +96,9 @@ impl ProcessorContext<'_> {
             Processor::Project(columns) => {
                 let row = project(columns, &record.key, &record.value);
                 self.forward(Record::new(record.key, row, record.timestamp));
+            }
+            Processor::PartitionBy(by) => {
+                self.forward(Record { key: partition_key(by, &record.key, &record.value), ..record })
             }
             Processor::SelectKey { by, keeps_null } => self.select_key(by, *keeps_null, record),
             Processor::Materialize { .. } | Processor::Aggregate { .. } if record.key.value.is_null() => {}
@@ -132,7 +143,7 @@ impl ProcessorContext<'_> {
     /// Re-keys a record. A table row that changes its group is first removed from the old one
     /// (`KTableRepartitionMap`, KIP-904).
     fn select_key(&mut self, by: &[Expr], keeps_null: bool, mut record: Record) {
-        let (from, to) = (key_of(by, &record.key, &record.old), key_of(by, &record.key, &record.value));
+        let (from, to) = (group_key(by, &record.key, &record.old), group_key(by, &record.key, &record.value));
         if from != to {
             let old = std::mem::take(&mut record.old);
             if !from.is_null() {

@@ -3,7 +3,7 @@
 //! windows are derived from their neighbours.
 
 use super::ProcessorContext;
-use super::aggregate::fold;
+use super::accumulate::add_row;
 use crate::query::Grouping;
 use crate::store::ValueAndTimestamp;
 use crate::topology::TopicId;
@@ -97,7 +97,7 @@ impl Sliding<'_> {
     ) {
         if start + self.size >= self.open_from {
             let (group, latest) = group.cloned().unwrap_or_default();
-            let group = fold(self.grouping, &group, &self.record.value, 1);
+            let group = add_row(self.grouping, &group, &self.record.value);
             self.put(start, (group, latest.max(self.record.timestamp)), context);
         }
     }

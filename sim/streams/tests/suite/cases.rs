@@ -2,19 +2,22 @@
 //! `tests/cases`, or in the directory `STREAMS_CASES`.
 
 use kafkasim_streams::driver::Driver;
-use kafkasim_streams::format::{RawRecord, to_json};
+use kafkasim_streams::format::RawRecord;
+use kafkasim_streams::format::json::untyped as to_json;
 use serde_json::{Value as Json, json};
 
 /// Returns a case's query, preceded by the declarations that the case describes in prose. The value column is
 /// `v`, and its two halves have several names.
 fn script(case: &Json) -> String {
     let query = case["sql"].as_str().unwrap().rsplit("...;").next().unwrap().replace("FROM rows", "FROM in");
+    // A persistent query would have to select its key.
+    let query = query.split_once(" AS SELECT").map_or(query.clone(), |(_, rest)| format!("SELECT{rest}"));
     let (words, key) = (case["topology"].to_string(), if query.contains(".id") { "id" } else { "k" });
     let topics: std::collections::BTreeSet<_> =
         case["input"].as_array().unwrap().iter().map(|one| one["topic"].as_str().unwrap()).collect();
     let declared = topics.iter().map(|topic| {
-        let kind = if words.contains("tables `") || words.contains(&format!("table `{topic}`")) { "TABLE" } else { "STREAM" };
-        format!("CREATE {kind} {topic} ({key} STRING KEY, v STRING, customer STRING, product STRING, amount BIGINT);")
+        let (kind, constraint) = if words.contains("tables `") || words.contains(&format!("table `{topic}`")) { ("TABLE", "PRIMARY KEY") } else { ("STREAM", "KEY") };
+        format!("CREATE {kind} {topic} ({key} STRING {constraint}, v STRING, customer STRING, product STRING, amount BIGINT);")
     });
     declared.chain([query]).collect()
 }

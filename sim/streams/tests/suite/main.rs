@@ -1,6 +1,8 @@
 //! Tests of the crate's public API.
 
 mod cases;
+mod expressions;
+mod formats;
 mod refinement;
 mod sql;
 

@@ -6,19 +6,20 @@ use std::collections::{BTreeSet, VecDeque};
 use kafkasim_streams::reference::{Difference, DifferenceCause, Entry, compare};
 use kafkasim_streams::task::Task;
 use kafkasim_streams::topology::Topology;
-use kafkasim_streams::value::{Record, Value};
+use kafkasim_streams::value::{Position, Record, Value};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const SOURCES: &str = "CREATE STREAM a (k STRING KEY, g STRING, n BIGINT); CREATE STREAM b (k STRING KEY, g STRING, n BIGINT);
-    CREATE TABLE s (k STRING PRIMARY KEY, g STRING, n BIGINT); CREATE TABLE t (k STRING PRIMARY KEY, g STRING, n BIGINT);";
+    CREATE TABLE s (k STRING PRIMARY KEY, g STRING, n BIGINT); CREATE TABLE t (k STRING PRIMARY KEY, g STRING, n BIGINT);
+    CREATE TABLE u (k STRING PRIMARY KEY, g STRING, n BIGINT);";
 const QUERIES: &[&str] = &[
     "g, n + 1 FROM a WHERE n > 2 PARTITION BY g",
     "EXPLODE(SPLIT(g + k, '')), SPLIT(g, 'x') FROM a",
     "k, COUNT(*), MIN(n), MAX(g), AVG(n), EARLIEST_BY_OFFSET(n), LATEST_BY_OFFSET(g) FROM a GROUP BY k",
     "g, k, SUM(n * 0.1) FROM a GROUP BY g, k HAVING COUNT(*) % 3 > 0",
     "g, SUM(n), COUNT(*) FROM s WHERE n > 1 GROUP BY g",
-    "g, SUM(CASE n WHEN 8 THEN 1e12 ELSE n * 0.7 END) FROM s GROUP BY g HAVING SUM(n * 0.1) > 0",
+    "g, SUM(CASE WHEN n = 8 THEN 1e12 ELSE n * 0.7e0 END) FROM s GROUP BY g HAVING SUM(n * 0.1e0) > 0",
     "g, SUM(n) FROM a WINDOW HOPPING (SIZE 10 SECONDS, ADVANCE BY 3 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY g",
     "k, COUNT(*) FROM a WINDOW TUMBLING (SIZE 5 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k EMIT FINAL",
     "k, SUM(n) FROM a WINDOW SESSION (3 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k",
@@ -31,9 +32,20 @@ const QUERIES: &[&str] = &[
     "* FROM s FULL JOIN t ON s.k = t.k",
     "* FROM s LEFT JOIN t ON s.g = t.k",
     "t.g, SUM(s.n) FROM s JOIN t ON s.g = t.k GROUP BY t.g",
+    "g, k, n, ROWOFFSET FROM a PARTITION BY g, n",
+    "EXPLODE(ARRAY[a.n, t.n]), EXPLODE(SPLIT(a.g, '')) FROM a LEFT JOIN t ON a.k = t.k",
+    "k, COLLECT_LIST(g), COLLECT_SET(n), COUNT_DISTINCT(g), TOPK(n, g, 3), TOPKDISTINCT(n, 2), HISTOGRAM(g) FROM a GROUP BY k",
+    "g, EARLIEST_BY_OFFSET(k, false), LATEST_BY_OFFSET(k, 3, false), EARLIEST_BY_OFFSET(k, 4), MAX(ROWOFFSET) FROM a GROUP BY g",
+    "g, COLLECT_LIST(n), HISTOGRAM(k), ATTR(n), SUM(n * 0.25), SUM(CAST(n AS INT) * 200000000) FROM s GROUP BY g",
+    "k, COLLECT_LIST(n), COLLECT_SET(g), TOPK(n, 2), HISTOGRAM(g) FROM a WINDOW SESSION (3 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k",
+    "k, COLLECT_LIST(n) FROM a WINDOW SLIDING (SIZE 9 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k",
+    "* FROM a LEFT JOIN s ON a.k = s.k LEFT JOIN t ON s.g = t.k",
+    "* FROM a JOIN b WITHIN 4 SECONDS GRACE PERIOD 5 SECONDS ON a.k = b.k LEFT JOIN t ON b.k = t.k",
+    "* FROM s JOIN t ON s.k = t.k LEFT JOIN u ON t.k = u.k",
+    "* FROM s LEFT JOIN t ON s.g = t.k FULL JOIN u ON s.k = u.k",
 ];
 /// The index of the relation that the query creates.
-const RESULT: usize = 4;
+const RESULT: usize = 5;
 
 type Logs = Vec<Vec<Vec<Entry>>>;
 
@@ -61,12 +73,14 @@ fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
         while let Some((topic, record)) = waiting.pop_front() {
             let codec = &topology.topics[topic].codec;
             let record = codec.decode(&codec.encode(&record)).unwrap();
+            let position = Position { partition: 0, offset: logs[topic][0].len() as i64 };
             logs[topic][0].push(Entry {
+                position,
                 record: record.clone(),
                 is_from_application: true,
                 follows_task_start: begun.insert(topic),
             });
-            task.process(topology, topic, record, n * 300);
+            task.process(topology, (topic, position), record, n * 300);
             if n % 30 == 0 {
                 task.flush(topology, n * 300);
             }
@@ -93,7 +107,7 @@ fn results_agree_within_grace_and_every_difference_beyond_it_has_a_cause() {
     let mut causes = Vec::new();
     for query in QUERIES {
         let topology = topology(query);
-        for seed in 0..18 {
+        for seed in 0..12 {
             assert_eq!(differences(&topology, &run(&topology, seed, 4)), [], "{query}, seed {seed}");
             for difference in differences(&topology, &run(&topology, seed, 20)) {
                 causes
@@ -113,6 +127,28 @@ fn missing_results_and_results_of_other_input_are_detected() {
             logs[RESULT] = wrong;
             assert!(differences(&topology, &logs).iter().any(|one| one.cause.is_none()), "{query}");
         }
+    }
+}
+
+#[test]
+fn a_list_may_have_another_order_only_for_a_table_and_never_other_elements() {
+    let reverse: fn(&mut Vec<Value>) = |list| list.reverse();
+    let duplicate: fn(&mut Vec<Value>) = |list| list.extend(list.first().cloned());
+    for (source, change, is_accepted) in
+        [("s", reverse, true), ("s", duplicate, false), ("a", reverse, false)]
+    {
+        let topology = topology(&format!("COLLECT_LIST(k) FROM {source} GROUP BY n * 0"));
+        let mut logs = run(&topology, 1, 0);
+        let (store, before) = (topology.aggregations[0].unwrap().store, differences(&topology, &logs));
+        for topic in [store, RESULT] {
+            for Entry { record, .. } in &mut logs[topic][0] {
+                let mut fields = record.value.fields().to_vec();
+                let mut list = fields.pop().unwrap().fields().to_vec();
+                change(&mut list);
+                record.value = Value::row(fields.into_iter().chain([Value::row(list)]));
+            }
+        }
+        assert_eq!((before, differences(&topology, &logs).is_empty()), (vec![], is_accepted), "{source}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tests of SQL expressions, statements, and errors with their locations.
+//! Tests of SQL statements, and errors with their locations.
 
 use kafkasim_streams::driver::Driver;
 use kafkasim_streams::format::RawRecord;
@@ -31,43 +31,6 @@ fn errors(sql: &str) -> Vec<String> {
 }
 
 #[test]
-fn expressions_have_their_values() {
-    for (select, row) in [
-        (
-            "1 + n * 2, n / 2, n / 2.0, n % 4, -n, n / 0, none + 1, ROWTIME",
-            "(15, 3, 3.5, 3, -7, null, null, 5)",
-        ),
-        (
-            "n > 6.5, none = none, none IS NULL, n NOT IN (1, 7), n BETWEEN 7 AND 8",
-            "(true, false, true, false, true)",
-        ),
-        (
-            "-2.5 < -1.5, n != 7 OR NOT false, w LIKE 'K_%e', w LIKE '%s', n IS DISTINCT FROM none",
-            "(true, true, true, false, true)",
-        ),
-        (
-            "CASE WHEN n < 0 THEN 0.5 WHEN n > 0 THEN n END, COALESCE(none, n), NULLIF(n, 7), LEAST(n, none, 9)",
-            "(7.0, 7, null, 7)",
-        ),
-        (
-            "UCASE(w), LEN(w), SUBSTRING(w, 2, 2), SUBSTRING(w, -1), INSTR(w, 's'), TRIM(' x ') || k",
-            "(KÄSE, 4, äs, e, 3, xa)",
-        ),
-        (
-            "ABS(-n), CEIL(1.2), FLOOR(n), ROUND(-2.5), SIGN(-n), SQRT(9), CAST(w AS INT), CAST(n AS STRING) + w",
-            "(7, 2.0, 7, -2, -1, 3.0, null, 7Käse)",
-        ),
-        (
-            "ROUND(n / 3.0, 2), ROUND(1250.0, -2), +n, CASE n WHEN 1 THEN 'x' WHEN 7 THEN 'y' END, CONCAT_WS('-', k, w)",
-            "(2.33, 1300.0, 7, y, a-Käse)",
-        ),
-        ("ARRAY_LENGTH(SPLIT(w, 's')), ARRAY_CONTAINS(SPLIT(w, 's'), 'e')", "(2, true)"),
-    ] {
-        assert_eq!(results(&format!("SELECT {select} FROM s"))[0].value.to_string(), row, "{select}");
-    }
-}
-
-#[test]
 fn boilerplate_from_tutorials_is_accepted() {
     let sql = "SET 'auto.offset.reset' = 'earliest';
         CREATE OR REPLACE TABLE IF NOT EXISTS c WITH (replicas=2) AS SELECT k, COUNT() FROM s
@@ -79,19 +42,19 @@ fn boilerplate_from_tutorials_is_accepted() {
 #[test]
 fn queries_can_be_chained_and_a_table_can_be_pull_queried() {
     let sql = "CREATE STREAM u WITH (value_format='delimited') AS SELECT w, n FROM s PARTITION BY w;
-        INSERT INTO u SELECT w, n * 10 FROM s PARTITION BY w;
+        INSERT INTO u SELECT w, n * 10 AS n FROM s PARTITION BY w;
         CREATE TABLE v AS SELECT w, SUM(n) total FROM u WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY w;
         SELECT * FROM v WHERE w = 'Käse'; SELECT * FROM v WHERE w = 'Brot'";
     let script = topology(&format!("{SOURCES}{sql}")).script;
-    assert_eq!(script.pulls[0].evaluate(&script, results(sql))[0].to_string(), "(Käse, 77, 0, 1000)");
+    assert_eq!(script.pulls[0].evaluate(&script, results(sql))[0].to_string(), "(Käse, 0, 1000, 77)");
     assert_eq!(script.pulls[1].evaluate(&script, results(sql)), []);
 }
 
 #[test]
 fn words_are_counted() {
     let sql = "CREATE STREAM unused (tags ARRAY<STRING>);
-        CREATE STREAM lines AS SELECT SPLIT(w + ' und ' + w, ' ') AS words FROM s;
-        CREATE STREAM words AS SELECT LCASE(EXPLODE(words)) AS word FROM lines WHERE words[-2] = SPLIT('und,', ',')[1];
+        CREATE STREAM lines AS SELECT k, SPLIT(w + ' und ' + w, ' ') AS words FROM s;
+        CREATE STREAM words AS SELECT k, LCASE(EXPLODE(words)) AS word FROM lines WHERE words[-2] = SPLIT('und,', ',')[1];
         CREATE TABLE counts AS SELECT word, COUNT(*) FROM words GROUP BY word";
     let changes: Vec<String> = results(sql).iter().map(|one| format!("{} {}", one.key, one.value)).collect();
     assert_eq!(changes, ["käse (1)", "und (1)", "käse (2)"]);
@@ -99,30 +62,84 @@ fn words_are_counted() {
 
 #[test]
 fn every_error_is_reported_once_with_its_location() {
-    let sql = "CREATE STREAM a AS SELECT 'ä' + nn, SUM(w), n FROM s WHERE n + 1 GROUP BY k EMIT FINAL;
+    let sql = "CREATE STREAM a AS SELECT k, COUNT(*), n FROM s WHERE n + 1 GROUP BY k EMIT FINAL; SELECT 'ä' + nn, SUM(w) FROM s GROUP BY k;
         CREATE TABLE b AS SELECT k FROM s WINDOW TUMBLING (SIZE 1 WEEK) GROUP BY k;
-        SELECT x FROM b; SELECT (n + ) FROM s; SELECT n FROM s JOIN t ON s.n = t.n; SELECT MAX(n), LENN(k) FROM t GROUP BY k;
-        CREATE TABLE c (x DATE) WITH (value_format='avro'); INSERT INTO s SELECT * FROM s; SELECT * FROM ss";
+        SELECT x FROM b; SELECT (n + ) FROM s; SELECT n FROM s JOIN t ON s.none = t.n; SELECT MAX(n), LENN(k) FROM t GROUP BY k;
+        CREATE TABLE c (x DAY) WITH (value_format='xml'); INSERT INTO s SELECT * FROM s; SELECT * FROM ss";
     let expected = [
         "[a] this query produces a table",
-        "[nn] unknown column `nn`",
-        "[SUM] SUM takes a number, not VARCHAR",
-        "[n] column `n` is neither grouped nor aggregated",
+        "[n] column `N` is neither grouped nor aggregated",
         "[n + 1] a condition must be BOOLEAN, not BIGINT",
         "[FINAL] EMIT FINAL needs WINDOW",
+        "[nn] unknown column `nn`",
+        "[SUM] `SUM` does not accept arguments of type (STRING)",
         "[WEEK] expected MILLISECONDS, SECONDS, MINUTES, HOURS or DAYS, found `WEEK`",
-        "[)] expected an expression, found )",
+        "[)] expected an expression, found `)`",
         "[n] column `n` is ambiguous",
-        "[s.n = t.n] the right table must be joined on its primary key",
+        "[s.none = t.n] the right table must be joined on its primary key",
         "[MAX] this aggregate is not supported on a table",
         "[LENN] unknown function `LENN`",
         "[c] a table needs a primary key",
-        "[DATE] unknown type `DATE`",
-        "['avro'] VALUE_FORMAT cannot be `avro`",
+        "[DAY] unknown type `DAY`",
+        "['xml'] VALUE_FORMAT cannot be `xml`",
         "[s] this query would read its own output",
         "[ss] unknown stream or table `ss`",
     ];
     assert_eq!(errors(sql), expected);
+}
+
+#[test]
+fn what_ksqldb_refuses_is_refused() {
+    for (sql, expected) in [
+        (
+            "CREATE TABLE o AS SELECT COUNT(*) FROM s GROUP BY w",
+            "[COUNT(*)] the key column `W` is missing from the projection",
+        ),
+        (
+            "CREATE STREAM o AS SELECT s.k, w FROM s JOIN t ON w + 'x' = t.k",
+            "[s.k, w] the key column `T_K` is missing",
+        ),
+        ("CREATE STREAM o AS SELECT k, k AS again, n FROM s", "[k] this key column is selected twice"),
+        ("CREATE STREAM o AS SELECT k FROM s", "[k] the projection has no value column"),
+        ("CREATE STREAM o AS SELECT k, ROWTIME FROM s", "[ROWTIME] `ROWTIME` is a reserved column name"),
+        (
+            "CREATE TABLE o AS SELECT k, w, COUNT(*) FROM s GROUP BY k, w",
+            "[o] the KAFKA format supports only one column",
+        ),
+        (
+            "CREATE STREAM o (m MAP<STRING, INT> KEY, n INT) WITH (format='json')",
+            "[o] a key cannot contain a map",
+        ),
+        ("CREATE TABLE o (k INT KEY, n INT)", "[k] the key of a table is a PRIMARY KEY"),
+        (
+            "CREATE SOURCE STREAM o (k STRING KEY, n BIGINT); INSERT INTO o SELECT k, n FROM s",
+            "[o] a SOURCE stream is read-only",
+        ),
+        ("SELECT w FROM s GROUP BY w", "[w] GROUP BY needs an aggregate"),
+        ("SELECT GREATEST(n, none) FROM s", "[GREATEST] several signatures"),
+        ("SELECT n = NULL FROM s", "[n = NULL] BIGINT cannot be compared with NULL"),
+        ("SELECT ARRAY[n, 'x'] FROM s", "['x'] this value cannot be converted from STRING to BIGINT"),
+        ("SELECT CAST(w AS ARRAY<STRING>) FROM s", "[CAST(w AS ARRAY<STRING>)] STRING cannot be cast"),
+        ("SELECT TOPK(n, none) FROM s GROUP BY k", "[TOPK] the options of TOPK are invalid"),
+    ] {
+        assert!(matches!(&errors(sql)[..], [only] if only.starts_with(expected)), "{sql}: {:?}", errors(sql));
+    }
+}
+
+#[test]
+fn what_is_missing_is_refused_by_name() {
+    let (deep, long) =
+        (format!("SELECT {}n FROM s", "(".repeat(5_000)), format!("SELECT n{} FROM s", " + n".repeat(5_000)));
+    for (sql, expected) in [
+        ("DROP STREAM s", "[DROP] DROP is not supported"),
+        ("CREATE STREAM o (h BYTES HEADER('id'))", "[HEADER] HEADER is not supported"),
+        ("SELECT REGEXP_EXTRACT('a(?=b)', w) FROM s", "['a(?=b)'] this regular expression is not supported"),
+        ("SELECT TIMESTAMPTOSTRING(n, 'ww') FROM s", "['ww'] this pattern is not supported"),
+        (&deep, "[(] this statement is nested too deeply"),
+        (&long, "[+] this expression has too many levels"),
+    ] {
+        assert_eq!(errors(sql), [expected]);
+    }
 }
 
 #[test]

@@ -6,7 +6,7 @@ use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::log::batches;
 use streams::format::RawRecord;
 use streams::topology::TopicId;
-use streams::value::Record;
+use streams::value::{Position, Record};
 
 use crate::client::{GroupConsumer, Polled};
 use crate::history::{HistoryEvent, raw};
@@ -53,7 +53,7 @@ pub(super) struct RecordQueue {
 pub(super) fn next(
     queues: &mut [RecordQueue],
     consumer: &GroupConsumer,
-) -> Option<(TopicId, Option<Record>)> {
+) -> Option<((TopicId, Position), Option<Record>)> {
     let head = |(n, queue): (usize, &RecordQueue)| {
         Some((queue.waiting.front()?.1.as_ref().map(|record| record.timestamp), n))
     };
@@ -63,5 +63,6 @@ pub(super) fn next(
     }
     let (position, record) = queues[first].waiting.pop_front()?;
     queues[first].uncommitted = Some(position);
-    Some((queues[first].topic, record))
+    let position = Position { partition: queues[first].partition.partition, offset: position.0 - 1 };
+    Some(((queues[first].topic, position), record))
 }

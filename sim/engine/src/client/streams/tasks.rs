@@ -337,11 +337,11 @@ impl TaskManager {
     ) -> bool {
         let mut has_worked = false;
         for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
-            while let Some((topic, record)) = inputs::next(&mut one.queues, consumer) {
+            while let Some((source, record)) = inputs::next(&mut one.queues, consumer) {
                 has_worked = true;
                 one.timer.reset();
                 if let Some(record) = record {
-                    one.state.task.process(&self.application.topology, topic, record, now.as_unix_ms());
+                    one.state.task.process(&self.application.topology, source, record, now.as_unix_ms());
                 }
             }
             one.emit(&self.application, collector);
