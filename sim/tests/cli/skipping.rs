@@ -64,6 +64,16 @@ fn the_session_of_a_dead_member_expires_on_time() {
     assert!(report.time.skipped_us > 1_900_000_000, "{:?}", report.time);
 }
 
+/// The coordinator is down from 900 s, so the session of 45 s ends before the run stops.
+#[test]
+fn librdkafka_loses_its_partitions_on_time_without_a_coordinator() {
+    let text = with_fault("crash = 'coordinator(group:g)'\nfor = '20m'");
+    let settings = ["group.g.client=librdkafka", "broker.config.offsets.topic.replication.factor=1"];
+    let arguments = ["replay", "a.toml", "--until", "946s", "--set", settings[0], "--set", settings[1]];
+    let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &arguments);
+    assert_eq!(ended.out.matches("partitions in group g lost").count(), 2, "{ended:?}");
+}
+
 #[test]
 fn planted_bugs_are_caught_after_skipping() {
     assert_caught(&with_fault("crash = 'leader(t/0)'\nfor = '20m'"), "C10", "leader-elected");

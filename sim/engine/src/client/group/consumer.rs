@@ -571,8 +571,7 @@ impl GroupConsumer {
         idle.prevent_if(
             self.membership.stage != Stage::Stable || self.membership.must_join || self.is_closing,
         );
-        idle.timer(&mut self.membership.heartbeat_at);
-        idle.timer(&mut self.membership.confirmed_at);
+        self.membership.idle_timers(idle);
         let mut commit_at = self.commit_at;
         idle.task(&mut commit_at, self.config.auto_commit_interval, || {
             !self.renews_offsets

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
+use broker::idle::IdleTimers;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
 use broker::wire::messages::join_group_request::JoinGroupRequestProtocol;
@@ -155,6 +156,17 @@ impl Membership {
         if self.session_deadline().is_some_and(|deadline| deadline <= now) {
             self.reset_generation();
             (self.is_lost, self.stage) = (true, Stage::Unjoined);
+        }
+    }
+
+    /// Lists the next heartbeat and [`Membership::session_deadline`]. The session is listed by its end, so nothing is
+    /// skipped until a response has renewed it.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        idle.timer(&mut self.heartbeat_at);
+        if let Some(mut deadline) = self.session_deadline() {
+            let timeout_us = deadline.0 - self.confirmed_at.0;
+            idle.timer(&mut deadline);
+            self.confirmed_at = Instant(deadline.0 - timeout_us);
         }
     }
 
