@@ -10,14 +10,17 @@ use broker::trace::{Observation, TransactionState};
 
 use super::permitted;
 use crate::nemesis::SuppressedFaults;
-use crate::plan::Plan;
+use crate::plan::{Plan, PlannedTrigger};
 use crate::run::{BranchPoint, Outcome, RunOptions, RunSetup, simulate};
 use crate::seed::Seed;
 use crate::trace::{EventData, TraceEvent};
 
-/// The number of further runs without skipping that are tried before a difference counts, with the same startup
-/// and again with another.
-const RERUNS: u32 = 30;
+/// The number of further runs without skipping that are tried before a difference counts, with other latencies
+/// and again with a delayed fault.
+const RERUNS: u64 = 30;
+
+/// The step by which reruns delay the fault. The delays cover two heartbeat intervals of a consumer.
+const DELAY_STEP_US: u64 = 210_000;
 
 /// The results of one plan with and without skipping.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,43 +39,58 @@ pub struct Comparison {
 
 /// Runs a plan with and without skipping, and compares the results.
 pub fn compare(plan: &Plan) -> Comparison {
-    let full = Plan { simulates_steady_state: true, ..plan.clone() };
-    let (with, without) = (run(plan, None), run(&full, None));
+    let with = run(plan, None);
+    let without = run(&Plan { simulates_steady_state: true, ..plan.clone() }, None);
     let (own, expected) = (results(&with), results(&without));
-    let mut open: BTreeSet<&String> = own.symmetric_difference(&expected).collect();
-    let needed_reruns = !open.is_empty();
-    let clients_start =
-        without.trace.iter().flatten().find(|event| matches!(event.data, EventData::Client(_)));
-    let rerun = |n: u32, has_other_startup: bool| {
-        let seed = Seed(plan.seed.derive(&format!("skipping/{n}")));
-        let after = clients_start.map_or(0, |event| event.event);
-        match has_other_startup {
-            true => run(&Plan { seed, ..full.clone() }, None),
-            false => run(&full, Some(BranchPoint { after, seed, left_out: SuppressedFaults::Nothing })),
-        }
-    };
-    let concluded: BTreeSet<String> = [&with, &without].into_iter().flat_map(conclusions).collect();
-    for n in 0..2 * RERUNS {
-        // Another startup gives heartbeats another phase, as skipping does. It also moves the time of every removal.
-        let has_other_startup = n >= RERUNS;
-        let is_decided_by_it = |result: &String| !has_other_startup || concluded.contains(result);
-        if open.iter().any(|result| is_decided_by_it(result)) {
-            let other = results(&rerun(n, has_other_startup));
-            open.retain(|result| {
-                !is_decided_by_it(result) || other.contains(*result) != own.contains(*result)
-            });
-        }
-    }
-    let describe = |result: &String| {
-        format!("only {} skipping: {result}", if own.contains(result) { "with" } else { "without" })
-    };
     Comparison {
         time_us: (with.at.0, with.skipped_us),
         results: expected.len(),
-        needed_reruns,
-        differences: open.into_iter().map(describe).collect(),
+        needed_reruns: own != expected,
+        differences: differences(&own, &without),
         failover_us: [&with, &without].map(failover_us),
     }
+}
+
+/// A result that must not depend on skipping.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct RunResult {
+    text: String,
+    /// Whether the result may depend on how long before the fault the last heartbeat was sent. Skipping changes
+    /// that time.
+    depends_on_heartbeats: bool,
+}
+
+/// Describes where `own`, the results with skipping, differ from the run `without` it and from all its reruns.
+///
+/// The reruns have the same startup, so that the same brokers are leaders and coordinators.
+fn differences(own: &BTreeSet<RunResult>, without: &Outcome) -> Vec<String> {
+    let mut open = own ^ &results(without);
+    let clients_start =
+        without.trace.iter().flatten().find(|event| matches!(event.data, EventData::Client(_)));
+    let after = clients_start.map_or(0, |event| event.event);
+    for n in 1..=2 * RERUNS {
+        let delay_us = n.saturating_sub(RERUNS) * DELAY_STEP_US;
+        // A delayed fault also changes what is removed, and when.
+        let is_decided = |result: &RunResult| delay_us == 0 || result.depends_on_heartbeats;
+        if open.iter().any(is_decided) {
+            let seed = Seed(without.plan.seed.derive(&format!("skipping/{n}")));
+            let branch_point = BranchPoint { after, seed, left_out: SuppressedFaults::Nothing };
+            let other = results(&run(&with_delayed_faults(&without.plan, delay_us), Some(branch_point)));
+            open.retain(|result| !is_decided(result) || other.contains(result) != own.contains(result));
+        }
+    }
+    let side = |result| if own.contains(result) { "with" } else { "without" };
+    open.iter().map(|result| format!("only {} skipping: {}", side(result), result.text)).collect()
+}
+
+fn with_delayed_faults(plan: &Plan, delay_us: u64) -> Plan {
+    let mut plan = plan.clone();
+    for fault in &mut plan.faults {
+        if let PlannedTrigger::At { at_us } = &mut fault.trigger {
+            *at_us += delay_us;
+        }
+    }
+    plan
 }
 
 fn run(plan: &Plan, branch_point: Option<BranchPoint>) -> Outcome {
@@ -83,10 +101,13 @@ fn run(plan: &Plan, branch_point: Option<BranchPoint>) -> Outcome {
     )
 }
 
-/// Returns what must not depend on skipping: the conclusions, and what was deleted or has expired.
-fn results(outcome: &Outcome) -> BTreeSet<String> {
-    let removals = outcome.trace.iter().flatten().filter_map(|event| removal(event, &outcome.plan));
-    conclusions(outcome).into_iter().chain(removals).collect()
+/// Returns the conclusions of a run, and what was deleted or has expired in it.
+fn results(outcome: &Outcome) -> BTreeSet<RunResult> {
+    let events = || outcome.trace.iter().flatten();
+    let outcomes = conclusions(outcome).into_iter().chain(events().filter_map(expired_session));
+    let removals = events().filter_map(|event| removal(event, &outcome.plan));
+    let outcomes = outcomes.map(|text| RunResult { text, depends_on_heartbeats: true });
+    outcomes.chain(removals.map(|text| RunResult { text, depends_on_heartbeats: false })).collect()
 }
 
 /// Returns the verdict, the violated checks and the causes.
@@ -96,6 +117,11 @@ fn conclusions(outcome: &Outcome) -> Vec<String> {
     all.extend(violated.map(|finding| format!("{} is violated", finding.check)));
     all.extend(permitted(outcome, |_| true));
     all
+}
+
+fn expired_session(event: &TraceEvent) -> Option<String> {
+    let EventData::Node(Observation::SessionExpired { group }) = &event.data else { return None };
+    Some(format!("a session in group {group} expires"))
 }
 
 /// Describes an event in which a broker removes records or state. The metadata log is left out, because it lacks
@@ -124,7 +150,6 @@ fn removal(event: &TraceEvent, plan: &Plan) -> Option<String> {
             format!("the offset of {group} in {partition} expires in second {second}")
         }
         Observation::GroupDeleted { group } => format!("group {group} is deleted in second {second}"),
-        Observation::SessionExpired { group } => format!("a session in group {group} expires"),
         Observation::TransactionChanged { transactional_id, state: TransactionState::Dead, .. } => {
             format!("transactional id {transactional_id} expires in second {second}")
         }
@@ -166,6 +191,41 @@ impl Distance {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::language::LANGUAGE;
+
+    /// Returns the differences if skipping reversed whether the session of a static member expires. The member is
+    /// down for `down`, and its session timeout is 10 s.
+    fn differences_in_expiry(down: &str) -> Vec<String> {
+        let text = format!(
+            "format = 1
+             name = 'a'
+             skip_steady_state = false
+             cluster = {{ brokers = 1 }}
+             broker.config.offsets.topic.num.partitions = 1
+             broker.config.offsets.topic.replication.factor = 1
+             topic = [{{ name = 't', replication_factor = 1 }}]
+             producer = [{{ topic = 't', rate = '0.2/s' }}]
+             group = [{{ id = 'g', members = 1, topics = ['t'], static = true, config.session.timeout.ms = 10000 }}]
+             fault = [{{ at = '8s', crash = 'client(g-0)', for = '{down}' }}]
+             phase = [{{ name = 'run', for = '30s' }}]"
+        );
+        let parsed = LANGUAGE.parse("a.toml", &text).unwrap_or_else(|report| panic!("{report}"));
+        let without = run(&Plan::build(&parsed, Seed(1)).unwrap(), None);
+        let expiry =
+            RunResult { text: "a session in group g expires".to_owned(), depends_on_heartbeats: true };
+        differences(&(&results(&without) ^ &BTreeSet::from([expiry])), &without)
+    }
+
+    #[test]
+    fn an_expiry_that_depends_on_the_last_heartbeat_is_no_difference() {
+        assert_eq!(differences_in_expiry("8500ms"), Vec::<String>::new());
+    }
+
+    #[test]
+    fn an_expiry_that_no_heartbeat_explains_is_a_difference() {
+        assert_eq!(differences_in_expiry("6s"), ["only with skipping: a session in group g expires"]);
+        assert_eq!(differences_in_expiry("11s"), ["only without skipping: a session in group g expires"]);
+    }
 
     #[test]
     fn a_shifted_distribution_is_told_apart() {
