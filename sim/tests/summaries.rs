@@ -1,9 +1,10 @@
-//! Tests that summarising old records changes no verdict. Few runs are long enough to trigger it, so these
+//! Tests that summarising old records changes no verdict and no count of anomalies. Few runs are long enough to trigger it, so these
 //! tests keep only a few recent records.
 
 #[expect(dead_code, reason = "shared with the museum tests")]
 mod proof;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 
@@ -13,18 +14,18 @@ use kafkasim::plan::Plan;
 use kafkasim::run::{KafkaChecker, RunChecker, RunOptions, RunSetup, simulate, suite};
 use kafkasim::seed::Seed;
 use kafkasim::soak::{Kind, file};
-use reports::model::CheckResult;
+use reports::model::{CheckResult, Verdict};
 use scenarios::Overrides;
 
 fn forgetful(plan: &Plan) -> Box<dyn RunChecker> {
     Box::new(KafkaChecker::adjusted(plan, |config| CheckerConfig { recent_records: Some(8), ..config }))
 }
 
-/// Returns the violated checks, each with its first message.
-fn violations(plan: &Plan, stage: &RunSetup<'_>) -> Vec<(&'static str, String)> {
+/// Returns the violated checks.
+fn violations(plan: &Plan, stage: &RunSetup<'_>) -> Vec<&'static str> {
     let outcome = simulate(plan, stage, RunOptions::default());
     let violated = outcome.check_results.findings.iter().filter(|one| one.result == CheckResult::Violated);
-    violated.map(|one| (one.check, one.summary().unwrap_or_default().to_owned())).collect()
+    violated.map(|one| one.check).collect()
 }
 
 fn assert_none(count: usize, problem: impl Fn(usize, &RunSetup<'_>) -> Option<String> + Sync) {
@@ -34,24 +35,34 @@ fn assert_none(count: usize, problem: impl Fn(usize, &RunSetup<'_>) -> Option<St
     assert!(problems.is_empty(), "\n{}", problems.join("\n"));
 }
 
-fn assert_no_false_alarm(seeds: Range<u64>) {
+/// Returns the verdict, and the number of records of each permitted anomaly.
+fn results(plan: &Plan, stage: &RunSetup<'_>) -> (Verdict, BTreeMap<String, u64>) {
+    let (outcome, mut records) = (simulate(plan, stage, RunOptions::default()), BTreeMap::new());
+    for (_, loss) in outcome.losses() {
+        *records.entry(format!("{} in {}", loss.anomaly, loss.partition)).or_default() += loss.records;
+    }
+    (outcome.conclusion.verdict, records)
+}
+
+fn assert_same_results(seeds: Range<u64>) {
     assert_none(seeds.clone().count(), |index, stage| {
         let seed = seeds.start + index as u64;
         let parsed = LANGUAGE.parse("plan.toml", &file(Kind::Any, seed)).expect("soak writes valid files");
-        let found = violations(&Plan::build(&parsed, Seed(seed)).expect("soak writes valid plans"), stage);
-        (!found.is_empty()).then(|| format!("any-{seed}: {found:?}"))
+        let plan = Plan::build(&parsed, Seed(seed)).expect("soak writes valid plans");
+        let (found, expected) = (results(&plan, stage), results(&plan, &RunSetup::kafka()));
+        (found != expected).then(|| format!("any-{seed}: expected {expected:?}, found {found:?}"))
     });
 }
 
 #[test]
-fn summaries_raise_no_false_alarm() {
-    assert_no_false_alarm(1..31);
+fn summaries_change_no_result() {
+    assert_same_results(1..21);
 }
 
 #[test]
 #[ignore = "a campaign"]
-fn summaries_raise_no_false_alarm_in_many_plans() {
-    assert_no_false_alarm(31..2_000);
+fn summaries_change_no_result_in_many_plans() {
+    assert_same_results(21..1_000);
 }
 
 #[test]
@@ -62,7 +73,7 @@ fn summaries_hide_no_museum_bug() {
         let name = format!("museum/{}-{}.toml", defects[index].id(), defects[index].name());
         let planned_runs = proof::planned_runs(&proof::scenario(&name, &Overrides::default()), 1..=3);
         let is_caught = |plan: &Plan, stage: &RunSetup<'_>| {
-            violations(plan, stage).iter().any(|(check, _)| Some(*check) == plan.expect.check.as_deref())
+            violations(plan, stage).iter().any(|check| Some(*check) == plan.expect.check.as_deref())
         };
         let hidden = planned_runs
             .iter()

@@ -28,6 +28,9 @@ struct AckedRange {
     /// Whether this is a summarised range of committed batches. It is split where only a part is lost or
     /// deleted.
     is_summarised: bool,
+    /// Whether other records had replaced the batch when its offsets were summarised. Its hash cannot be compared
+    /// afterwards.
+    is_overwritten: bool,
     /// The event of the (first) acknowledgement, and its time.
     acked: (u64, Instant),
 }
@@ -39,6 +42,7 @@ type BatchKey = (Offset, Value);
 impl AckedRange {
     fn is_in(&self, chain: &HashChain, log: &LogModel) -> bool {
         match self.hash {
+            _ if self.is_overwritten => false,
             _ if self.is_summarised && chain.is_anchored() => {
                 self.end <= chain.divergence_offset(&log.committed)
             }
@@ -280,6 +284,7 @@ impl Check for AckedDurable {
                 hash,
                 is_acks_all: *acks == Acks::All,
                 is_summarised: false,
+                is_overwritten: false,
                 acked: (event.event, event.at),
             };
             // After an unclean election a leader can write again at offsets that its predecessor had deleted.
@@ -333,6 +338,10 @@ impl Check for AckedDurable {
             range.is_summarised || range.hash.is_some() && !is_ambiguous && !is_read_as_other(key, range, log)
         };
         let acked_ranges = self.acked_ranges.entry(index).or_default();
+        for (key, range) in acked_ranges.range_mut(..(log.summary.end, Value(0))) {
+            range.is_overwritten |=
+                range.end <= log.summary.end && was_lost_earlier(key, range, log, &log.committed);
+        }
         let old = acked_ranges.extract_if(..(log.summary.end, Value(0)), |key, range| {
             range.end <= log.summary.end && is_certain(key, range) && range.is_in(&log.committed, log)
         });
