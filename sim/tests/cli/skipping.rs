@@ -44,12 +44,19 @@ fn most_of_a_quiet_run_is_skipped_and_a_failover_takes_its_usual_time() {
 }
 
 #[test]
-fn nothing_is_skipped_if_it_is_turned_off_or_could_hide_a_timeout() {
+fn nothing_is_skipped_if_it_is_turned_off_or_could_change_a_timeout() {
     let skipped = |setting| {
         report(&quiet("segment.ms = 604800000", ""), &["--until", "30s", "--set", setting]).time.skipped_us
     };
     assert!(skipped("skip_steady_state=true") > 0);
-    for setting in ["skip_steady_state=false", "network.loss=0.001", "network.latency=\"400ms\""] {
+    for setting in [
+        "skip_steady_state=false",
+        "network.loss=0.001",
+        "network.latency=\"400ms\"",
+        "group.g.config.fetch.min.bytes=1000",
+        "group.g.config.fetch.max.wait.ms=5000",
+        "broker.config.replica.fetch.min.bytes=1000",
+    ] {
         assert_eq!(skipped(setting), 0, "{setting}");
     }
 }
@@ -72,6 +79,18 @@ fn librdkafka_loses_its_partitions_on_time_without_a_coordinator() {
     let arguments = ["replay", "a.toml", "--until", "946s", "--set", settings[0], "--set", settings[1]];
     let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &arguments);
     assert_eq!(ended.out.matches("partitions in group g lost").count(), 2, "{ended:?}");
+}
+
+/// A fetch that is sent when processing begins returns empty. If it waited, it would hold one record for the next poll.
+#[test]
+fn a_slow_consumer_has_the_same_lag_with_and_without_skipping() {
+    let text = quiet("segment.ms = 604800000", "")
+        .replace("40m", "15m")
+        .replace("members = 2", "processing = '110s'");
+    let [with, without] =
+        ["skip_steady_state=true", "skip_steady_state=false"].map(|one| report(&text, &["--set", one]));
+    assert!(with.time.skipped_us > with.time.end_us / 2, "{:?}", with.time);
+    assert_eq!(with.groups["g"].max_lag.records, without.groups["g"].max_lag.records);
 }
 
 #[test]

@@ -54,6 +54,6 @@ impl Machine for ConsumeMachine {
     }
 
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
-        self.consumer.idle_timers(idle);
+        self.consumer.idle_timers(false, idle);
     }
 }

@@ -371,8 +371,10 @@ impl Consumer {
     }
 
     /// Lists the fetches in flight. The choice of a preferred read replica is renewed by a fetch, so it prevents
-    /// skipping.
-    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+    /// skipping. So does a fetch that would not be repeated: it must return on time, or it would receive records
+    /// that are written much later. `is_processing`: the application is not polling.
+    pub fn idle_timers(&mut self, is_processing: bool, idle: &mut IdleTimers) {
+        idle.prevent_if(self.has_last_fetch(is_processing));
         idle.prevent_if(self.positions.values().any(|position| position.preferred.is_some()));
         self.cluster.idle_timers(None, idle);
     }

@@ -112,6 +112,14 @@ impl Consumer {
         }
     }
 
+    /// Returns whether a fetch in flight is the last for now: its partition was paused, or the Java client's
+    /// application is processing records instead of polling.
+    pub(super) fn has_last_fetch(&self, is_processing: bool) -> bool {
+        let is_paused = |number: &i32| self.positions.get(number).is_some_and(|position| position.is_paused);
+        let mut in_flight = self.fetch_states.values().filter(|state| state.is_fetching);
+        in_flight.any(|state| is_processing && self.library.is_java() || state.changed.iter().any(is_paused))
+    }
+
     /// Applies pending partition changes to a node's fetch session.
     fn update_session(&mut self, node: NodeId) {
         let Some(fetch_state) = self.fetch_states.get_mut(&node) else { return };

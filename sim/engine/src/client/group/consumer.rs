@@ -580,6 +580,6 @@ impl GroupConsumer {
         });
         self.commit_at = commit_at;
         self.coordinator.idle_timers(idle);
-        self.readers.values_mut().for_each(|reader| reader.idle_timers(idle));
+        self.readers.values_mut().for_each(|reader| reader.idle_timers(self.busy_since.is_some(), idle));
     }
 }

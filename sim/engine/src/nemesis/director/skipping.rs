@@ -5,7 +5,7 @@ use broker::trace::Observation;
 use scenarios::model::PhaseKind;
 
 use super::Director;
-use super::timeouts::may_time_out;
+use super::timeouts::{may_time_out, may_wait_for_fetch};
 use crate::history::HistoryEvent;
 use crate::plan::{Plan, PlannedTrigger};
 use crate::trace::EventData;
@@ -49,6 +49,7 @@ impl Director {
                 && self.plan.served.is_none()
                 && self.plan.external_hosts.is_empty()
                 && !may_time_out(&self.plan)
+                && !may_wait_for_fetch(&self.plan)
         };
         let until = end.filter(is_allowed).map(|end| Instant(end.0 - LEAD_TIME.as_micros() as u64));
         self.skipping = Skipping { until, quiet_since: now };

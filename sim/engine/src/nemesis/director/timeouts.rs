@@ -1,4 +1,4 @@
-//! Whether the timeouts of a plan can expire in steady state. Skipping would hide that.
+//! Whether the timeouts of a plan have an effect in steady state. Skipping would change it.
 
 use broker::config::BrokerConfig;
 use broker::raft::MAX_FETCH_WAIT;
@@ -10,6 +10,20 @@ use crate::world::LatencyDist;
 
 /// How many of the highest latencies must fit between a heartbeat or fetch and its timeout.
 const TRIPS: u32 = 4;
+
+/// The longest wait of a fetch whose phase does not matter. Kafka's default is 500 ms. Source: ours.
+const SHORT_FETCH_WAIT: Duration = Duration::from_secs(1);
+
+/// Returns whether records can wait for a fetch to end: because it needs more bytes, or because it is long and lacks
+/// their partition.
+pub(super) fn may_wait_for_fetch(plan: &Plan) -> bool {
+    let nodes = plan.hosts.iter().filter(|host| host.kind.is_server()).map(|host| host.config.typed());
+    let of_followers =
+        nodes.map(|config| (config.replica_fetch_min_bytes > 1, config.replica_fetch_wait_max));
+    let of_consumers =
+        plan.consumer_configs().map(|(_, config)| (config.fetch_min_bytes > 1, config.fetch_max_wait));
+    of_followers.chain(of_consumers).any(|(needs_more, wait)| needs_more || wait > SHORT_FETCH_WAIT)
+}
 
 /// Returns whether a heartbeat or a fetch can time out without a fault.
 pub(super) fn may_time_out(plan: &Plan) -> bool {
