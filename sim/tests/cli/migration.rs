@@ -27,6 +27,11 @@ fn stages(out: &str) -> String {
 }
 
 #[test]
+fn restarts_that_are_minutes_apart_are_not_isr_flapping() {
+    assert_has(&run(&scenario("migrate = { to = 'finalized', gap = '70s' }"), 0), &["PASS: "]);
+}
+
+#[test]
 fn a_rollback_interrupts_the_migration_and_a_second_attempt_completes() {
     let faults = "migrate = 'finalized'
         [[fault]]\nid = 'back'\non.point = 'migration.roll_kraft'\nmigrate = 'zookeeper'

@@ -214,7 +214,7 @@ impl Check for IsrShrinks {
 ///
 /// A fault-free period begins [`IsrStable::RECOVERY_TIME`] plus `replica.lag.time.max.ms` after the last
 /// fault fired or healed, or a host started. There is none if network latency alone can make a follower or a
-/// heartbeat late.
+/// heartbeat late. A broker in controlled shutdown leaves before it stops, which does not count.
 #[derive(Debug, Default)]
 pub struct IsrStable {
     recovery_time: Duration,
@@ -270,8 +270,10 @@ impl IsrStable {
         }
         let removed =
             before.isr.iter().filter(|member| !now.isr.contains(member) && now.replicas.contains(member));
+        let is_shutting_down =
+            |member: NodeId| model.cluster().broker(member).is_some_and(|one| one.is_shutting_down);
         let mut flapping = None;
-        for member in removed {
+        for member in removed.filter(|member| !is_shutting_down(**member)) {
             findings.evaluations += 1;
             let times = self.left.entry((change.log, *member)).or_default();
             *times += 1;
@@ -445,6 +447,19 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             flap(trace.wait(60_000), 5);
             assert_eq!(trace.verdict(NAME).count, 1);
+        }
+
+        #[test]
+        fn only_the_broker_in_controlled_shutdown_may_leave_again() {
+            for (broker, expected) in [(2, CheckResult::Held), (1, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(config());
+                flap(trace.wait(60_000), 1);
+                trace.commit_metadata(broker::trace::MetadataEvent::BrokerShuttingDown {
+                    broker: NodeId(broker),
+                });
+                trace.wait(1_000).elect(Some(0), 0, &[0, 1]);
+                assert_eq!(trace.outcome(NAME), expected, "broker {broker}");
+            }
         }
 
         #[test]
