@@ -75,6 +75,9 @@ pub struct Availability {
     /// The start of the period of `unreadable_us`.
     #[serde(default)]
     pub unreadable_from_us: u64,
+    /// Whether consumers had still received nothing when the run ended the period of `unreadable_us`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unreadable_at_end: bool,
     /// What blocked consumers for `unreadable_us`, such as an open transaction, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreadable_reason: Option<String>,

@@ -14,6 +14,8 @@ pub(super) struct Outage<'a> {
     reason: Option<&'a str>,
     /// The period, if it is an outage of writes.
     window: Option<&'a Window>,
+    /// Whether it is known to have ended, even if that was at the end of the run.
+    is_resolved: bool,
 }
 
 impl Outage<'_> {
@@ -45,6 +47,7 @@ pub(super) fn of_writes(report: &Report) -> Option<Outage<'_>> {
             partition,
             reason: window.cause.map(crate::model::OutageCause::label),
             window: Some(window),
+            is_resolved: false,
         })
     });
     all.max_by_key(|one| (one.us, std::cmp::Reverse(one.partition)))
@@ -58,6 +61,7 @@ pub(super) fn of_reads(report: &Report) -> Option<Outage<'_>> {
         partition,
         reason: availability.unreadable_reason.as_deref(),
         window: None,
+        is_resolved: !availability.is_unreadable_at_end,
     });
     all.filter(|one| one.us >= MIN_REPORTED_US).max_by_key(|one| one.us)
 }
@@ -118,7 +122,7 @@ pub(super) fn named<'a>(report: &'a Report) -> Vec<NamedOutage<'a>> {
         partition: one.partition,
         from_us: one.from_us,
         to_us: one.from_us + one.us,
-        is_resolved: false,
+        is_resolved: one.is_resolved,
         text: one.clause(),
     };
     let writes = of_writes(report).filter(|writes| writes.us >= MIN_REPORTED_US);

@@ -235,6 +235,7 @@ pub fn violation() -> Report {
         unwritable_us: 9_091_010,
         unreadable_us: 9_100_000,
         unreadable_from_us: 10_000_000,
+        is_unreadable_at_end: false,
         unreadable_reason: None,
         windows: vec![window],
     };

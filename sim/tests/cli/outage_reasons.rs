@@ -237,6 +237,37 @@ fn an_outage_ends_when_its_producer_writes_to_another_partition() {
 }
 
 #[test]
+fn an_outage_ends_when_a_stale_leader_acknowledges_the_last_records() {
+    let text = "format = 1
+        name = 'a'
+        cluster = { brokers = 3, mode = 'isolated' }
+        topic = [{ name = 't', assignment = [[0, 1, 2]] }]
+        producer = [{ topic = 't', rate = '500/s', records = 1200, config = { acks = '1', enable.idempotence = false } }]
+        fault = [
+          { at = '4.5s', pause = 'client(p-0)', for = '11s' },
+          { at = '5s', partition = { isolate = 'broker(0)', from = 'brokers + controllers' }, for = '20s' },
+        ]
+        phase = [{ name = 'run', for = '40s' }]
+        expect.accept = ['lost']";
+    assert_has(&run(text, 0), &["writes to t/0 unavailable for 10."]);
+}
+
+#[test]
+fn reads_that_resume_in_the_last_instant_have_resumed() {
+    let text = "format = 1
+        name = 'a'
+        seed = '7'
+        topic = [{ name = 't', partitions = 2, replication_factor = 3, config.min.insync.replicas = 2 }]
+        producer = [{ topic = 't', rate = '200/s' }]
+        consumer = [{ topic = 't', config.auto.offset.reset = 'earliest' }]
+        fault = [{ at = '4s', crash = { target = 'brokers', mode = 'power' }, for = '1s' }]
+        phase = [{ name = 'run', for = '5s' }]
+        expect.accept = ['lost']";
+    let out = run(text, 0);
+    assert!(out.contains("reads resume") && !out.contains("have not resumed"), "{out}");
+}
+
+#[test]
 fn retries_behind_an_expired_batch_prolong_an_outage() {
     let producer = "config = { delivery.timeout.ms = 30000, request.timeout.ms = 3000 }";
     let faults = fault("error = { request = 'Produce', code = 'OUT_OF_ORDER_SEQUENCE_NUMBER' }\nfor = '20s'");

@@ -50,7 +50,8 @@ pub(super) struct AvailabilityTracker {
     failed: Option<Instant>,
     /// The time at which a record last failed.
     failed_at: Instant,
-    /// When the outage of that record's producer ended, if another partition has acknowledged its records since.
+    /// When the outage of that record's producer ended, if another partition or a stale leader has acknowledged its
+    /// records since.
     producer_recovered_at: Option<Instant>,
     /// The highest `linger.ms` of the partition's producers. A wait that it explains is not an outage.
     linger: Duration,
@@ -292,10 +293,11 @@ impl AvailabilityTracker {
     }
 
     /// Records an acknowledgement that may come from a stale leader. If its records had waited long, their
-    /// outage lasts until the current leader acknowledges a write.
+    /// outage lasts until the current leader acknowledges a write, or ends here if nothing more is written.
     pub fn on_unproven_ack(&mut self, at: Instant, sent_at: Option<Instant>) {
         let stalled = sent_at.filter(|sent| at - *sent >= STALL_THRESHOLD + self.linger);
         self.failed = self.failed.into_iter().chain(stalled).min();
+        self.producer_recovered_at = stalled.map(|_| at).or(self.producer_recovered_at);
     }
 
     /// Stops waiting for these records. Returns the send time of the earliest.

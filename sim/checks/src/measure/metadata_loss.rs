@@ -16,6 +16,7 @@ impl Measurements {
             partition.windows.retain(|window| window.to_us <= at.0);
             if partition.unreadable_from_us + partition.unreadable_us > at.0 {
                 (partition.unreadable_us, partition.unreadable_reason) = (0, None);
+                partition.is_unreadable_at_end = false;
             }
         }
         for group in self.groups.values_mut() {

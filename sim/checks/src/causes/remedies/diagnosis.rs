@@ -34,6 +34,7 @@ impl Remedies<'_> {
         let remove = |partition: &mut Availability| {
             (partition.unreadable_us, partition.unreadable_from_us, partition.unreadable_reason) =
                 (0, 0, None);
+            partition.is_unreadable_at_end = false;
         };
         // Only a restoration reads a changelog, so the time between two reads says nothing.
         if config.has_streams() && topic.ends_with("-changelog") && !config.has_consumer_of(topic) {

@@ -130,6 +130,7 @@ impl ProgressMeter {
                     .contains(&stall.from_us);
                 if time > known.unreadable_us {
                     (known.unreadable_from_us, known.unreadable_us) = (stall.from_us, time);
+                    known.is_unreadable_at_end = !stall.is_resolved;
                     known.unreadable_reason = stall.reason;
                 } else if is_same_outage
                     && time > known.unreadable_us / 2
