@@ -41,7 +41,7 @@ pub struct Explanation {
     pub settings: Vec<Experiment>,
     /// The results of omitting each fault, in chronological order.
     pub faults: Vec<Experiment>,
-    /// The changes that were not tried, because the reruns stopped early.
+    /// The changes that were not tried, because the reruns stopped early or too few of the baseline failed.
     pub not_tried: Vec<String>,
     /// Why the reruns stopped early; null if they did not.
     pub stop_reason: Option<StopReason>,

@@ -91,6 +91,21 @@ fn explain_stops_at_its_budget_and_counts_what_it_has_not_tried() {
 }
 
 #[test]
+fn explain_lists_the_settings_as_not_tried_if_too_few_reruns_fail() {
+    let text = "format = 1
+        name = 'a'
+        topic = [{ name = 't', assignment = [[0, 1, 2]] }]
+        producer = [{ topic = 't', rate = '100/s', config = { acks = '1', enable.idempotence = false } }]
+        fault = [{ at = '5s', crash = 'broker(0)', for = '12s' }]
+        phase = [{ name = 'run', for = '3s' }]
+        expect.unfired = 'accepted'";
+    let arguments = ["explain", "a.toml:16", "--runs", "4", "--format", "json"];
+    let ended = kafkasim(directory(&[("a.toml", text)]).path(), &arguments);
+    let explanation: serde_json::Value = serde_json::from_str(&ended.out).expect(&ended.err);
+    assert!(explanation["not_tried"].to_string().contains("with acks=all"), "{explanation}");
+}
+
+#[test]
 fn explain_prints_the_events_before_its_reruns_and_the_known_remedy_after_an_interrupt() {
     let mut endless = command(&root(), &["explain", "replaced-disk", "--runs", "100000"]);
     let mut child = endless.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();

@@ -67,14 +67,15 @@ pub(super) fn faults(context: &ExplainContext<'_>, explanation: &mut Explanation
 /// from chance.
 pub(super) fn settings(context: &ExplainContext<'_>, parsed: &Parsed, explanation: &mut Explanation) {
     let (plan, baseline) = (&context.outcome.plan, explanation.baseline);
-    if !baseline.is_usable_baseline() {
-        return;
-    }
     for setting in settings::alternatives(&parsed.scenario, plan, context.symptom.check) {
         let mut draft = without_labels(parsed);
         setting.values.iter().for_each(|(path, value)| draft.set(path, value));
         // A config that Kafka would reject is not a remedy.
         let Some((_, changed)) = read(&draft, plan.seed) else { continue };
+        if !baseline.is_usable_baseline() {
+            explanation.not_tried.push(setting.description);
+            continue;
+        }
         (context.effort.progress)(&setting.description);
         let after = context.may_rerun().then(|| find_clients_start(context, &changed));
         let reruns = after.and_then(|after| {
