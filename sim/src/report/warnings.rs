@@ -6,7 +6,7 @@ use reports::model::{OutageCause, UnfiredReason};
 use scenarios::model::{DiskMode, FaultAction, Measure, Target};
 
 use super::ScenarioSource;
-use crate::plan::PlannedTrigger;
+use crate::plan::{FaultScope, PlannedTrigger};
 use crate::run::Outcome;
 
 pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
@@ -29,6 +29,7 @@ pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
     for phase in outcome.phases.iter().filter(|phase| phase.end.is_some() && !phase.is_met) {
         warnings.push(format!("phase {} ended before its condition was met", phase.name));
     }
+    warnings.extend(postponed_fault_hint(outcome));
     warnings.extend(recovery_hint(outcome));
     warnings.extend(stall_hint(outcome));
     warnings.extend(dropped_connection_hint(outcome));
@@ -51,6 +52,24 @@ fn sql_notes(outcome: &Outcome) -> Vec<String> {
         .flat_map(|sql| streams::sql::compile(sql, &[]))
         .flat_map(|script| script.notes)
         .collect()
+}
+
+/// Names the first scripted fault that was due at least a second before the cluster had started. `at = "0s"` asks
+/// for the earliest time, and needs no warning.
+fn postponed_fault_hint(outcome: &Outcome) -> Option<String> {
+    let started_us = outcome.phases.first()?.end?.0;
+    let mut scripted =
+        outcome.plan.faults.iter().filter(|fault| !fault.is_chaos && fault.scope == FaultScope::Run);
+    scripted.find_map(|fault| match fault.trigger {
+        PlannedTrigger::At { at_us } if at_us > 0 && at_us.saturating_add(1_000_000) <= started_us => Some(format!(
+            "fault {} was postponed from {} to {}, when the cluster had started; with `phase`, `at` counts from the \
+             start of that phase",
+            fault.id,
+            reports::time::seconds(at_us),
+            reports::time::seconds(started_us)
+        )),
+        _ => None,
+    })
 }
 
 /// Points to `mode = "slow"` if a scripted stall of a disk has delayed no write.

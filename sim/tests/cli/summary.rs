@@ -96,3 +96,17 @@ fn an_exceeded_limit_fails_a_suite_and_appears_in_junit_and_html() {
     }
     assert_has(&read(dir.path(), "out.html"), &["behind (the application was still processing records)"]);
 }
+
+#[test]
+fn a_fault_that_is_due_before_the_cluster_has_started_is_reported_as_postponed() {
+    for (at, is_postponed) in [("1s", true), ("0s", false), ("9s", false)] {
+        let fault = format!("fault = [{{ id = 'early', at = '{at}', pause = 'broker(0)', for = '1ms' }}]");
+        let out = run(
+            &format!(
+                "format = 1\nname = 'a'\ntopic = [{{ name = 't' }}]\nproducer = [{{ topic = 't', records = 1 }}]\n{fault}"
+            ),
+            0,
+        );
+        assert_eq!(out.contains("fault early was postponed from"), is_postponed, "{out}");
+    }
+}
