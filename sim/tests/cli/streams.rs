@@ -78,7 +78,9 @@ fn several_joins_and_collecting_aggregates_are_exact_after_a_crash() {
     let text = read(&root(), "scenarios/streams/enriched-orders.toml");
     let out = run(&text.replace("value_format='json'", "value_format='avro'"), 0);
     assert_has(&out, &["PASS: ", "the AVRO encoding of orders is not simulated"]);
-    assert_caught(&text.replace("[checks]\nstream-results = \"error\"", ""), "W06", "stream-results");
+    // The bug needs uncommitted aggregates in a changelog at the crash, as about half of the seeds have.
+    let unchecked = format!("seed = '2'\n{}", text.replace("[checks]\nstream-results = \"error\"", ""));
+    assert_caught(&unchecked, "W06", "stream-results");
 }
 
 #[test]

@@ -60,13 +60,17 @@ impl RecordCollector {
         record: &Record,
     ) -> &RawRecord {
         let codec = &application.topology.topics[topic].codec;
-        let partition = match (codec, record.key.window) {
-            (Codec::Changelog, _) => Some(partition),
-            (_, Some(_)) => key_bytes(&record.key.value)
+        let raw = codec.encode(record);
+        let partition = match codec {
+            Codec::Changelog => Some(partition),
+            // The producer would hash the encoded key, which may include a window or the quotes of JSON.
+            _ => key_bytes(&record.key.value)
+                .filter(|key| {
+                    record.key.window.is_some() || raw.key.as_ref().is_some_and(|encoded| encoded != key)
+                })
                 .map(|key| KeyHash::Murmur2.of(&key) % application.partitions[topic]),
-            (_, None) => None,
         };
-        self.waiting.push_back((topic, partition.map(|number| number as i32), codec.encode(record)));
+        self.waiting.push_back((topic, partition.map(|number| number as i32), raw));
         &self.waiting[self.waiting.len() - 1].2
     }
 
