@@ -131,24 +131,33 @@ fn missing_results_and_results_of_other_input_are_detected() {
 }
 
 #[test]
-fn a_list_may_have_another_order_only_for_a_table_and_never_other_elements() {
+fn a_list_may_have_another_order_only_for_a_table_or_a_session_and_never_other_elements() {
     let reverse: fn(&mut Vec<Value>) = |list| list.reverse();
     let duplicate: fn(&mut Vec<Value>) = |list| list.extend(list.first().cloned());
-    for (source, change, is_accepted) in
-        [("s", reverse, true), ("s", duplicate, false), ("a", reverse, false)]
-    {
-        let topology = topology(&format!("COLLECT_LIST(k) FROM {source} GROUP BY n * 0"));
+    let session = "a WINDOW SESSION (3 SECONDS)";
+    for (function, source, change, is_accepted) in [
+        ("LIST", "s", reverse, true),
+        ("LIST", "s", duplicate, false),
+        ("LIST", "a", reverse, false),
+        ("LIST", session, reverse, true),
+        ("LIST", session, duplicate, false),
+        ("SET", session, reverse, true),
+        ("SET", session, duplicate, false),
+        ("SET", "a", reverse, false),
+    ] {
+        let query = format!("COLLECT_{function}(k) FROM {source} GROUP BY n * 0");
+        let topology = topology(&query);
         let mut logs = run(&topology, 1, 0);
         let (store, before) = (topology.aggregations[0].unwrap().store, differences(&topology, &logs));
         for topic in [store, RESULT] {
-            for Entry { record, .. } in &mut logs[topic][0] {
+            for Entry { record, .. } in logs[topic][0].iter_mut().filter(|one| !one.record.value.is_null()) {
                 let mut fields = record.value.fields().to_vec();
                 let mut list = fields.pop().unwrap().fields().to_vec();
                 change(&mut list);
                 record.value = Value::row(fields.into_iter().chain([Value::row(list)]));
             }
         }
-        assert_eq!((before, differences(&topology, &logs).is_empty()), (vec![], is_accepted), "{source}");
+        assert_eq!((before, differences(&topology, &logs).is_empty()), (vec![], is_accepted), "{query}");
     }
 }
 
