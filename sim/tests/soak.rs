@@ -26,6 +26,12 @@ fn random_migrations_show_only_permitted_anomalies() {
     soak(&[Kind::Migration], 4);
 }
 
+/// Plan 3 joins a result whose key format is `JSON`, on two partitions.
+#[test]
+fn random_queries_give_the_results_of_their_plain_evaluation() {
+    soak(&[Kind::Queries], 12);
+}
+
 /// Both plans lose records after the takeover, where a KRaft cluster would be told to enable the feature.
 #[test]
 fn a_migrating_cluster_is_not_told_to_enable_eligible_leader_replicas() {

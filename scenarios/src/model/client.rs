@@ -25,6 +25,8 @@ table! {
         rate: Value<Rate> = rate_draw() as RateDraw, "50/s", Value::Fixed(Rate::per_second(50));
         /// Distribution of record keys.
         keys: Keys = keys() as Keys, "none", Keys::None;
+        /// Text of the keys, in which `{n}` is the number of the key. `key-order` checks only the default.
+        key_format: Option<String> = text() as Text, "k{n}";
         /// Size of values in bytes.
         value_bytes: SizeRange = size() as Size, "100", SizeRange { min: 100, max: 100 };
         /// Fields of JSON values, sampled for each record. If set, `value_bytes` is ignored.
@@ -51,7 +53,7 @@ table! {
         client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the producer.
         config: ConfigMap = producer_config(&client) as Config(Section::Producer), "{}", ConfigMap::new();
-        rule transaction_rules(&config, &checkpoints, &resends);
+        rule producer_table_rules(&config, &checkpoints, &resends, &keys);
         ..span
     }
 }
@@ -385,9 +387,9 @@ impl Rate {
 pub enum Keys {
     /// Records have no key.
     None,
-    /// `{ dist = "uniform", n = N }`: keys `k-0` to `k-(n-1)`, equally likely.
+    /// `{ dist = "uniform", n = N }`: keys `k0`, `k1` and so on, equally likely.
     Uniform { n: u32 },
-    /// `{ dist = "zipf", n = N, s = S }`: key `k-i` with weight `1/(i+1)^s`; `s` in thousandths.
+    /// `{ dist = "zipf", n = N, s = S }`: the key with number `i` has weight `1/(i+1)^s`; `s` in thousandths.
     Zipf { n: u32, s: Milli },
 }
 

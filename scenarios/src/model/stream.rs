@@ -68,8 +68,10 @@ pub(crate) fn is_exactly_once(config: &ConfigMap) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Field {
-    /// `"a"`, `["a", "b"]`: one of these strings, numbers or booleans, chosen uniformly.
+    /// `"a"`, `["a", "b"]`: one of these values, chosen uniformly. A value in a list can be a list or a table.
     OneOf(Vec<serde_json::Value>),
     /// A sampled integer, such as `{ uniform = [1, 100] }`.
     Number(Value<u32>),
+    /// `{ record = "timestamp" }`: the timestamp of the record, in milliseconds since the Unix epoch.
+    Timestamp,
 }

@@ -64,15 +64,17 @@ impl Walk<'_> {
     }
 
     /// Reports a producer's keys that conflict with its `transactional.id`, or require one.
-    pub(crate) fn transaction_rules(
+    pub(crate) fn producer_table_rules(
         &mut self,
         fields: &Fields<'_>,
         config: &Option<ConfigMap>,
         checkpoints: &Option<bool>,
         resends: &Option<bool>,
+        keys: &Option<Keys>,
     ) {
         let is_transactional = config.as_ref().is_some_and(|config| config.contains_key("transactional.id"));
         for (key, is_broken, message) in [
+            ("key_format", *keys == Some(Keys::None), "requires `keys`"),
             ("commit_interval", !is_transactional, "requires `transactional.id` in `config`"),
             ("checkpoints", !is_transactional, "requires `transactional.id` in `config`"),
             ("commit_delay", *checkpoints != Some(true), "requires `checkpoints = true`"),

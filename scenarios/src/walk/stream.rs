@@ -116,24 +116,41 @@ impl Walk<'_> {
     }
 
     fn field(&mut self, node: &Node) -> Option<Field> {
-        let scalar = |node: &Node| match &node.value {
-            Val::Str(text) => Some(text.as_str().into()),
-            Val::Int(number) => i64::try_from(*number).ok().map(Into::into),
-            Val::Decimal(digits) => digits.parse().ok(),
-            Val::Bool(truth) => Some((*truth).into()),
-            _ => None,
-        };
         let all = match &node.value {
-            Val::Table(_) => return self.int_draw(node, 0, u32::MAX).map(Field::Number),
-            Val::Array(items) if !items.is_empty() => items.iter().map(scalar).collect(),
-            _ => scalar(node).map(|one| vec![one]),
+            Val::Table(table) => {
+                return match &table.entries[..] {
+                    [only] if only.key == "record" => {
+                        self.word(&only.node, &["timestamp"]).map(|_| Field::Timestamp)
+                    }
+                    _ => self.int_draw(node, 0, u32::MAX).map(Field::Number),
+                };
+            }
+            Val::Array(items) if items.is_empty() => None,
+            Val::Array(items) => items.iter().map(json).collect(),
+            _ => json(node).map(|one| vec![one]),
         };
         if all.is_none() {
             self.bad_value(
                 node.span,
-                "a field must be a string, a number, a boolean, a list of those, or `{ uniform = [1, 100] }`",
+                "a field must be a string, a number, a boolean, a list of JSON values, `{ uniform = [1, 100] }` or \
+                 `{ record = \"timestamp\" }`",
             );
         }
         all.map(Field::OneOf)
+    }
+}
+
+/// Converts a value to JSON. Returns `None` for a date, or a number that JSON does not have.
+fn json(node: &Node) -> Option<serde_json::Value> {
+    match &node.value {
+        Val::Str(text) => Some(text.as_str().into()),
+        Val::Int(number) => i64::try_from(*number).ok().map(Into::into),
+        Val::Decimal(digits) => digits.parse().ok(),
+        Val::Bool(truth) => Some((*truth).into()),
+        Val::Date => None,
+        Val::Array(items) => items.iter().map(json).collect(),
+        Val::Table(table) => {
+            table.entries.iter().map(|one| Some((one.key.clone(), json(&one.node)?))).collect()
+        }
     }
 }

@@ -16,12 +16,13 @@ use crate::remote::parse_address;
 
 const HELP: &str = "\
 Reads files or queries a running cluster. Files can be Kafka properties, Strimzi resources, Compose files, \
-Helm values, Spring Boot configuration, .env files and the output of kafka-topics --describe. The scenario \
-has five variants, each with a common fault.
+Helm values, Spring Boot configuration, .env files, the output of kafka-topics --describe and a ksqlDB \
+script named *.sql. The scenario has variants, each with a common fault.
 
 Examples:
   kafkasim init --from server.properties --from producer.properties
   kafkasim init --from kafka.yaml topics.txt application.yml --profile prod
+  kafkasim init --from queries.sql
   kafkasim init --bootstrap localhost:9092 --topic orders";
 
 /// The arguments of `init`.
@@ -37,7 +38,7 @@ pub struct InitArgs {
     /// Query a running cluster through a PLAINTEXT listener. The cluster is not modified.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = parse_address)]
     bootstrap: Vec<Address>,
-    /// Include only these topics; the variants target the first (repeatable).
+    /// Include only these topics, and those of a script; the variants target the first (repeatable).
     #[arg(long, value_name = "NAME")]
     topic: Vec<String>,
     /// Number of brokers, if there is not one file per broker.

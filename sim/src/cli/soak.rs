@@ -38,6 +38,8 @@ pub enum PlanKind {
     Zookeeper,
     /// Like `zookeeper`, with a migration to KRaft that is sometimes rolled back.
     Migration,
+    /// Random SQL queries with exactly-once under chaos, compared with their plain evaluation.
+    Queries,
 }
 
 /// The random scenarios of a soak test. Shards record them for their merge.
@@ -57,6 +59,7 @@ impl Parameters {
             Some(PlanKind::Deployments) => (Kind::Deployments, n),
             Some(PlanKind::Zookeeper) => (Kind::ZooKeeper, n),
             Some(PlanKind::Migration) => (Kind::Migration, n),
+            Some(PlanKind::Queries) => (Kind::Queries, n),
             None => ([Kind::Safe, Kind::Any][n % 2], n / 2),
         };
         Trial::run(kind, self.first.wrapping_add(offset as u64))

@@ -9,6 +9,7 @@ use scenarios::catalogue::{ConfigKind, ConfigRole, Effect, Section};
 use scenarios::model::ConfigMap;
 
 use super::FileError;
+use super::application::Application;
 use super::formats::yaml;
 use super::nodes::{Hints, OLD_VERSION};
 use crate::client::{ConsumerConfig, ProducerConfig};
@@ -41,6 +42,7 @@ pub struct ClusterDescription {
     pub(super) producers: Vec<Producer>,
     pub(super) consumers: Vec<ConfigMap>,
     pub(super) groups: Vec<Group>,
+    pub(super) application: Option<Application>,
     pub(super) hints: Hints,
     /// The name of a modelled config whose value is not valid.
     pub(super) invalid: Option<String>,
@@ -58,7 +60,7 @@ pub(super) struct Broker {
     pub is_ephemeral: bool,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Producer {
     pub topic: Option<String>,
     pub is_librdkafka: bool,
@@ -107,6 +109,7 @@ impl ClusterDescription {
             self.voters = (-3..0).collect();
             self.note("the controllers are not known: 3 separate ones are assumed");
         }
+        self.complete_sources();
         self.complete_topics(topics);
         if self.uses_zookeeper {
             self.complete_zookeeper_mode();

@@ -17,7 +17,7 @@ pub enum FileError {
     /// The file has none of the supported formats.
     #[error(
         "the file contains no Kafka config in a known format; expected Kafka properties, Strimzi resources, a \
-         Compose file, Helm values, Spring Boot configuration or the output of kafka-topics --describe"
+         Compose file, Helm values, Spring Boot configuration, the output of kafka-topics --describe or a script named *.sql"
     )]
     NoConfig,
     /// The YAML is invalid at this line.
@@ -43,6 +43,14 @@ pub enum FileError {
     /// The file uses a feature that is not read.
     #[error("{what} cannot be imported; {remedy}")]
     Unsupported { what: &'static str, remedy: &'static str },
+    /// A SQL script has an error at this line.
+    #[error("line {line}: {message}; {help}")]
+    Sql { line: usize, message: String, help: String },
+    /// A source of a SQL script needs records that a simulated producer cannot write.
+    #[error(
+        "{relation} has {what}, which a simulated producer cannot write; change its declaration in a copy of the file"
+    )]
+    Records { relation: String, what: &'static str },
     /// The nodes belong to more than one cluster.
     #[error("the files describe more than one cluster; pass the files of only one cluster")]
     SeveralClusters,

@@ -7,7 +7,7 @@ use broker::collections::sort_by_key;
 use scenarios::model::ConfigMap;
 use serde_json::Value;
 
-use super::formats::{compose, environment, helm, properties, spring, strimzi, topic_list, yaml};
+use super::formats::{compose, environment, helm, properties, spring, sql, strimzi, topic_list, yaml};
 use super::{ClusterDescription, FileError, ImportError};
 
 /// The formats that describe all nodes of a cluster.
@@ -71,6 +71,10 @@ pub fn from_files(
     let mut applications: BTreeMap<&Path, Files<ConfigMap>> = BTreeMap::new();
     for (name, text) in files {
         let text = text.trim_start_matches('\u{feff}');
+        if sql::is_script(name) {
+            read(&mut description, name, |into| sql::read(into, name, text))?;
+            continue;
+        }
         let values = deployments.get(&Deployment::Helm).map(|files| &files[0].1[0]);
         match read(&mut description, name, |_| detect(text, values))? {
             Content::Deployment(kind, documents) => {

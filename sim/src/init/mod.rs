@@ -7,13 +7,15 @@
 //! | `files.rs` | [`from_files`]: detects the format of each file |
 //! | `formats/` | a reader for each format |
 //! | `nodes.rs`, `topics.rs` | add nodes and topics, and assume what the files leave open |
+//! | `application.rs` | adds the topics and producers that a SQL script reads from |
 //! | `cluster.rs` | [`from_cluster`]: queries a running cluster, read-only |
 //! | `write.rs` | [`scenario`]: generates the scenario file |
 //! | `variants.rs` | [`fault_variants`]: five variants, each with its faults |
 //!
 //! *Invariant:* a config's value is written or printed only if the simulator models the config, or Kafka defines
-//! it as a number, a boolean or one of some words. Secrets therefore never are.
+//! it as a number, a boolean or one of some words. Secrets therefore never are. A SQL script is copied as it is.
 
+mod application;
 mod cluster;
 mod description;
 mod error;

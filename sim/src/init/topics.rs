@@ -65,11 +65,13 @@ impl ClusterDescription {
         Ok(())
     }
 
-    /// Keeps only the `wanted` topics, or all topics if `wanted` is empty, and adds topics that are named but not
-    /// defined. The wanted topics, or else the producers' topics, are sorted first.
+    /// Keeps only the `wanted` topics and the sources of a script, or all topics if `wanted` is empty, and adds topics
+    /// that are named but not defined. The wanted topics, or else the producers' topics, are sorted first.
     pub(super) fn complete_topics(&mut self, wanted: &[String]) {
         let mut topics = std::mem::take(&mut self.topics);
-        topics.retain(|topic| wanted.is_empty() || wanted.contains(&topic.name));
+        topics.retain(|topic| {
+            wanted.is_empty() || wanted.contains(&topic.name) || self.source(&topic.name).is_some()
+        });
         let mut first = wanted.to_vec();
         first.extend(
             self.producers.iter().filter_map(|producer| producer.topic.clone()).filter(|_| wanted.is_empty()),

@@ -1,5 +1,6 @@
 //! The five failure variants that `init` generates for any cluster. Source: ours; they are the most common
-//! ways in which the recipe scenarios lose data. A cluster with ZooKeeper also gets its migration to KRaft.
+//! ways in which the recipe scenarios lose data. A cluster with ZooKeeper also gets its migration to KRaft, and
+//! a SQL script the crash of an instance.
 
 use broker::config::BrokerConfig;
 
@@ -55,6 +56,10 @@ pub fn fault_variants(description: &ClusterDescription) -> Vec<FaultVariant> {
         let fault = r#"at = "10s", migrate = "finalized""#.to_owned();
         ("migration", "Does the migration to KRaft affect clients?", vec![fault])
     });
+    let instance = description.application.as_ref().map(|application| {
+        let fault = crash(40, &format!("client({}-0)", application.name), "process");
+        ("instance-crash", "Are the results of the queries correct after an instance crashes?", vec![fault])
+    });
     [
         (
             "leader-crash",
@@ -76,6 +81,7 @@ pub fn fault_variants(description: &ClusterDescription) -> Vec<FaultVariant> {
     ]
     .into_iter()
     .chain(migration)
+    .chain(instance)
     .map(|(name, title, faults)| FaultVariant { name, title, faults })
     .collect()
 }

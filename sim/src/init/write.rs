@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use scenarios::model::ConfigMap;
 use serde_json::json;
 
+use super::application::Application;
 use super::{ClusterDescription, fault_variants};
 use crate::remote::in_scenario_order;
 
@@ -18,6 +19,7 @@ pub fn scenario(description: &ClusterDescription, name: &str) -> String {
     out += "# The variant slow-followers deliberately keeps the followers in the ISR.\n";
     out += "allow = [\"partition_shorter_than_lag\"]\n";
     out += &(cluster(description, &ids) + &topics(description, &ids) + &clients(description));
+    out.extend(description.application.as_ref().map(stream));
     for variant in fault_variants(description) {
         let faults: String = variant.faults.iter().map(|fault| format!("  {{ {fault} }},\n")).collect();
         out += &format!(
@@ -94,6 +96,16 @@ fn topics(description: &ClusterDescription, ids: &[i32]) -> String {
     out
 }
 
+fn stream(Application { name, sql, .. }: &Application) -> String {
+    let sql = sql.replace("\r\n", "\n");
+    let is_literal = !sql.contains("'''") && !sql.contains(|c: char| c.is_control() && !"\n\t".contains(c));
+    let sql = if is_literal { format!("'''\n{}\n'''", sql.trim_end()) } else { json!(sql).to_string() };
+    format!(
+        "\n[[stream]]\nname = \"{name}\"\ninstances = 2\n\
+         config.processing.guarantee = \"at_least_once\"  # or \"exactly_once_v2\"\nsql = {sql}\n"
+    )
+}
+
 fn clients(description: &ClusterDescription) -> String {
     let (mut out, topic) = (String::new(), json!(description.topics[0].name));
     let of_reader = |title, config: &ConfigMap| {
@@ -105,11 +117,12 @@ fn clients(description: &ClusterDescription) -> String {
     let library = |is_librdkafka: bool| if is_librdkafka { "client = \"librdkafka\"\n" } else { "" };
     for producer in &description.producers {
         let own = description.topics.iter().find(|topic| Some(&topic.name) == producer.topic.as_ref());
-        let topic = own.map_or(topic.clone(), |own| json!(own.name));
+        let topic = &own.unwrap_or(&description.topics[0]).name;
         // With keys, every partition receives records continuously.
-        out += &format!(
-            "\n[[producer]]\ntopic = {topic}\nrate = \"50/s\"\nkeys = {{ dist = \"uniform\", n = 1000 }}\n"
-        );
+        let plain = "rate = \"50/s\"\nkeys = { dist = \"uniform\", n = 1000 }\n".to_owned();
+        let records =
+            description.source(topic).map_or(plain, |source| format!("rate = \"5/s\"\n{}", source.records));
+        out += &format!("\n[[producer]]\ntopic = {}\n{records}", json!(topic));
         out += library(producer.is_librdkafka);
         out += table("producer.config", &producer.config).trim_start();
     }

@@ -164,6 +164,7 @@ fn produce(plan: &Plan, producer: &PlannedProducer) -> ProduceLoad {
         partitions: plan.constant_partition_count(&producer.topic),
         interval: Duration::from_micros(producer.interval_us),
         keys: keys(producer.keys),
+        key_format: producer.key_format.clone(),
         tombstones: producer.tombstones,
         timestamps: producer.timestamps.clone(),
         value_bytes: (producer.value_bytes.min, producer.value_bytes.max),

@@ -32,6 +32,12 @@ fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerSpec {
         has_keys,
     );
     spec.resends = producer.resends;
+    if let Some(format) = &producer.key_format {
+        // The checks identify a key by its number, which only the default format tells them.
+        spec.partitions_by_key = false;
+        // Each `{n}` becomes at most 7 digits.
+        spec.limits.max_record_bytes += 3 * format.len() as u64;
+    }
     spec.transactions = producer.transactions;
     spec.limits.max_record_bytes +=
         if producer.values.is_some() { LARGEST_ROW } else { producer.value_bytes.max.into() };

@@ -15,6 +15,7 @@
 //! | `deployments.rs` | the plans of [`Kind::Deployments`] |
 //! | `zookeeper.rs` | the cluster and the faults of [`Kind::ZooKeeper`] |
 //! | `migration.rs` | the operator's actions of [`Kind::Migration`] |
+//! | `queries.rs` | the plans of [`Kind::Queries`] |
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
@@ -29,6 +30,7 @@ mod data;
 mod deployments;
 mod errors;
 mod migration;
+mod queries;
 pub mod quiet;
 mod rng;
 mod script;
@@ -68,6 +70,9 @@ pub enum Kind {
     ZooKeeper,
     /// Like `ZooKeeper`, with a migration to KRaft and sometimes a rollback. Neither quorum loses a disk.
     Migration,
+    /// Random valid SQL with `exactly_once_v2` on a safe cluster under chaos. Its results must equal the plain
+    /// evaluation.
+    Queries,
 }
 
 impl fmt::Display for Kind {
@@ -78,6 +83,7 @@ impl fmt::Display for Kind {
             Kind::Deployments => "deployments",
             Kind::ZooKeeper => "zookeeper",
             Kind::Migration => "migration",
+            Kind::Queries => "queries",
         })
     }
 }
@@ -102,6 +108,7 @@ fn generate(kind: Kind, seed: u64) -> RandomScenario {
     let scenario = match kind {
         Kind::Safe | Kind::Any | Kind::ZooKeeper | Kind::Migration => with_cluster_faults(kind, seed),
         Kind::Deployments => deployments::generate(seed),
+        Kind::Queries => queries::generate(seed),
     };
     let minutes = if kind == Kind::Migration { 30 } else { 10 };
     let header = format!(

@@ -5,6 +5,7 @@ use crate::support::{CommandOutput, directory, kafkasim};
 const STRIMZI: &str = include_str!("init/strimzi.yaml");
 const COMPOSE: &str = include_str!("init/compose.yaml");
 const SPRING: &str = include_str!("init/application.yml");
+const SHOP: &str = include_str!("init/shop.sql");
 const MANAGED: &str = include_str!("init/managed.properties");
 
 /// The value of every secret in these tests.
@@ -260,5 +261,37 @@ fn a_log_directory_in_a_tmpfs_is_ephemeral() {
         let file = format!("services: {{ k: {{ image: apache/kafka, tmpfs: ['{mount}'] }} }}");
         let text = assert_imports(&[("a", &file)], &[], "cluster.brokers=1");
         assert_eq!(text.contains("storage is ephemeral"), is_ephemeral, "{text}");
+    }
+}
+
+/// A record that did not fit its columns would be an anomaly.
+#[test]
+fn a_sql_script_gets_producers_whose_records_fit_its_sources() {
+    let expected = "topic.0.name=orders topic.1.name=customers topic.1.partitions=2 topic.3=- producer.3=-
+        producer.0.key_format=- producer.1.key_format={n} producer.2.config.linger.ms=7 stream.0.name=shop";
+    let text = assert_imports(&[("shop.sql", SHOP), ("producer.properties", "linger.ms=7")], &[], expected);
+    let arguments =
+        ["run", "a.toml@instance-crash", "--set", "stream.shop.config.processing.guarantee=exactly_once_v2"];
+    let ended =
+        kafkasim(directory(&[("a.toml", &text)]).path(), &[&arguments[..], &["--format", "json"]].concat());
+    let report: serde_json::Value = serde_json::from_str(&ended.out).expect(&ended.err);
+    assert_eq!(report["verdict"], "pass", "{}", report["reasons"]);
+    let windows = &report["streams"]["shop"]["query_results"][0]["rows"];
+    assert!(windows.as_array().is_some_and(|rows| rows.len() >= 5), "{}", report["streams"]);
+}
+
+#[test]
+fn a_sql_script_is_refused_with_its_line_or_with_what_no_producer_writes() {
+    for (from, to, message) in [
+        ("SUM(units)", "SUM(unit)", "shop.sql: line 16: "),
+        (
+            "'customers', value_format = 'JSON'",
+            "'customers', value_format = 'DELIMITED'",
+            "customers has values that are not JSON objects",
+        ),
+        ("site BIGINT", "site DOUBLE", "stock has keys of other types"),
+    ] {
+        let (ended, text) = init(&[("shop.sql", &SHOP.replace(from, to))], &[]);
+        assert!(ended.code == Some(65) && text.is_none() && ended.err.contains(message), "{ended:?}");
     }
 }

@@ -540,7 +540,7 @@ fn query(rule: &QueryRule) -> CauseDescription {
         QueryRule::Row(DifferenceCause::Scattered) => plain("the records of a key are in several partitions"),
         QueryRule::Malformed(relation) => text(
             format!("the records do not match the columns of {relation} and are skipped"),
-            "producer `values` that match the declared column types",
+            "producer `values` and a `key_format` that match the declared column types",
         ),
     }
 }

@@ -455,6 +455,7 @@ fn producer(
         topic: table.topic.clone(),
         interval_us: rate.interval_us(),
         keys: table.keys,
+        key_format: table.key_format.clone(),
         value_bytes: table.value_bytes,
         values: table.values.clone(),
         records: table.records,

@@ -193,6 +193,9 @@ pub struct PlannedProducer {
     pub interval_us: u64,
     /// The distribution of record keys.
     pub keys: Keys,
+    /// The text of keys, with `{n}` for the number of the key; `None`: `k{n}`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_format: Option<String>,
     /// The range of record value sizes, in bytes.
     pub value_bytes: SizeRange,
     /// The fields to generate, if record values are JSON objects.

@@ -232,10 +232,15 @@ fn owned(pairs: &[(&str, &str)]) -> ConfigMap {
 }
 
 /// Generates a record value for a producer with `values`: a JSON object.
-pub fn random_json_value(fields: &BTreeMap<String, Field>, rng: &mut ChaCha8Rng) -> Vec<u8> {
+pub fn random_json_value(
+    fields: &BTreeMap<String, Field>,
+    timestamp_ms: i64,
+    rng: &mut ChaCha8Rng,
+) -> Vec<u8> {
     let mut one = |field: &Field| match field {
         Field::OneOf(all) => random_index(all.len(), rng).map(|n| all[n].clone()).unwrap_or_default(),
         Field::Number(range) => sample_value(range, rng).into(),
+        Field::Timestamp => timestamp_ms.into(),
     };
     let object: BTreeMap<&String, serde_json::Value> =
         btree_map(fields.iter().map(|(name, field)| (name, one(field))));

@@ -59,6 +59,7 @@ pub(crate) fn scenario() -> Scenario {
             topic: "orders".into(),
             rate: Value::Uniform { min: Rate::per_second(10), max: Rate::per_second(90) },
             keys: Keys::None,
+            key_format: None,
             value_bytes: SizeRange { min: 100, max: 100 },
             records: None,
             resends: false,

@@ -243,6 +243,7 @@ fn loaded(producer: ProducerConfig) -> (Cluster, Gauge, Gauge) {
         topic: topic.clone(),
         interval: Duration::from_millis(10),
         keys: Keys::Uniform { n: 20 },
+        key_format: None,
         value_bytes: (8, 100),
         total: None,
         resends: false,

@@ -22,6 +22,7 @@ pub(super) struct KeySampler {
     n: u32,
     /// Running sums of the weights; empty unless skewed.
     sums: Vec<u64>,
+    format: Option<String>,
 }
 
 const MAX_WEIGHT: u64 = 1_000_000_000;
@@ -29,8 +30,8 @@ const MAX_WEIGHT: u64 = 1_000_000_000;
 impl KeySampler {
     pub(super) fn new(keys: &Keys) -> Self {
         match keys {
-            Keys::None => KeySampler { n: 0, sums: Vec::new() },
-            Keys::Uniform { n } => KeySampler { n: (*n).max(1), sums: Vec::new() },
+            Keys::None => KeySampler { n: 0, sums: Vec::new(), format: None },
+            Keys::Uniform { n } => KeySampler { n: (*n).max(1), sums: Vec::new(), format: None },
             Keys::Zipf { n, s } => {
                 let n = (*n).max(1);
                 let weight = |k: u32| (MAX_WEIGHT / u64::from(k).saturating_pow(*s)).max(1);
@@ -38,9 +39,14 @@ impl KeySampler {
                     *sum += weight(k);
                     Some(*sum)
                 });
-                KeySampler { n, sums: sums.collect() }
+                KeySampler { n, sums: sums.collect(), format: None }
             }
         }
+    }
+
+    /// Sets the text of keys, in which `{n}` is the number of the key. `None` is `k{n}`.
+    pub(super) fn with_format(self, format: Option<String>) -> Self {
+        KeySampler { format, ..self }
     }
 
     /// Samples the next key; `None` if records have no keys.
@@ -55,7 +61,10 @@ impl KeySampler {
                 self.sums.partition_point(|sum| *sum <= at)
             }
         };
-        Some(Bytes::from(format!("k{number}")))
+        Some(Bytes::from(match &self.format {
+            Some(format) => format.replace("{n}", &number.to_string()),
+            None => format!("k{number}"),
+        }))
     }
 }
 

@@ -53,6 +53,8 @@ pub struct ProduceLoad {
     pub interval: Duration,
     /// The distribution of record keys.
     pub keys: Keys,
+    /// The text of keys, with `{n}` for the number of the key; `None`: `k{n}`.
+    pub key_format: Option<String>,
     /// The minimum and maximum value size, inclusive; at least 8 bytes, for the id.
     pub value_bytes: (u32, u32),
     /// If set, values are JSON objects with these fields instead.
@@ -141,7 +143,7 @@ impl Program for ProduceLoad {
             transactions: self.transactions.map(start),
             producer,
             number,
-            keys: KeySampler::new(&self.keys),
+            keys: KeySampler::new(&self.keys).with_format(self.key_format.clone()),
             rng: Seed(boot.seed).stream("workload/produce"),
             count: 0,
             next_at: self.start_at.max(boot.now),
@@ -341,7 +343,8 @@ impl ProduceMachine {
         self.value.resize(record.value_bytes, 0);
         self.value[..8].copy_from_slice(&record.id.0.to_be_bytes());
         let history_len = out.history.len();
-        let json = self.load.values.as_ref().map(|fields| random_json_value(fields, &mut self.rng));
+        let json =
+            self.load.values.as_ref().map(|fields| random_json_value(fields, timestamp_ms, &mut self.rng));
         let value = (!record.is_tombstone).then_some(json.as_deref().unwrap_or(&self.value));
         let new = NewRecord { id: record.id, timestamp_ms, key: record.key.as_deref(), value, headers: None };
         let sent = self
@@ -492,6 +495,7 @@ mod tests {
             topic: topic(),
             interval: Duration::from_millis(interval_ms),
             keys: Keys::None,
+            key_format: None,
             value_bytes: (8, 40),
             total: None,
             resends: false,

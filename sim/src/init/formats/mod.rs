@@ -6,6 +6,7 @@ pub mod environment;
 pub mod helm;
 pub mod properties;
 pub mod spring;
+pub mod sql;
 pub mod strimzi;
 pub mod topic_list;
 pub mod yaml;
