@@ -6,21 +6,18 @@
 use std::collections::BTreeSet;
 
 use broker::collections::sort;
+use broker::time::Duration;
 use broker::trace::{Observation, TransactionState};
 
 use super::permitted;
 use crate::nemesis::SuppressedFaults;
-use crate::plan::{Plan, PlannedTrigger};
+use crate::plan::Plan;
 use crate::run::{BranchPoint, Outcome, RunOptions, RunSetup, simulate};
 use crate::seed::Seed;
 use crate::trace::{EventData, TraceEvent};
 
-/// The number of further runs without skipping that are tried before a difference counts, with other latencies
-/// and again with a delayed fault.
-const RERUNS: u64 = 30;
-
-/// The step by which reruns delay the fault. The delays cover two heartbeat intervals of a consumer.
-const DELAY_STEP_US: u64 = 210_000;
+/// The number of further runs without skipping that are tried before a difference counts.
+const RERUNS: u64 = 60;
 
 /// The results of one plan with and without skipping.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,44 +48,40 @@ pub fn compare(plan: &Plan) -> Comparison {
     }
 }
 
-/// A result that must not depend on skipping.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct RunResult {
-    text: String,
-    /// Whether the result may depend on how long before the fault the last heartbeat was sent. Skipping changes
-    /// that time.
-    depends_on_heartbeats: bool,
-}
-
 /// Describes where `own`, the results with skipping, differ from the run `without` it and from all its reruns.
 ///
-/// The reruns have the same startup, so that the same brokers are leaders and coordinators.
-fn differences(own: &BTreeSet<RunResult>, without: &Outcome) -> Vec<String> {
+/// The reruns have the same seed until the clients start, so that the same brokers are leaders and coordinators. They
+/// draw other latencies, and every second one gives the heartbeats another phase, as skipping does.
+fn differences(own: &BTreeSet<String>, without: &Outcome) -> Vec<String> {
     let mut open = own ^ &results(without);
     let clients_start =
         without.trace.iter().flatten().find(|event| matches!(event.data, EventData::Client(_)));
     let after = clients_start.map_or(0, |event| event.event);
-    for n in 1..=2 * RERUNS {
-        let delay_us = n.saturating_sub(RERUNS) * DELAY_STEP_US;
-        // A delayed fault also changes what is removed, and when.
-        let is_decided = |result: &RunResult| delay_us == 0 || result.depends_on_heartbeats;
-        if open.iter().any(is_decided) {
-            let seed = Seed(without.plan.seed.derive(&format!("skipping/{n}")));
-            let branch_point = BranchPoint { after, seed, left_out: SuppressedFaults::Nothing };
-            let other = results(&run(&with_delayed_faults(&without.plan, delay_us), Some(branch_point)));
-            open.retain(|result| !is_decided(result) || other.contains(result) != own.contains(result));
+    for n in 0..RERUNS {
+        if open.is_empty() {
+            break;
         }
+        let plan = with_shorter_heartbeats(&without.plan, if n % 2 == 0 { 0 } else { n });
+        let seed = Seed(plan.seed.derive(&format!("skipping/{n}")));
+        let other =
+            results(&run(&plan, Some(BranchPoint { after, seed, left_out: SuppressedFaults::Nothing })));
+        open.retain(|result| other.contains(result) != own.contains(result));
     }
     let side = |result| if own.contains(result) { "with" } else { "without" };
-    open.iter().map(|result| format!("only {} skipping: {}", side(result), result.text)).collect()
+    open.iter().map(|result| format!("only {} skipping: {result}", side(result))).collect()
 }
 
-fn with_delayed_faults(plan: &Plan, delay_us: u64) -> Plan {
-    let mut plan = plan.clone();
-    for fault in &mut plan.faults {
-        if let PlannedTrigger::At { at_us } = &mut fault.trigger {
-            *at_us += delay_us;
-        }
+/// Shortens the heartbeat intervals of brokers and group members by `ms`. Over minutes, that adds up to another phase.
+fn with_shorter_heartbeats(plan: &Plan, ms: u64) -> Plan {
+    let shorter = |interval: Duration| (interval.as_millis() as u64).saturating_sub(ms).max(1).to_string();
+    let (mut plan, valid) = (plan.clone(), "a shorter heartbeat interval is valid");
+    for host in plan.hosts.iter_mut().filter(|host| host.kind.node_id().is_some()) {
+        let interval = shorter(host.config.typed().heartbeat_interval);
+        host.config = host.config.with("broker.heartbeat.interval.ms", &interval).expect(valid);
+    }
+    for member in &mut plan.members {
+        let interval = shorter(member.config.typed().consumer.heartbeat_interval);
+        member.config = member.config.with("heartbeat.interval.ms", &interval).expect(valid);
     }
     plan
 }
@@ -101,13 +94,10 @@ fn run(plan: &Plan, branch_point: Option<BranchPoint>) -> Outcome {
     )
 }
 
-/// Returns the conclusions of a run, and what was deleted or has expired in it.
-fn results(outcome: &Outcome) -> BTreeSet<RunResult> {
-    let events = || outcome.trace.iter().flatten();
-    let outcomes = conclusions(outcome).into_iter().chain(events().filter_map(expired_session));
-    let removals = events().filter_map(|event| removal(event, &outcome.plan));
-    let outcomes = outcomes.map(|text| RunResult { text, depends_on_heartbeats: true });
-    outcomes.chain(removals.map(|text| RunResult { text, depends_on_heartbeats: false })).collect()
+/// Returns what must not depend on skipping: the conclusions, and what was deleted or has expired.
+fn results(outcome: &Outcome) -> BTreeSet<String> {
+    let removals = outcome.trace.iter().flatten().filter_map(|event| removal(event, &outcome.plan));
+    conclusions(outcome).into_iter().chain(removals).collect()
 }
 
 /// Returns the verdict, the violated checks and the causes.
@@ -117,11 +107,6 @@ fn conclusions(outcome: &Outcome) -> Vec<String> {
     all.extend(violated.map(|finding| format!("{} is violated", finding.check)));
     all.extend(permitted(outcome, |_| true));
     all
-}
-
-fn expired_session(event: &TraceEvent) -> Option<String> {
-    let EventData::Node(Observation::SessionExpired { group }) = &event.data else { return None };
-    Some(format!("a session in group {group} expires"))
 }
 
 /// Describes an event in which a broker removes records or state. The metadata log is left out, because it lacks
@@ -150,6 +135,7 @@ fn removal(event: &TraceEvent, plan: &Plan) -> Option<String> {
             format!("the offset of {group} in {partition} expires in second {second}")
         }
         Observation::GroupDeleted { group } => format!("group {group} is deleted in second {second}"),
+        Observation::SessionExpired { group } => format!("a session in group {group} expires"),
         Observation::TransactionChanged { transactional_id, state: TransactionState::Dead, .. } => {
             format!("transactional id {transactional_id} expires in second {second}")
         }
@@ -206,13 +192,12 @@ mod tests {
              topic = [{{ name = 't', replication_factor = 1 }}]
              producer = [{{ topic = 't', rate = '0.2/s' }}]
              group = [{{ id = 'g', members = 1, topics = ['t'], static = true, config.session.timeout.ms = 10000 }}]
-             fault = [{{ at = '8s', crash = 'client(g-0)', for = '{down}' }}]
-             phase = [{{ name = 'run', for = '30s' }}]"
+             fault = [{{ at = '152s', crash = 'client(g-0)', for = '{down}' }}]
+             phase = [{{ name = 'run', for = '170s' }}]"
         );
         let parsed = LANGUAGE.parse("a.toml", &text).unwrap_or_else(|report| panic!("{report}"));
         let without = run(&Plan::build(&parsed, Seed(1)).unwrap(), None);
-        let expiry =
-            RunResult { text: "a session in group g expires".to_owned(), depends_on_heartbeats: true };
+        let expiry = "a session in group g expires".to_owned();
         differences(&(&results(&without) ^ &BTreeSet::from([expiry])), &without)
     }
 
