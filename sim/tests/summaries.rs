@@ -50,19 +50,20 @@ fn assert_same_results(seeds: Range<u64>) {
         let parsed = LANGUAGE.parse("plan.toml", &file(Kind::Any, seed)).expect("soak writes valid files");
         let plan = Plan::build(&parsed, Seed(seed)).expect("soak writes valid plans");
         let (found, expected) = (results(&plan, stage), results(&plan, &RunSetup::kafka()));
-        (found != expected).then(|| format!("any-{seed}: expected {expected:?}, found {found:?}"))
+        let is_wrong = found != expected || found.0 == Verdict::Violation;
+        is_wrong.then(|| format!("any-{seed}: expected no violation and {expected:?}, found {found:?}"))
     });
 }
 
 #[test]
 fn summaries_change_no_result() {
-    assert_same_results(1..21);
+    assert_same_results(1..31);
 }
 
 #[test]
 #[ignore = "a campaign"]
 fn summaries_change_no_result_in_many_plans() {
-    assert_same_results(21..1_000);
+    assert_same_results(31..2_000);
 }
 
 #[test]
