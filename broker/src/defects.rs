@@ -176,6 +176,14 @@ defects! {
         "an instance commits its transaction without its consumer group metadata (KIP-447)";
     RestoresUncommitted = "W06", "restores-uncommitted",
         "under exactly-once, standbys and restorations read changelogs with read_uncommitted (KIP-129)";
+    StateDirectoryUnlocked = "W07", "state-directory-unlocked",
+        "a stream thread opens the stores of a task while another thread of its instance still runs it (StateDirectory.lock)";
+    BufferDrainedBeforePoll = "W08", "buffer-drained-before-poll",
+        "a stream thread processes all buffered records before it polls, however long that takes (StreamThread.runOnce)";
+    TasksBeforeGlobalTables = "W09", "tasks-before-global-tables",
+        "an instance starts its stream threads before its global tables are restored (KIP-99)";
+    RestoringStoreQueried = "W10", "restoring-store-queried",
+        "an instance responds to pull queries from a store that it is still restoring, as if it were current (KIP-535)";
     UnfencedControllerWrites = "Z01", "unfenced-controller-writes",
         "the ZooKeeper controller's writes do not check the controller epoch (KAFKA-6082)";
     BouncedBrokerUnnoticed = "Z02", "bounced-broker-unnoticed",

@@ -22,6 +22,8 @@ pub struct ConnectionId(u64);
 
 impl ConnectionId {
     const OUTGOING: u64 = 1 << 63;
+    /// The lowest of the eight bits that hold a tag.
+    const TAG_SHIFT: u32 = 48;
 
     /// Returns the id of a connection that this side opened. `n` is this side's own counter.
     pub fn outgoing(n: u64) -> Self {
@@ -36,6 +38,17 @@ impl ConnectionId {
     /// Returns whether this side opened the connection.
     pub fn is_outgoing(self) -> bool {
         self.0 & Self::OUTGOING != 0
+    }
+
+    /// Returns this id with another tag. A process whose threads count their connections separately tags each
+    /// with its thread. New ids have the tag 0.
+    pub fn with_tag(self, tag: u8) -> Self {
+        ConnectionId(self.0 & !(0xff << Self::TAG_SHIFT) | u64::from(tag) << Self::TAG_SHIFT)
+    }
+
+    /// Returns the [tag](Self::with_tag).
+    pub fn tag(self) -> u8 {
+        (self.0 >> Self::TAG_SHIFT) as u8
     }
 }
 

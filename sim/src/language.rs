@@ -129,7 +129,19 @@ pub fn sql_diagnostic(SqlError { span, message, help }: SqlError) -> Diagnostic 
 fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<Diagnostic>> {
     let script =
         compile(&stream.sql, &[]).map_err(|all| all.into_iter().map(sql_diagnostic).collect::<Vec<_>>())?;
-    let topology = Topology::new(&stream.name, script);
+    let global_tables = stream.global_tables.iter().map(|name| {
+        script.global_table(name).map_err(|why| {
+            let found = script.relations.iter().find(|relation| relation.name.eq_ignore_ascii_case(name));
+            vec![sql_diagnostic(SqlError {
+                span: found.map_or(0..0, |relation| relation.span.clone()),
+                message: format!("`global_tables` cannot have {name}: {why}"),
+                help: "a global table is declared with its columns, and is used only in joins with streams"
+                    .to_owned(),
+            })]
+        })
+    });
+    let global_tables = global_tables.collect::<Result<_, _>>()?;
+    let topology = Topology::with_global_tables(&stream.name, script, global_tables);
     let refuse = |topic: usize, message: String, help: &str| {
         let span = topology.script.relations.get(topic).map_or(0..0, |relation| relation.span.clone());
         vec![sql_diagnostic(SqlError { span, message, help: help.to_owned() })]
@@ -140,6 +152,25 @@ fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<D
             "the script has no persistent query".to_owned(),
             "add `CREATE TABLE name AS SELECT ...;`",
         ));
+    }
+    if stream.pull_queries.is_some() {
+        if topology.script.pulls.is_empty() {
+            let message = "`pull_queries` is set, but the script has no pull query".to_owned();
+            return Err(refuse(usize::MAX, message, "add `SELECT * FROM table WHERE key = ...;`"));
+        }
+        for pull in &topology.script.pulls {
+            topology.queried_store(pull).map_err(|why| {
+                let message =
+                    format!("an instance cannot query {}: {why}", topology.script.relations[pull.from].name);
+                let help = match topology.global_tables.contains(&pull.from) {
+                    true => {
+                        "queries of global stores are not simulated: remove the table from `global_tables`"
+                    }
+                    false => "query a copy: `CREATE TABLE copy AS SELECT * FROM ...;`",
+                };
+                refuse(pull.from, message, help)
+            })?;
+        }
     }
     match topology.partitions(|name| existing.get(name).copied()) {
         Ok(counts) => Ok(topology.topics.iter().map(|topic| topic.name.to_string()).zip(counts).collect()),

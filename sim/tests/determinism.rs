@@ -22,6 +22,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use broker::io::{Address, ConnectionId, Disk, Effect, Input, Listener};
 use broker::time::{Duration, Instant};
 use bytes::Bytes;
+use kafkasim::client::SlowRecordsSeen;
 use kafkasim::plan::{HostId, Plan};
 use kafkasim::report::report;
 use kafkasim::run::determinism::{self, Comparison, Divergence};
@@ -29,7 +30,6 @@ use kafkasim::run::{
     KafkaChecker, KafkaPrograms, Outcome, ProgramFactory, RunError, RunOptions, RunSetup, simulate,
 };
 use kafkasim::trace::Fingerprint;
-use kafkasim::workload::SlowRecordsSeen;
 use kafkasim::world::{Boot, Machine, Outputs, Program, StartError};
 use proof::{PlannedRun, planned_runs, run_all, scenario};
 use reports::json::to_canonical_json;

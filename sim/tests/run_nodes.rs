@@ -4,6 +4,7 @@ use std::sync::atomic::AtomicBool;
 
 use broker::io::{Disk, Input};
 use broker::time::Instant;
+use kafkasim::client::SlowRecordsSeen;
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::{HostId, Plan};
 use kafkasim::run::determinism::{self, Comparison};
@@ -13,7 +14,6 @@ use kafkasim::run::{
 };
 use kafkasim::seed::Seed;
 use kafkasim::trace::{EventData, WorldEvent};
-use kafkasim::workload::SlowRecordsSeen;
 use kafkasim::world::{Boot, Machine, Outputs, Program, StartError};
 use reports::model::{EndReason, Verdict};
 

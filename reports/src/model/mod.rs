@@ -91,7 +91,7 @@ pub use number::{Offset, ParseNumberError, Seed};
 pub use operations::{MigrationMilestone, Operations, ProcessExit, RecreatedTopic, StuckOperation};
 pub use run::Report;
 pub use run_meta::{Host, RunMeta};
-pub use stream::{QueryResult, Stream, TaskMigration};
+pub use stream::{PullQueries, PullQueryOutage, QueryResult, Stream, TaskMigration};
 pub use suite::{FailureDetails, ItemKind, Shard, SuiteCounts, SuiteItem, SuiteReport, scenario_key};
 pub use sweep::{Axis, Cell, CellState, Distribution, Measure, Statistic, SweepReport, Unit};
 pub use verdict::{EndReason, Outcome, Verdict};

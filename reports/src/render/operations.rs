@@ -255,7 +255,8 @@ pub(super) fn list(items: &[&str]) -> String {
     }
 }
 
-/// Returns whether a client is an instance of a stream application, whose name is a prefix of its own.
+/// Returns whether a client is an instance or a thread of a stream application, whose name is a prefix of its own.
 fn is_stream_instance(client: &str, report: &Report) -> bool {
-    client.rsplit_once('-').is_some_and(|(name, _)| report.streams.contains_key(name))
+    let instance = client.split_once("-StreamThread-").map_or(client, |(instance, _)| instance);
+    instance.rsplit_once('-').is_some_and(|(name, _)| report.streams.contains_key(name))
 }

@@ -4,7 +4,7 @@
 use super::outage::{self, MIN_REPORTED_US};
 use super::style::{Style, Tone, columns, counted, left, printable, right};
 use super::{application, details, guarantees, timeline, verdict, witness};
-use crate::model::{QueryResult, Report, Stream};
+use crate::model::{PullQueries, QueryResult, Report, Stream};
 use crate::time::seconds;
 
 /// Renders a run report for the terminal. Empty sections are omitted.
@@ -76,6 +76,12 @@ pub(crate) fn client_lines(report: &Report) -> Vec<String> {
     lines.extend(report.notices.iter().map(|one| format!("{}: {}", one.description, one.detail)));
     lines
         .extend(report.groups.iter().flat_map(|(name, group)| application::group_lines(name, group, report)));
+    lines.extend(
+        report
+            .streams
+            .iter()
+            .filter_map(|(name, stream)| Some(pull_queries(name, stream.pull_queries.as_ref()?))),
+    );
     lines.extend(application::latencies(report, application::HIGH_LATENCY_US..));
     let heartbeats = "; try writing a periodic heartbeat record to every input partition";
     lines.extend(application::open_windows(report).map(|text| text + heartbeats));
@@ -97,6 +103,25 @@ fn task_migrations(name: &str, stream: &Stream) -> Option<String> {
         counted(all().map(|one| one.restored_records).sum(), "record"),
         seconds(all().map(|one| one.restore_us).max()?),
     ))
+}
+
+/// Describes what the client of an application's pull queries saw.
+fn pull_queries(name: &str, measured: &PullQueries) -> String {
+    let PullQueries { sent, failed, from_standby, rolled_back, max_staleness_us, .. } = *measured;
+    let mut text = format!("pull queries of {name}: {failed} of {sent} failed");
+    if let Some(outage) = measured.longest_outage() {
+        text += &format!(", for up to {} ({})", seconds(outage.duration_us), outage.reason);
+    }
+    if failed < sent {
+        text += &format!("; results were stale by up to {}", seconds(max_staleness_us));
+    }
+    if from_standby > 0 {
+        text += &format!("; {from_standby} came from a standby or restoring store");
+    }
+    if rolled_back > 0 {
+        text += &format!("; {rolled_back} had uncommitted rows of a task that then failed");
+    }
+    text
 }
 
 fn query_result(query_result: &QueryResult) -> String {

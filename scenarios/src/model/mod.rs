@@ -76,7 +76,7 @@ pub use migration::{DeletedZnode, MIGRATION_POINT_PREFIX, Migrate, MigrationPhas
 pub use operation::{AlterTarget, ElectionKind, Operation, Replicas, ResetTo};
 pub use phase::{Phase, PhaseEnd, PhaseKind};
 pub use restart::{Probe, RestartPolicy};
-pub use stream::{ExceptionHandler, Field, Stream};
+pub use stream::{ExceptionHandler, Field, PullQueries, Stream};
 pub use target::{PartitionIndex, PartitionRef, Target};
 pub use value::{Distribution, Micros, Milli, Ppm, Span, Value};
 

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ConfigMap, Value};
+use super::client::{SLOW_RECORD, SlowRecord};
+use super::{ConfigMap, Distribution, Micros, Processing, Rate, Value};
 use crate::catalogue::Section;
 use crate::table::table;
 
@@ -25,9 +26,33 @@ table! {
         /// What an instance does when its thread fails after timeouts (KIP-671): exit, or start a new thread.
         uncaught_exception_handler: ExceptionHandler = one_of(HANDLERS) as Word(HANDLERS),
             "shutdown_client", ExceptionHandler::ShutdownClient;
+        /// The time that a thread takes for each record that it reads, including those of repartition topics.
+        processing_per_record: Option<Micros> = duration() as Duration, "no time";
+        /// One record whose processing takes long.
+        slow_record: Option<SlowRecord> = table(&SLOW_RECORD) as Table(&SLOW_RECORD.spec), "none";
+        /// The declared tables of `sql` that every instance reads completely (KIP-99).
+        /// A stream is joined with one without being repartitioned.
+        global_tables: Vec<String> = table_names() as Texts, "[]", Vec::new();
+        /// A client that sends the pull queries of `sql` to the instances during the run.
+        pull_queries: Option<PullQueries> = table(&PULL_QUERIES) as Table(&PULL_QUERIES.spec), "none";
         /// Kafka configs of Kafka Streams and, without a prefix, of its consumers and producer.
         config: ConfigMap = stream_config() as Config(Section::Stream), "{}", ConfigMap::new();
         ..span
+    }
+}
+
+table! {
+    /// A client that queries the state stores of a stream application (KIP-67).
+    PULL_QUERIES "pull_queries" => struct PullQueries {
+        /// Name prefix of the client.
+        name: String = name() as Text, "queries", "queries".to_owned();
+        /// How often each pull query is sent.
+        rate: Value<Rate> = rate_draw() as RateDraw, "10/s", Value::Fixed(Rate::per_second(10));
+        /// How long the client waits for an instance.
+        timeout: Micros = positive_duration() as Duration, "1s", Micros::from_secs(1);
+        /// Whether standby and restoring stores respond while no active one does (KIP-535).
+        /// It is `ksql.query.pull.enable.standby.reads`, and `enableStaleStores()` in Kafka Streams.
+        standby_reads: bool = boolean() as Bool, "false", false;
     }
 }
 
@@ -53,6 +78,13 @@ impl ExceptionHandler {
 }
 
 impl Stream {
+    /// Returns how the threads process records, if processing takes time.
+    pub fn processing(&self) -> Option<Processing> {
+        let per_record = self.processing_per_record;
+        (per_record.is_some() || self.slow_record.is_some())
+            .then(|| Processing { per_record, ..Processing::taking(Distribution::constant(Micros(0))) })
+    }
+
     /// Returns whether the application uses transactions. If so, each instance's `transactional.id` is its
     /// name.
     pub fn is_exactly_once(&self) -> bool {

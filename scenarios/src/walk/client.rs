@@ -313,6 +313,12 @@ impl Walk<'_> {
         Some(topics)
     }
 
+    /// Reads names of SQL tables, which are checked when their script is compiled.
+    pub(crate) fn table_names(&mut self, node: &Node) -> Option<Vec<String>> {
+        let items = self.list(node, "expected a list of table names")?;
+        items.iter().map(|item| self.text(item)).collect()
+    }
+
     /// Reads the subscriptions of single members, each a subset of the group's `topics`.
     pub(crate) fn subscriptions(
         &mut self,

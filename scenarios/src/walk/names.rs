@@ -55,7 +55,10 @@ fn unique_clients(walk: &mut Walk<'_>, scenario: &Scenario) {
     let mut seen: BTreeMap<&str, Span> = BTreeMap::new();
     let groups = scenario.groups.iter().map(|group| (group.name(), group.span));
     let transforms = scenario.transforms.iter().map(|transform| (transform.name.as_str(), transform.span));
-    let streams = scenario.streams.iter().map(|stream| (stream.name.as_str(), stream.span));
+    let streams = scenario.streams.iter().flat_map(|stream| {
+        let queries = stream.pull_queries.as_ref().map(|queries| queries.name.as_str());
+        [stream.name.as_str()].into_iter().chain(queries).map(|name| (name, stream.span))
+    });
     let applications = scenario.applications.iter().map(|one| (one.name.as_str(), one.span));
     for (name, span) in
         producers.chain(consumers).chain(groups).chain(transforms).chain(streams).chain(applications)
@@ -283,6 +286,12 @@ pub(super) fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
         .chain(scenario.groups.iter().map(|group| (group.name(), upper_bound(&group.members))))
         .chain(scenario.applications.iter().map(|one| (one.name.as_str(), upper_bound(&one.instances))))
         .chain(scenario.streams.iter().map(|stream| (stream.name.as_str(), upper_bound(&stream.instances))))
+        .chain(
+            scenario
+                .streams
+                .iter()
+                .filter_map(|stream| Some((stream.pull_queries.as_ref()?.name.as_str(), 1))),
+        )
         .chain(
             scenario
                 .transforms

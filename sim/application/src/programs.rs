@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::io::Listener;
+use kafkasim::client::SlowRecordsSeen;
 use kafkasim::plan::{HostId, Plan, PlannedApplication};
 use kafkasim::run::{KafkaPrograms, ProgramFactory, RunError};
-use kafkasim::workload::SlowRecordsSeen;
 use kafkasim::world::{Boot, Machine, Program, StartError};
 
 use crate::application::Application;

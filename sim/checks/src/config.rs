@@ -343,6 +343,10 @@ pub struct CheckerConfig {
     pub hosts: Vec<HostKind>,
     /// The name of each host, for use in messages.
     pub names: Vec<String>,
+    /// The threads of stream instances, apart from the first of each, with the host that runs them.
+    pub threads: BTreeMap<HostId, HostId>,
+    /// The clients that send pull queries, with their stream application.
+    pub pull_clients: BTreeMap<HostId, String>,
     /// Level of each check; [`Level::Error`] for those that are not listed.
     pub levels: BTreeMap<String, Level>,
     /// Topics by name.
@@ -445,9 +449,22 @@ impl CheckerConfig {
         !self.streams.is_empty()
     }
 
-    /// Returns the stream application of the instance that reported this event.
+    /// Returns the host that runs a thread, or `host` itself if it is no further thread of an instance.
+    pub(crate) fn process_of(&self, host: HostId) -> HostId {
+        self.threads.get(&host).copied().unwrap_or(host)
+    }
+
+    /// Returns a host and the other threads of its process.
+    pub(crate) fn threads_with(&self, host: HostId) -> impl Iterator<Item = HostId> {
+        let process = self.process_of(host);
+        let further = self.threads.iter().filter(move |(_, own)| **own == process);
+        [process].into_iter().chain(further.map(|(thread, _)| *thread))
+    }
+
+    /// Returns the stream application of the thread that reported this event.
     pub(crate) fn stream_of(&self, event: &TraceEvent) -> Option<(&String, &super::StreamSpec)> {
-        self.streams.get_key_value(self.group_of(event.host.filter(|_| self.has_streams())?)?)
+        self.streams
+            .get_key_value(self.group_of(self.process_of(event.host.filter(|_| self.has_streams())?))?)
     }
 
     /// Returns the severity level of a check.

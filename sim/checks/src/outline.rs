@@ -137,7 +137,7 @@ impl Overload {
     /// rolling update only the new members count. Producers of a short burst are ignored.
     fn of(plan: &Plan, member: &PlannedMember) -> Option<Overload> {
         const MINUTE_US: u64 = 60_000_000;
-        let work = member.processing.as_ref().filter(|work| !work.in_background)?;
+        let work = member.work().filter(|work| !work.in_background)?;
         let new = plan.faults.iter().find_map(|fault| match &fault.action {
             FaultAction::RollingRestart { replace_with: Some(name), .. } => {
                 Some(plan.clients_of_table(name)).filter(|new| new.contains(&member.host))

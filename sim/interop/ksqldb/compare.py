@@ -191,7 +191,7 @@ def main():
     fractions = {groups: sum(counts[one]["same"] for one in groups) / sum(counts[one].total() for one in groups) for groups in TARGETS}
     for groups, fraction in fractions.items():
         print(f"{'; '.join(groups)}: {fraction:.1%}, at least {TARGETS[groups]:.0%}")
-    has_difference = any(counts[group]["different"] for group in (RELATIONAL, SCALAR))
+    has_difference = any(counts[group]["different"] for group in counts)
     sys.exit(has_difference or any(fractions[groups] < TARGETS[groups] for groups in TARGETS))
 
 

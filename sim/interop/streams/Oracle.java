@@ -45,6 +45,7 @@ public class Oracle {
   static final SlidingWindows SLIDING = SlidingWindows.ofTimeDifferenceAndGrace(ofMillis(25), ofMillis(4));
   static String window(String kind) { return " FROM a WINDOW " + kind + ", GRACE PERIOD 4 MS) GROUP BY k"; }
   static KStream<?, ?> finals(KTable<Windowed<String>, Long> counts) { return counts.suppress(Suppressed.untilWindowCloses(Suppressed.BufferConfig.unbounded())).toStream(); }
+  static KStream<?, ?> onClose(TimeWindowedKStream<String, String> windows) { return windows.emitStrategy(EmitStrategy.onWindowClose()).count().toStream(); }
 
   static final List<Case> CASES = List.of(
       new Case("having", "COUNT(*) FROM a GROUP BY k HAVING COUNT(*) % 4 > 1", in -> in.byKey().count().filter((key, n) -> n % 4 > 1).toStream()),
@@ -55,7 +56,10 @@ public class Oracle {
       new Case("hopping", SUM + window("HOPPING (SIZE 10 MS, ADVANCE BY 3 MS"), in -> in.byKey().windowedBy(TEN.advanceBy(ofMillis(3))).aggregate(() -> "0", ADD).toStream()),
       new Case("sliding", SUM + window("SLIDING (SIZE 25 MS"), in -> in.byKey().windowedBy(SLIDING).aggregate(() -> "0", ADD).toStream()),
       new Case("session", "COUNT(*)" + window("SESSION (6 MS"), in -> in.byKey().windowedBy(SESSIONS).count().toStream()),
-      new Case("tumbling-final", "COUNT(*)" + window("TUMBLING (SIZE 10 MS") + " EMIT FINAL", in -> finals(in.byKey().windowedBy(TEN).count())),
+      new Case("tumbling-suppressed", "COUNT(*)" + window("TUMBLING (SIZE 10 MS, RETENTION 1 DAY") + " EMIT FINAL", in -> finals(in.byKey().windowedBy(TEN).count())),
+      // Windows of 3 ms leave their retention of 7 ms before many of them close.
+      new Case("tumbling-final", "COUNT(*)" + window("TUMBLING (SIZE 3 MS") + " EMIT FINAL", in -> onClose(in.byKey().windowedBy(TimeWindows.ofSizeAndGrace(ofMillis(3), ofMillis(4))))),
+      new Case("hopping-final", "COUNT(*)" + window("HOPPING (SIZE 10 MS, ADVANCE BY 3 MS") + " EMIT FINAL", in -> onClose(in.byKey().windowedBy(TEN.advanceBy(ofMillis(3))))),
       new Case("sliding-final", "COUNT(*)" + window("SLIDING (SIZE 25 MS") + " EMIT FINAL", in -> finals(in.byKey().windowedBy(SLIDING).count())),
       new Case("session-final", "COUNT(*)" + window("SESSION (6 MS") + " EMIT FINAL", in -> finals(in.byKey().windowedBy(SESSIONS).count())),
       new Case("streams-inner", "a.v + b.v FROM a JOIN" + WITHIN, in -> in.stream("a").join(in.stream("b"), BOTH, NEAR)),
@@ -116,6 +120,7 @@ public class Oracle {
   static Properties config(Map<String, Object> more) {
     var config = new Properties();
     config.putAll(Map.of("application.id", "oracle", "statestore.cache.max.bytes", 0, "default.key.serde", Serdes.StringSerde.class, "default.value.serde", Serdes.StringSerde.class));
+    config.put("__emit.interval.ms.kstreams.windowed.aggregation__", 0L);
     config.putAll(more);
     return config;
   }

@@ -84,7 +84,7 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
         lines.first().filter(|_| lines.iter().all(|line| topology.find(&line.topic).is_none()))
     {
         let why = format!(
-            "{}: no statement reads the topic {1}; write WITH (kafka_topic='{1}')",
+            "{}: no statement reads the topic {1}; write WITH (kafka_topic='{1}', value_format='JSON')",
             line.place, line.topic
         );
         return Err(Failure::new(Exit::ScenarioInvalid, why));

@@ -13,13 +13,13 @@ use bytes::Bytes;
 use super::connection::Connection;
 use super::run::LoopMessage;
 use super::{DriveError, TargetCluster};
+use crate::client::SlowRecordsSeen;
 use crate::config::Configs;
 use crate::history::HistoryEvent;
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::plan::{HostId, HostKind, Plan, PlannedConsumer, PlannedHost};
 use crate::remote::VersionConverter;
 use crate::run::{KafkaPrograms, ProgramFactory};
-use crate::workload::SlowRecordsSeen;
 use crate::world::StartError;
 
 /// Prefix of the placeholder host names in `bootstrap.servers`, followed by the broker's number. No real host

@@ -103,7 +103,7 @@ impl TargetPicker<'_> {
             Role::Consumer => except(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
             Role::Member => {
                 let members = plan.members.iter().filter(|one| Some(one.group.as_str()) == self.group);
-                members.map(|one| one.host).collect()
+                members.map(|one| one.host).filter(|host| !plan.threads.contains_key(host)).collect()
             }
             Role::Any => {
                 [brokers(plan), plan.quorum_members(), plan.migration_controllers(), applications(plan)]

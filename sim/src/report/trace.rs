@@ -84,6 +84,7 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
         WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Power) } => "power loss".to_owned(),
         WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Wipe) } => "crash, disk replaced".to_owned(),
         WorldEvent::Stopped { kind: StopKind::Halt { reason } } => format!("halts: {reason}"),
+        WorldEvent::Stopped { kind: StopKind::OtherThreadFailed } => "stops with its process".to_owned(),
         WorldEvent::Stopped { kind: StopKind::Panic { message } } => format!("PANIC: {message}"),
         WorldEvent::LogDirWiped { logs } => format!("a log directory with {} logs is replaced", logs.len()),
         WorldEvent::SyncsLost | WorldEvent::SyncsLostOf { .. } => {
@@ -537,9 +538,14 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
         HistoryEvent::Derived { value, from, offset } => {
             (Debug, format!("derives {} from {from}@{offset}", records(plan, &[*value])))
         }
-        HistoryEvent::Stream(event @ (StreamEvent::Busy(_) | StreamEvent::Holds { .. })) => {
-            (Debug, event.to_string())
-        }
+        HistoryEvent::Stream(
+            event @ (StreamEvent::Busy(_)
+            | StreamEvent::Holds { .. }
+            | StreamEvent::RoundStarted { .. }
+            | StreamEvent::RoundEnded { .. }
+            | StreamEvent::PullServed(_)
+            | StreamEvent::PullAnswered { .. }),
+        ) => (Debug, event.to_string()),
         HistoryEvent::Stream(event) => (Info, event.to_string()),
         HistoryEvent::TransactionBegun => (Debug, "begins a transaction".to_owned()),
         HistoryEvent::TransactionEnded { is_committed } => match is_committed {

@@ -23,7 +23,7 @@ use crate::checks::{
 };
 use crate::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
 use crate::history::Value;
-use crate::plan::{HostId, Plan, PlannedTopic, clock_errors, clock_errors_of, deploy};
+use crate::plan::{HostId, Plan, PlannedTopic, clock_errors, clock_errors_of};
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 use crate::workload::{
@@ -124,6 +124,8 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         consumers: consumers.collect(),
         groups: groups(plan),
         streams: streams(plan),
+        threads: plan.threads.clone(),
+        pull_clients: btree_map(plan.pull_clients.iter().map(|one| (one.host, one.application.clone()))),
         application_inputs: btree_map(
             plan.applications.iter().map(|one| (one.name.clone(), one.reads.clone())),
         ),
@@ -280,9 +282,11 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
 fn streams(plan: &Plan) -> BTreeMap<String, StreamSpec> {
     let members: VecMap<_, _> = plan.members.iter().map(|member| (&member.group, member)).collect();
     let streams = members.into_iter().filter_map(|(name, member)| {
-        let (topology, _) = deploy(name, &member.stream.as_ref()?.sql, &plan.topics).ok()?;
-        let StreamsConfig { is_exactly_once, probing_interval, .. } = member.config.typed().streams;
-        Some((name.clone(), StreamSpec { topology, is_exactly_once, probing_interval }))
+        let (topology, _) = member.stream.as_ref()?.deploy(name, &plan.topics).ok()?;
+        let StreamsConfig { is_exactly_once, probing_interval, cache_bytes, .. } =
+            member.config.typed().streams;
+        let has_cache = cache_bytes >= streams::task::CACHED_ROW_BYTES;
+        Some((name.clone(), StreamSpec { topology, is_exactly_once, probing_interval, has_cache }))
     });
     btree_map(streams)
 }

@@ -8,17 +8,20 @@ use broker::ids::NodeId;
 use broker::io::{Address, Listener};
 use broker::metadata::find_feature;
 use broker::time::{Duration, Instant};
-use scenarios::model::Keys;
+use scenarios::model::{Keys, Target};
 
 use super::programs::node_program;
-use crate::client::{AdminConfig, Application, ConsumerConfig, GroupMember, NewTopic};
+use crate::client::{
+    AdminConfig, Application, ConsumerConfig, GroupMember, NewTopic, PullClientConfig, QueryAccess,
+    SlowRecordsSeen, ThreadSpec,
+};
 use crate::plan::{
-    HostId, Plan, PlannedConsumer, PlannedMember, PlannedProducer, PlannedStream, PlannedTopic,
-    PlannedTransform, deploy,
+    HostId, Plan, PlannedConsumer, PlannedMember, PlannedProducer, PlannedPullClient, PlannedStream,
+    PlannedTopic, PlannedTransform,
 };
 use crate::workload::{
-    self, ConsumeLoad, Gauge, OperatorProgram, ProduceLoad, Setup, SlowRecordsSeen, StreamLoad,
-    SubscribeLoad, TransformLoad,
+    self, ConsumeLoad, Gauge, OperatorProgram, ProduceLoad, Setup, StreamLoad, SubscribeLoad,
+    ThreadOfInstance, TransformLoad,
 };
 use crate::world::Program;
 
@@ -86,9 +89,15 @@ impl ProgramFactory for KafkaPrograms {
         if let Some(consumer) = plan.consumers.iter().find(|consumer| consumer.host == host) {
             return Ok(Box::new(consume(plan, consumer)));
         }
+        if plan.threads.contains_key(&host) {
+            return Ok(Box::new(ThreadOfInstance));
+        }
+        if let Some(client) = plan.pull_clients.iter().find(|client| client.host == host) {
+            return Ok(Box::new(pull_client(plan, client)?));
+        }
         if let Some(member) = plan.members.iter().find(|member| member.host == host) {
             if let Some(stream) = &member.stream {
-                return Ok(Box::new(stream_load(plan, member, stream)?));
+                return Ok(Box::new(stream_load(plan, member, stream, seen)?));
             }
             return match &member.transform {
                 Some(transform) => Ok(Box::new(transform_load(plan, member, transform, seen))),
@@ -249,8 +258,14 @@ fn transform_load(
     }
 }
 
-fn stream_load(plan: &Plan, member: &PlannedMember, stream: &PlannedStream) -> Result<StreamLoad, RunError> {
-    let (topology, partitions) = deploy(&member.group, &stream.sql, &plan.topics)?;
+fn stream_load(
+    plan: &Plan,
+    member: &PlannedMember,
+    stream: &PlannedStream,
+    seen: &SlowRecordsSeen,
+) -> Result<StreamLoad, RunError> {
+    let (topology, partitions) = stream.deploy(&member.group, &plan.topics)?;
+    let pull_client = plan.pull_clients.iter().find(|client| client.application == member.group);
     let application = Application {
         topology,
         partitions,
@@ -263,13 +278,36 @@ fn stream_load(plan: &Plan, member: &PlannedMember, stream: &PlannedStream) -> R
         leaves_group: stream.leaves_group,
         handler: stream.handler,
         is_static: member.is_static,
+        processing: member.work().cloned(),
+        slow_records_seen: seen.clone(),
+        queries: pull_client.map(|client| {
+            if client.standby_reads { QueryAccess::AllStores } else { QueryAccess::ActiveStores }
+        }),
         data: plan.data.clone(),
         defects: plan.defect_set(),
     };
+    let threads = plan.members.iter().filter(|other| plan.process_of(other.host) == member.host);
+    let thread = |own: &PlannedMember| {
+        Some(ThreadSpec { host: own.host, member: group_member(plan, own), number: own.number()? })
+    };
     Ok(StreamLoad {
         application: Arc::new(application),
-        member: group_member(plan, member),
-        number: stream.number,
+        threads: threads.filter_map(thread).collect(),
+        global_thread: stream.global.as_ref().map(|global| global.thread),
+    })
+}
+
+fn pull_client(plan: &Plan, client: &PlannedPullClient) -> Result<PullClientConfig, RunError> {
+    let mut members = plan.members.iter().filter(|member| member.group == client.application);
+    let stream =
+        members.find_map(|member| member.stream.as_ref()).ok_or(RunError::NotANode(client.host.0))?;
+    let (topology, partitions) = stream.deploy(&client.application, &plan.topics)?;
+    let instances = plan.static_members(&Target::Members(client.application.clone()));
+    Ok(PullClientConfig {
+        instances: instances.iter().copied().zip(addresses(plan, instances.clone())).collect(),
+        partitions: PullClientConfig::partitions_of(&topology, &partitions),
+        interval: Duration::from_micros(client.interval_us),
+        timeout: Duration::from_micros(client.timeout_us),
     })
 }
 

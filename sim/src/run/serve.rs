@@ -16,11 +16,11 @@ use super::recorder::{Recorder, RecorderOptions};
 use super::simulate::{SimulationEnd, build_outcome};
 use super::world_spec::world_spec;
 use super::{KafkaChecker, KafkaPrograms, ProgramFactory, RunOptions, Session};
+use crate::client::SlowRecordsSeen;
 use crate::host::{ExternalInput, Live, PersistentDisk};
 use crate::plan::{HostId, Plan};
 use crate::seed::Seed;
 use crate::trace::Fingerprint;
-use crate::workload::SlowRecordsSeen;
 use crate::world::{Boot, Observer, Program, StartError};
 
 /// The links between a served cluster and the outside: addresses, disks, client input and the wall clock.

@@ -110,7 +110,11 @@ impl RunStats {
                     mode: mode.map(str::to_owned),
                     trigger: fault.map(|fault| fault.trigger.to_string()),
                     description: what.clone(),
-                    targets: targets.iter().map(|host| plan.host_name(*host).to_owned()).collect(),
+                    targets: targets
+                        .iter()
+                        .filter(|host| !plan.threads.contains_key(host))
+                        .map(|host| plan.host_name(*host).to_owned())
+                        .collect(),
                     fired_at_us: event.at.0,
                     healed_at_us: None,
                     event: event.event,
@@ -150,7 +154,7 @@ impl RunStats {
             }
             kind if kind.is_controlled_shutdown() => {}
             StopKind::Halt { reason } => self.halts.push((name, event.at, reason.to_string())),
-            StopKind::Crash(_) | StopKind::End => {}
+            StopKind::Crash(_) | StopKind::End | StopKind::OtherThreadFailed => {}
         }
         if let Some(lost) = self.in_flight.remove(&host) {
             self.unknown.extend(lost.values());

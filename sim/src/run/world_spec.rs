@@ -7,8 +7,8 @@ use scenarios::model::Distribution;
 
 use super::ProgramFactory;
 use super::RunError;
+use crate::client::SlowRecordsSeen;
 use crate::plan::Plan;
-use crate::workload::SlowRecordsSeen;
 use crate::world::{ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, Timing, WorldSpec};
 
 /// Builds the world in which a plan runs. Clients do not start by themselves: the first run phase starts

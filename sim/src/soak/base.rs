@@ -87,6 +87,20 @@ const LATENCIES: [&str; 5] = [
     "{ dist = \"exp\", mean = \"30ms\" }",
 ];
 
+/// Optional keys of a stream application.
+const STREAM_FEATURES: [&str; 5] = [
+    "",
+    "processing_per_record = \"2ms\"\n",
+    "slow_record = { at = \"3s\", takes = \"25s\", once = true }\n",
+    "pull_queries = { rate = \"2/s\" }\n",
+    "pull_queries = { rate = \"2/s\", standby_reads = true }\n",
+];
+
+/// The keys of an application that has `orders` as a global table, without the end of its script.
+const GLOBAL_JOIN: &str = "global_tables = [\"orders\"]\n\
+    sql = \"CREATE STREAM visits (id STRING); CREATE TABLE orders (id STRING PRIMARY KEY, shop STRING); \
+    SELECT COUNT(*) FROM visits JOIN orders ON visits.id = orders.id GROUP BY shop";
+
 impl BaseScenario {
     /// Generates a `Safe` or `Any` base for a plan of this `class`.
     pub fn generate(kind: Kind, class: Kind, rng: &mut SimRng) -> BaseScenario {
@@ -338,6 +352,15 @@ impl BaseScenario {
         self.clients.extend((0..members).map(|n| format!("{id}-{n}")));
     }
 
+    /// Returns the topic `visits` with its producer, whose records refer to keys of `orders`.
+    fn visits(&self) -> String {
+        format!(
+            "[[topic]]\nname = \"visits\"\npartitions = 2\nreplication_factor = {}\n\n\
+             [[producer]]\nname = \"visitor\"\ntopic = \"visits\"\nrate = \"5/s\"\nvalues = {{ id = [\"k1\", \"k2\"] }}\n\n",
+            self.brokers.min(3)
+        )
+    }
+
     /// Adds a stream application that counts orders, and a producer of records that it can read.
     pub fn stream(&mut self, is_static: bool, rng: &mut SimRng) {
         let (instances, standbys, replicas) = (rng.between(1, 2), rng.between(0, 1), self.brokers.min(3));
@@ -358,16 +381,23 @@ impl BaseScenario {
             false => ("STREAM orders (id STRING KEY, shop STRING)", by, ""),
         };
         self.has_stream = true;
+        let (threads, features) = (rng.pick(&[1, 1, 2]), rng.pick(&STREAM_FEATURES));
+        let (topic, sql) = match !is_table && rng.one_in(4) {
+            true => (self.visits(), GLOBAL_JOIN.to_owned()),
+            false => {
+                (String::new(), format!("sql = \"CREATE {source}; SELECT COUNT(*) FROM orders GROUP BY {by}"))
+            }
+        };
         // The application would skip other producers' records unless they have JSON values.
         self.text = self.text.replace("[[producer]]\n", "[[producer]]\nvalues = { shop = [\"a\", \"d\"] }\n");
         self.text += &format!(
             "[[producer]]\nname = \"till\"\ntopic = \"orders\"\nrate = \"5/s\"\nkeys = {{ dist = \"uniform\", n = 20 }}\n\
              values = {{ shop = [\"a\", \"b\", \"c\"] }}\n{tombstones}\n\
-             [[stream]]\nname = \"tally\"\ninstances = {instances}\nleaves_group = {leaves}\n\
-             static = {is_static}\n\
-             sql = \"CREATE {source}; SELECT COUNT(*) FROM orders GROUP BY {by}\"\n\
+             {topic}[[stream]]\nname = \"tally\"\ninstances = {instances}\nleaves_group = {leaves}\n\
+             static = {is_static}\n{features}{sql}; SELECT * FROM query_1\"\n\
              config = {{ processing.guarantee = \"{guarantee}\", {protocol}, replication.factor = {replicas}, \
-             commit.interval.ms = 1000, max.poll.interval.ms = 20000, request.timeout.ms = 3000 }}\n\n"
+             commit.interval.ms = 1000, max.poll.interval.ms = 20000, request.timeout.ms = 3000, \
+             num.stream.threads = {threads} }}\n\n"
         );
         self.clients.extend((0..instances).map(|n| format!("tally-{n}")));
     }

@@ -226,7 +226,8 @@ impl Deployment {
              config = {{ {CONSUMER_CONFIG}, {CLASSIC_SESSION}, processing.guarantee = \"{guarantee}\", \
              statestore.cache.max.bytes = {cache}, commit.interval.ms = 1000, request.timeout.ms = 3000, \
              default.api.timeout.ms = 3000, max.block.ms = 4000, delivery.timeout.ms = 6000, \
-             task.timeout.ms = 5000{} }}\n\n",
+             task.timeout.ms = 5000, num.stream.threads = {}{} }}\n\n",
+            self.rng.between(1, 2),
             self.bootstrap
         );
         self.clients.push("copy-0");

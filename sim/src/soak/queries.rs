@@ -89,6 +89,8 @@ pub(super) fn generate(seed: u64) -> RandomScenario {
         streams: STREAMS.map(str::to_owned).to_vec(),
         tables: TABLES.map(str::to_owned).to_vec(),
         read: Vec::new(),
+        partitioned: Vec::new(),
+        pull_queries: String::new(),
         may_differ: false,
     };
     let queries: String = (0..generator.rng.between(1, 3)).map(|n| generator.statement(n)).collect();
@@ -111,6 +113,10 @@ struct Generator {
     tables: Vec<String>,
     /// The relations that the queries read.
     read: Vec<String>,
+    /// The tables that a query reads other than in a join with a stream, so that they cannot be global.
+    partitioned: Vec<String>,
+    /// The pull queries on the results.
+    pull_queries: String,
     /// Whether Kafka Streams itself may differ from the plain evaluation: with a short grace period, or an inner
     /// foreign-key join.
     may_differ: bool,
@@ -150,13 +156,36 @@ impl Generator {
             "session.timeout.ms = 3000\nheartbeat.interval.ms = 1000",
             "session.timeout.ms = 3000\nheartbeat.interval.ms = 1000\nnum.standby.replicas = 1",
         ]);
+        let (instances, cache_bytes) = (self.rng.between(1, 3), self.rng.pick(&[0, 500, 10_485_760]));
+        let (features, threads) = (self.features(), self.rng.pick(&[1, 1, 2, 3]));
         format!(
-            "{text}\n[[stream]]\nname = \"app\"\ninstances = {}\nsql = \"\"\"\n{sql}{queries}\"\"\"\n\n\
+            "{text}\n[[stream]]\nname = \"app\"\ninstances = {instances}\n{features}sql = \"\"\"\n{sql}{queries}{}\"\"\"\n\n\
              [stream.config]\nprocessing.guarantee = \"exactly_once_v2\"\ncommit.interval.ms = 1000\n\
-             max.poll.interval.ms = 15000\nrequest.timeout.ms = 5000\nstatestore.cache.max.bytes = {}\n{protocol}\n",
-            self.rng.between(1, 3),
-            self.rng.pick(&[0, 500, 10_485_760]),
+             max.poll.interval.ms = 15000\nrequest.timeout.ms = 5000\nstatestore.cache.max.bytes = {cache_bytes}\n\
+             num.stream.threads = {threads}\n{protocol}\n",
+            self.pull_queries,
         )
+    }
+
+    /// Returns the keys for global tables, processing time and a client of pull queries, each only sometimes.
+    fn features(&mut self) -> String {
+        let mut global = Vec::from(TABLES);
+        global.retain(|table| {
+            let is_in = |tables: &[String]| tables.iter().any(|one| one == table);
+            is_in(&self.read) && !is_in(&self.partitioned) && self.rng.one_in(2)
+        });
+        let processing = self.rng.pick(&[
+            "",
+            "",
+            "processing_per_record = \"1ms\"\n",
+            "processing_per_record = \"30ms\"\n",
+            "slow_record = { at = \"6s\", takes = \"20s\", once = true }\n",
+        ]);
+        let mut keys = format!("global_tables = {global:?}\n{processing}");
+        if !self.pull_queries.is_empty() && self.rng.one_in(2) {
+            keys += &format!("pull_queries = {{ rate = \"2/s\", standby_reads = {} }}\n", self.rng.one_in(2));
+        }
+        keys
     }
 
     /// Returns a persistent query. Later ones can read its result, unless it has a window or several key columns.
@@ -171,6 +200,11 @@ impl Generator {
             (self.projection(&input, &filter), true)
         };
         let is_table = is_grouped || input.is_table;
+        self.partitioned.extend(input.relations.iter().filter(|_| input.is_table).cloned());
+        if is_table && !select.ends_with("EMIT FINAL") {
+            let condition = self.rng.pick(&["", " WHERE k = 'k1'", " WHERE n > 2"]);
+            self.pull_queries += &format!("SELECT * FROM {name}{condition};\n");
+        }
         if is_readable {
             if is_table { &mut self.tables } else { &mut self.streams }.insert(0, name.clone());
         }

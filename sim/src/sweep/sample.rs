@@ -201,6 +201,22 @@ pub(super) const MEASURES: &[Row] = &[
         value: |report, _| report.groups.values().map(|group| group.max_lag.records).max(),
     },
     Row {
+        name: "queries_unavailable_us",
+        title: "queries stop",
+        definition: "the longest time for which a pull query of a stream application failed",
+        unit: Unit::UnavailableUs,
+        value: |report, _| {
+            pull_queries(report).map(|all| all.longest_outage().map_or(0, |one| one.duration_us)).max()
+        },
+    },
+    Row {
+        name: "query_staleness_us",
+        title: "queries stale",
+        definition: "the largest staleness of a result of a pull query",
+        unit: Unit::UnavailableUs,
+        value: |report, _| pull_queries(report).map(|all| all.max_staleness_us).max(),
+    },
+    Row {
         name: "partitions_moved",
         title: "moved",
         definition: "how often a rebalance moved a partition to another member",
@@ -238,6 +254,10 @@ pub(super) const MEASURES: &[Row] = &[
         },
     },
 ];
+
+fn pull_queries(report: &Report) -> impl Iterator<Item = &reports::model::PullQueries> {
+    report.streams.values().filter_map(|stream| stream.pull_queries.as_ref())
+}
 
 fn total(all: impl Iterator<Item = u64>) -> Option<u64> {
     all.reduce(|sum, one| sum + one)

@@ -4,7 +4,7 @@
 //! to restore, the task stays on an instance that has the state while the other warms up, and a later
 //! rebalance moves it.
 //!
-//! Differs from Kafka: an instance has one thread and no rack, and a standby task is placed directly on its
+//! Differs from Kafka: an instance has no rack, and a standby task is placed directly on its
 //! final instance.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,16 +41,19 @@ pub struct InstanceTasks {
 impl Assignor {
     /// Computes the assignment of each instance. Also returns whether a task is not yet on its final
     /// instance, so that a probing rebalance must follow. `tasks` maps each task to the sum of its changelog
-    /// end offsets, or `None` if it is stateless.
+    /// end offsets, or `None` if it is stateless. `threads` has the number of threads of each instance.
     pub fn assign(
         &self,
         tasks: &BTreeMap<TaskId, Option<i64>>,
         instances: &[TaskOffsetSums],
+        threads: &[usize],
     ) -> (Vec<InstanceTasks>, bool) {
         let (count, mut moves) = (instances.len(), 0);
         let mut assignments = vec![InstanceTasks::default(); count];
         let stateful = tasks.iter().filter_map(|(task, end)| Some((*task, (*end)?)));
-        for ((task, end), target) in stateful.zip((0..count).cycle()) {
+        let turns = (0..threads.iter().copied().max().unwrap_or(0))
+            .flat_map(|thread| (0..count).filter(move |n| thread < threads[*n]));
+        for ((task, end), target) in stateful.zip(turns.cycle()) {
             let lag = |n: usize| (end - instances[n].get(&task).unwrap_or(&0)).max(self.acceptable_lag);
             let runs = |n: usize| instances[n].get(&task) == Some(&RUNNING);
             let rank = |n: &usize| (lag(*n), *n != target, assignments[*n].active.len(), !runs(*n));
@@ -69,11 +72,41 @@ impl Assignor {
             standbys.into_iter().for_each(|n| _ = assignments[n].standby.insert(task));
         }
         for (task, _) in tasks.iter().filter(|(_, end)| end.is_none()) {
-            if let Some(least) = assignments.iter_mut().min_by_key(|assignment| assignment.active.len()) {
-                least.active.insert(*task);
+            let load = |n: &usize| (assignments[*n].active.len() / threads[*n], assignments[*n].active.len());
+            if let Some(least) = (0..count).min_by_key(load) {
+                assignments[least].active.insert(*task);
             }
         }
         (assignments, moves > 0)
+    }
+}
+
+impl InstanceTasks {
+    /// Divides the tasks of an instance between its threads (`StreamsPartitionAssignor.assignTasksToThreads`). The
+    /// numbers of their active tasks differ by at most one. Within that limit, a task stays with the thread that has
+    /// it according to `held`.
+    pub fn divide(&self, held: &[BTreeSet<TaskId>]) -> Vec<InstanceTasks> {
+        let mut threads = vec![InstanceTasks::default(); held.len()];
+        let holder = |task: &TaskId| held.iter().position(|tasks| tasks.contains(task));
+        let (quota, mut extra) = (self.active.len() / held.len(), self.active.len() % held.len());
+        let mut moving = Vec::new();
+        for task in &self.active {
+            match holder(task).map(|n| &mut threads[n].active) {
+                Some(own) if own.len() < quota + usize::from(extra > 0) => {
+                    extra -= usize::from(own.len() == quota);
+                    own.insert(*task);
+                }
+                _ => moving.push(*task),
+            }
+        }
+        for task in moving {
+            threads.iter_mut().min_by_key(|one| one.active.len()).map(|least| least.active.insert(task));
+        }
+        for task in &self.standby {
+            let least = (0..held.len()).min_by_key(|n| threads[*n].active.len() + threads[*n].standby.len());
+            threads[holder(task).or(least).unwrap_or(0)].standby.insert(*task);
+        }
+        threads
     }
 }
 
@@ -88,7 +121,11 @@ mod tests {
         let instances: Vec<TaskOffsetSums> =
             instances.iter().map(|one| one.iter().copied().collect()).collect();
         let tasks = [(ONE, Some(500)), (TWO, Some(500))].into();
-        Assignor { standbys, warmups: 2, acceptable_lag: 100 }.assign(&tasks, &instances)
+        Assignor { standbys, warmups: 2, acceptable_lag: 100 }.assign(
+            &tasks,
+            &instances,
+            &vec![1; instances.len()],
+        )
     }
 
     fn assignment(active: &[TaskId], standby: &[TaskId]) -> InstanceTasks {
@@ -106,6 +143,24 @@ mod tests {
             assign(0, &[&old, &[(TWO, 400)]]),
             (vec![assignment(&[ONE], &[]), assignment(&[TWO], &[])], false)
         );
+    }
+
+    #[test]
+    fn instances_get_tasks_in_proportion_to_their_threads() {
+        for end in [None, Some(0)] {
+            let tasks = (0..8).map(|n| ((0, n), end)).collect();
+            let assignor = Assignor { standbys: 0, warmups: 2, acceptable_lag: 100 };
+            let (assignments, _) = assignor.assign(&tasks, &[[].into(), [].into()], &[3, 1]);
+            assert_eq!([assignments[0].active.len(), assignments[1].active.len()], [6, 2]);
+        }
+    }
+
+    #[test]
+    fn a_task_stays_with_its_thread_unless_that_has_too_many() {
+        let [a, b, c, d, standby] = [0, 1, 2, 3, 4].map(|n| (0, n));
+        let threads =
+            assignment(&[a, b, c, d], &[standby]).divide(&[[].into(), [a, b, c].into(), [standby].into()]);
+        assert_eq!(threads, [assignment(&[c], &[]), assignment(&[a, b], &[]), assignment(&[d], &[standby])]);
     }
 
     #[test]

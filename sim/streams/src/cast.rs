@@ -157,7 +157,7 @@ fn double_text(number: f64) -> String {
 
 /// Returns the entries of a map in the order of Java's `HashMap`, in which ksqlDB lists them.
 ///
-/// Differs from ksqlDB: there the order also depends on how the map was built, and on the order of its input.
+/// Differs from ksqlDB: there the order also depends on the capacity with which a function creates a map.
 pub(crate) fn in_hash_order(map: &Value) -> Vec<(Value, Value)> {
     let buckets = (map.fields().len() * 4).div_ceil(3).next_power_of_two();
     let bucket = |key: &Value| {
@@ -166,7 +166,8 @@ pub(crate) fn in_hash_order(map: &Value) -> Vec<(Value, Value)> {
             key.int().map_or_else(|| key.to_string().encode_utf16().fold(0, step), |whole| whole as u32);
         (hash ^ hash >> 16) as usize % buckets
     };
-    let mut entries = Vec::from_iter(map.entries());
-    entries.sort_by_key(|(key, _)| bucket(key));
-    entries
+    let order = |entry: &Value| if let Value::Inserted(order) = entry.field(2) { order.0 } else { 0 };
+    let mut entries = map.fields().to_vec();
+    entries.sort_by_key(|entry| (bucket(&entry.field(0)), order(entry)));
+    entries.iter().map(|entry| (entry.field(0), entry.field(1))).collect()
 }

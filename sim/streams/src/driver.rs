@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 
 use crate::format::RawRecord;
-use crate::task::Task;
+use crate::task::{GlobalStores, Task};
 use crate::topology::{TopicId, Topology};
 use crate::value::{Millis, Position, Record};
 
@@ -45,7 +45,13 @@ impl<'a> Driver<'a> {
             let position = self.next[topic];
             self.next[topic].offset = position.offset.saturating_add(1);
             let Some(record) = codec(topic).decode(&raw) else { continue };
-            self.task.process(self.topology, (topic, position), record.clone(), self.now);
+            self.task.process(
+                self.topology,
+                &GlobalStores::new(),
+                (topic, position),
+                record.clone(),
+                self.now,
+            );
             written.push((topic, record));
             waiting.extend(self.task.output.drain(..).map(|(to, record)| (to, codec(to).encode(&record))));
         }

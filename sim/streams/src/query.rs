@@ -1,10 +1,11 @@
 //! The logical form of a SQL script: what it computes, independently of how.
 
+use std::cmp::Ordering::Equal;
 use std::collections::BTreeMap;
 
-use crate::expression::{Expr, project};
+use crate::expression::{Expr, Operator};
 use crate::format::Schema;
-use crate::types::Column;
+use crate::types::{Column, Type};
 use crate::value::{Key, Millis, Position, Record, Value};
 
 /// All statements of an application. Queries refer to relations by their index in `relations`, and are
@@ -16,6 +17,28 @@ pub struct Script {
     pub pulls: Vec<PullQuery>,
     /// Sentences about what the script names but is not simulated.
     pub notes: Vec<String>,
+}
+
+impl Script {
+    /// Returns the relation with this name, which is to be a global table (KIP-99).
+    ///
+    /// # Errors
+    ///
+    /// Returns why it cannot be one.
+    pub fn global_table(&self, name: &str) -> Result<usize, String> {
+        let found = self.relations.iter().position(|one| one.name.eq_ignore_ascii_case(name) && one.is_table);
+        let table = found.ok_or_else(|| format!("the script has no table named {name}"))?;
+        let readers = || self.queries.iter().filter(|query| query.inputs().any(|input| input == table));
+        if self.queries.iter().any(|query| query.into == table) {
+            Err(format!("{name} is the result of a query"))
+        } else if let Some(query) = readers().find(|query| self.relations[query.from].is_table) {
+            Err(format!("{} reads {name} without joining a stream with it", self.relations[query.into].name))
+        } else if readers().next().is_none() {
+            Err(format!("no query joins a stream with {name}"))
+        } else {
+            Ok(table)
+        }
+    }
 }
 
 /// A stream or a table: a topic with a schema.
@@ -79,17 +102,6 @@ pub struct Join {
     pub within: Option<JoinWindow>,
 }
 
-impl Join {
-    /// Concatenates the left and right rows, with nulls for a missing side. Returns null if the join type
-    /// requires the missing side.
-    pub fn row(&self, rows: [&Value; 2]) -> Value {
-        let is_kept =
-            |side: usize| !rows[side].is_null() && (self.is_outer[side] || !rows[1 - side].is_null());
-        let fields = |side: usize| (0..self.widths[side]).map(move |n| rows[side].field(n));
-        if is_kept(0) || is_kept(1) { Value::row(fields(0).chain(fields(1))) } else { Value::Null }
-    }
-}
-
 /// The window of a stream-stream join (`JoinWindows`): the right record is at most `before` earlier and at
 /// most `after` later than the left one.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -111,6 +123,8 @@ pub struct Grouping {
     pub windows: Option<Windows>,
     /// The grace period: how long after its end a window still accepts records.
     pub grace: Millis,
+    /// `RETENTION`: how long after its start a window stays in the store. It matters only for final results.
+    pub retention: Millis,
     /// Whether only each window's final result is emitted (`EMIT FINAL`).
     pub is_final: bool,
     pub having: Option<Expr>,
@@ -189,7 +203,33 @@ impl PullQuery {
         let rows = table(changes.into_iter().map(|record| schema.widen(record, Position::default())));
         let rows =
             rows.iter().filter(|(key, row)| self.filter.as_ref().is_none_or(|one| one.is_true(key, row)));
-        rows.map(|(key, row)| project(&self.select, key, row)).collect()
+        rows.map(|(key, row)| Value::row(self.select.iter().map(|column| column.eval(key, row)))).collect()
+    }
+
+    /// Returns the only key that the query can select, if its condition compares the only key column with a literal.
+    /// Any other query scans all partitions.
+    pub fn key(&self, script: &Script) -> Option<Value> {
+        let [column] = &script.relations[self.from].schema.keys[..] else { return None };
+        let mut conditions = Vec::from_iter(&self.filter);
+        while let Some(condition) = conditions.pop() {
+            let Expr::Call(call) = condition else { continue };
+            match (call.operator, &call.arguments[..], &column.kind) {
+                (Operator::And, both, _) => conditions.extend(both),
+                (
+                    Operator::Compare([Equal, Equal]),
+                    [Expr::Column(0), Expr::Literal(key)] | [Expr::Literal(key), Expr::Column(0)],
+                    kind,
+                ) if matches!(
+                    (key, kind),
+                    (Value::Text(_), Type::String) | (Value::Int(_), Type::Int | Type::Bigint)
+                ) =>
+                {
+                    return Some(key.clone());
+                }
+                _ => {}
+            }
+        }
+        None
     }
 }
 

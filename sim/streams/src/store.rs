@@ -52,6 +52,11 @@ impl Store {
         digest(&self.rows)
     }
 
+    /// Returns the keys whose changes are in the cache.
+    pub fn cached_keys(&self) -> impl Iterator<Item = &Key> {
+        self.dirty.keys()
+    }
+
     /// Returns a key's windows whose start is between `from` and `to` inclusive, in order.
     pub(crate) fn windows(&self, key: &Key, from: Millis, to: Millis) -> Vec<(Window, ValueAndTimestamp)> {
         let last = key.with_window((to, Millis::MAX));

@@ -8,8 +8,7 @@ use std::sync::Arc;
 
 use crate::expression::Expr;
 use crate::format::Codec;
-use crate::query::{Grouping, Join, JoinWindow, Query, Script, Windows};
-use crate::value::Millis;
+use crate::query::{Grouping, Join, JoinWindow, PullQuery, Query, Script};
 
 /// An index into [`Topology::topics`]. A relation has the same index in its script, and a store is identified
 /// by the index of its changelog.
@@ -54,7 +53,7 @@ pub(crate) enum Processor {
     },
     Suppress {
         store: TopicId,
-        delay: Millis,
+        grouping: Grouping,
     },
     StreamJoin {
         join: Join,
@@ -67,6 +66,7 @@ pub(crate) enum Processor {
         join: Join,
         table: TopicId,
     },
+    GlobalLookup(Join),
     TableJoin {
         join: Join,
         side: usize,
@@ -119,6 +119,10 @@ pub struct Topology {
     pub subtopologies: Vec<SubTopology>,
     /// The aggregation of each query, if it has one.
     pub aggregations: Vec<Option<Aggregation>>,
+    /// For each query on tables, the store of each join's result, or of its source if it has no join.
+    pub table_stores: Vec<Vec<TopicId>>,
+    /// The tables that every instance reads completely (KIP-99). They belong to no sub-topology.
+    pub global_tables: Vec<TopicId>,
     /// The processors, with parents before their children.
     pub(crate) nodes: Vec<Node>,
     /// The pairs of joined topics, which must be co-partitioned.
@@ -128,7 +132,14 @@ pub struct Topology {
 impl Topology {
     /// Builds the topology of a script for this `application.id`.
     pub fn new(application: &str, script: Script) -> Topology {
+        Topology::with_global_tables(application, script, Vec::new())
+    }
+
+    /// Builds a topology in which these results of [`Script::global_table`] are global. A join with one needs no
+    /// repartitioning, and gives the rows and keys that it gives with any other table.
+    pub fn with_global_tables(application: &str, script: Script, global_tables: Vec<TopicId>) -> Topology {
         let mut builder = Builder::default();
+        builder.built.global_tables = global_tables;
         builder.built.topics.extend(script.relations.iter().map(|relation| Topic {
             name: relation.topic.as_str().into(),
             codec: Codec::Declared(relation.schema.clone()),
@@ -155,6 +166,21 @@ impl Topology {
         self.subtopologies.iter().position(|subtopology| {
             subtopology.sources.contains(&topic) || subtopology.stores.contains(&topic)
         })
+    }
+
+    /// Returns the store from which an instance responds to a pull query.
+    ///
+    /// # Errors
+    ///
+    /// Returns why no store has the rows of the query's table.
+    pub fn queried_store(&self, pull: &PullQuery) -> Result<TopicId, &'static str> {
+        let n = self.script.queries.iter().position(|query| query.into == pull.from);
+        let n = n.ok_or("it is not the result of a query")?;
+        if self.script.queries[n].grouping.as_ref().is_some_and(|grouping| grouping.is_final) {
+            return Err("it has EMIT FINAL, and its store also has the open windows");
+        }
+        let store = self.aggregations[n].map(|aggregation| aggregation.store);
+        store.or(self.table_stores[n].last().copied()).ok_or("it has no store")
     }
 
     /// Returns the required partition count of each topic, given the counts of the topics that exist.
@@ -210,6 +236,8 @@ impl SubTopology {
 struct Flow {
     nodes: Vec<NodeId>,
     topic: TopicId,
+    /// Whether a join has changed the keys since that topic.
+    is_rekeyed: bool,
 }
 
 #[derive(Default)]
@@ -222,11 +250,15 @@ struct Builder {
 impl Builder {
     fn query(&mut self, script: &Script, query: &Query) {
         let is_table = script.relations[query.from].is_table;
-        let mut flow = match query.joins.is_empty() {
-            true if is_table => self.table(query.from, "source").0,
+        let (mut flow, stores) = match query.joins.is_empty() {
+            true if is_table => {
+                let (flow, store) = self.table(query.from, "source");
+                (flow, vec![store])
+            }
             _ if is_table => self.join_tables(query.from, &query.joins),
-            _ => self.join_streams(query.from, &query.joins),
+            _ => (self.join_streams(query.from, &query.joins), Vec::new()),
         };
+        self.built.table_stores.push(stores);
         if let Some(filter) = &query.filter {
             flow = self.then(&flow, Processor::Filter(filter.clone()));
         }
@@ -267,9 +299,8 @@ impl Builder {
         let store = self.store(flow, "aggregate");
         *flow = self.then(flow, Processor::Aggregate { store, grouping: grouping.clone() });
         if grouping.is_final {
-            let gap = if let Some(Windows::Session { gap }) = grouping.windows { gap } else { 0 };
             let store = self.store(flow, "suppress");
-            *flow = self.then(flow, Processor::Suppress { store, delay: grouping.grace + gap });
+            *flow = self.then(flow, Processor::Suppress { store, grouping: grouping.clone() });
         }
         if let Some(having) = &grouping.having {
             *flow = self.then(flow, Processor::Filter(having.clone()));
@@ -295,6 +326,10 @@ impl Builder {
     }
 
     fn join_stream(&mut self, left: Flow, join: &Join) -> Flow {
+        if self.built.global_tables.contains(&join.with) {
+            let left = self.with_join_key(left, join, 0);
+            return self.then(&left, Processor::GlobalLookup(join.clone()));
+        }
         let partitioned_like = if join.on[1].is_none() { join.with } else { left.topic };
         let left = self.keyed(left, join, 0, partitioned_like);
         let Some(within) = join.within else {
@@ -311,21 +346,31 @@ impl Builder {
         self.merge([(&left, step(0)), (&right, step(1))])
     }
 
-    /// Builds one side of a join, repartitioned by its join expression if it has one.
+    /// Builds one side of a join, repartitioned unless it already is partitioned by its join expression.
     fn keyed(&mut self, flow: Flow, join: &Join, side: usize, partitioned_like: TopicId) -> Flow {
-        let Some(by) = join.on[side].clone() else { return flow };
-        let keeps_null = join.is_outer.contains(&true);
-        let flow = self.then(&flow, Processor::SelectKey { by: vec![by], keeps_null });
-        self.repartition(&flow, ["left", "right"][side], partitioned_like)
+        let flow = self.with_join_key(flow, join, side);
+        if flow.is_rekeyed {
+            self.repartition(&flow, ["left", "right"][side], partitioned_like)
+        } else {
+            flow
+        }
     }
 
-    /// Only the last result has a cache, for the reason that a source has none.
-    fn join_tables(&mut self, from: TopicId, joins: &[Join]) -> Flow {
-        let mut left = self.table(from, "left");
+    fn with_join_key(&mut self, flow: Flow, join: &Join, side: usize) -> Flow {
+        let Some(by) = join.on[side].clone() else { return flow };
+        let keeps_null = join.is_outer.contains(&true);
+        Flow { is_rekeyed: true, ..self.then(&flow, Processor::SelectKey { by: vec![by], keeps_null }) }
+    }
+
+    /// Returns the joined flow and the store of each join's result. Only the last result has a cache, for the reason
+    /// that a source has none.
+    fn join_tables(&mut self, from: TopicId, joins: &[Join]) -> (Flow, Vec<TopicId>) {
+        let (mut left, mut stores) = (self.table(from, "left"), Vec::new());
         for (n, join) in joins.iter().enumerate() {
             left = self.of_join(n, |own| own.join_table(left, join, n + 1 == joins.len()));
+            stores.push(left.1);
         }
-        left.0
+        (left.0, stores)
     }
 
     /// Joins a table, given as its flow and store, with a further one. Returns the result in the same form.
@@ -370,23 +415,23 @@ impl Builder {
 
     fn source(&mut self, topic: TopicId) -> Flow {
         if let Some(node) = self.built.nodes.iter().position(|node| node.step == Processor::Source(topic)) {
-            return Flow { nodes: vec![node], topic };
+            return Flow { nodes: vec![node], topic, is_rekeyed: false };
         }
         self.built.subtopologies.push(SubTopology { sources: vec![topic], stores: Vec::new() });
-        self.then(&Flow { nodes: Vec::new(), topic }, Processor::Source(topic))
+        self.then(&Flow { nodes: Vec::new(), topic, is_rekeyed: false }, Processor::Source(topic))
     }
 
     fn then(&mut self, flow: &Flow, step: Processor) -> Flow {
         let node = self.built.nodes.len();
         self.built.nodes.push(Node { step, children: Vec::new() });
         flow.nodes.iter().for_each(|parent| self.built.nodes[*parent].children.push(node));
-        Flow { nodes: vec![node], topic: flow.topic }
+        Flow { nodes: vec![node], ..*flow }
     }
 
     fn merge(&mut self, sides: [(&Flow, Processor); 2]) -> Flow {
         self.merge_subtopologies(sides[0].0, sides[1].0);
         let [left, right] = sides.map(|(flow, step)| self.then(flow, step));
-        Flow { nodes: [left.nodes, right.nodes].concat(), topic: left.topic }
+        Flow { nodes: [left.nodes, right.nodes].concat(), topic: left.topic, is_rekeyed: false }
     }
 
     /// Merges the sub-topologies of two flows, so that the same task reads both.

@@ -1,7 +1,9 @@
 //! Values, keys and records.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -25,6 +27,35 @@ pub enum Value {
     /// A decimal, with the scale of its type.
     Decimal(Arc<BigDecimal>),
     Bytes(Arc<[u8]>),
+    /// The third field of a map's entry, after its key and value.
+    Inserted(InsertionOrder),
+}
+
+/// The number of entries that were inserted into a map before an entry. It affects the order in which Java iterates
+/// over the map, but not whether two maps are equal, so all values of this type are equal.
+#[derive(Debug, Clone, Copy, Eq)]
+pub struct InsertionOrder(pub u32);
+
+impl PartialEq for InsertionOrder {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Ord for InsertionOrder {
+    fn cmp(&self, _: &Self) -> Ordering {
+        Ordering::Equal
+    }
+}
+
+impl PartialOrd for InsertionOrder {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Hash for InsertionOrder {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 /// Flips the bits of negative doubles so that they sort in numeric order. It is its own inverse.
@@ -43,8 +74,12 @@ impl Value {
     /// Creates a map. Of entries with equal keys, the last one is kept.
     pub fn map(entries: impl IntoIterator<Item = (Value, Value)>) -> Value {
         let mut sorted = BTreeMap::new();
-        sorted.extend(entries);
-        Value::row(sorted.into_iter().map(|(key, value)| Value::row([key, value])))
+        for ((key, value), order) in entries.into_iter().zip(0..) {
+            sorted.entry(key).or_insert((Value::Null, InsertionOrder(order))).0 = value;
+        }
+        Value::row(
+            sorted.into_iter().map(|(key, (value, order))| Value::row([key, value, Value::Inserted(order)])),
+        )
     }
 
     /// Returns the keys and values of a map, in key order.
@@ -140,8 +175,10 @@ impl fmt::Display for Value {
             Value::Text(text) => f.write_str(text),
             Value::Bytes(bytes) => f.write_str(&BASE64_STANDARD.encode(bytes)),
             Value::Row(fields) => {
-                write!(f, "({})", fields.iter().map(Value::to_string).collect::<Vec<_>>().join(", "))
+                let shown = fields.iter().filter(|field| !matches!(field, Value::Inserted(_)));
+                write!(f, "({})", shown.map(Value::to_string).collect::<Vec<_>>().join(", "))
             }
+            Value::Inserted(_) => Ok(()),
         }
     }
 }

@@ -44,6 +44,7 @@ mod slow_transforms;
 mod spellings;
 mod stalls;
 mod static_streams;
+mod stream_instances;
 mod stream_resets;
 mod stream_timeouts;
 mod streams;

@@ -17,7 +17,7 @@ fn application(query: &str, rest: &str) -> String {
     let stream = format!(
         "[[stream]]
          name = 's'
-         sql = \"CREATE STREAM t (id VARCHAR KEY, n BIGINT) WITH (kafka_topic='t'); {query}\"
+         sql = \"CREATE STREAM t (id VARCHAR KEY, n BIGINT) WITH (kafka_topic='t', value_format='json'); {query}\"
          config.task.timeout.ms = 20000
          config.default.api.timeout.ms = 6000
          config.request.timeout.ms = 3000

@@ -253,7 +253,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<stream::StoresMatch<false>>(
         "store-restored",
         CheckKind::History,
-        "when a task starts running, its state stores match the committed contents of their changelogs",
+        "when a task starts running, its state stores match the committed contents of their changelogs; so do global stores",
         "W-2; KIP-129",
         &[Fault, Heal, Task],
         CheckerConfig::has_streams,
@@ -269,7 +269,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<stream::TaskOwnedOnce>(
         "task-owned-once",
         CheckKind::History,
-        "a task is assigned to at most one instance per generation",
+        "a task is assigned to at most one thread per generation",
         "W-4; KIP-429",
         &[Fault, Heal, Task],
         CheckerConfig::has_streams,
@@ -277,7 +277,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<stream::TasksBalanced>(
         "tasks-balanced",
         CheckKind::History,
-        "tasks are reassigned until they are balanced across the instances",
+        "tasks are reassigned until they are balanced across the threads of all instances",
         "W-5; KIP-441",
         &[Fault, Heal, Task],
         CheckerConfig::has_streams,
@@ -290,6 +290,49 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Task],
         CheckerConfig::has_streams_groups,
     ),
+    row::<stream::TaskLockedOnce>(
+        "task-locked-once",
+        CheckKind::History,
+        "two threads of an instance never run the same stateful task at the same time",
+        "StateDirectory",
+        &[Fault, Heal, Task],
+        stream::TaskLockedOnce::applies,
+    ),
+    row::<stream::PollsInTime>(
+        "stream-polls-in-time",
+        CheckKind::History,
+        "a stream thread polls before it processes further records, once half of max.poll.interval.ms has passed",
+        "StreamThread",
+        &[Fault, Heal, Task],
+        stream::PollsInTime::applies,
+    ),
+    row::<stream::GlobalTablesRestored>(
+        "global-tables-restored",
+        CheckKind::History,
+        "an instance runs no task before its global stores have all records that were committed when it started",
+        "KIP-99",
+        &[Fault, Heal, Task],
+        stream::GlobalTablesRestored::applies,
+    ),
+    row::<stream::PullQueryResults>(
+        "pull-query-results",
+        CheckKind::History,
+        "a store responds to a pull query with the committed content of its changelog, and an active one is not behind",
+        "KIP-67, KIP-535",
+        &[Fault, Heal, Task],
+        stream::PullQueryResults::applies,
+    ),
+    CheckDefinition {
+        bounds: &[("max_unavailable", true), ("max_staleness", true)],
+        ..row::<stream::PullQueryAvailability>(
+            stream::PullQueryAvailability::NAME,
+            CheckKind::History,
+            "no pull query fails for longer, and no result is staler, than the scenario allows",
+            "ours",
+            &[Fault, Heal, Task],
+            stream::PullQueryAvailability::applies,
+        )
+    },
     CheckDefinition {
         bounds: &[("max_leaderless", true), ("max_unavailable", true)],
         ..row::<leader::Availability>(

@@ -237,7 +237,9 @@ impl Causes {
                 0,
             )));
         }
-        let exits: Option<Vec<_>> = spec.members.iter().map(|member| self.exits.of(*member)).collect();
+        let exit_of =
+            |member: &HostId| model.config().threads_with(*member).find_map(|thread| self.exits.of(thread));
+        let exits: Option<Vec<_>> = spec.members.iter().map(exit_of).collect();
         let first_exit =
             exits.into_iter().flatten().map(|exit| self.taints.get(exit)).min_by_key(|taint| taint.opened);
         all.extend(first_exit.map(|taint| Blocking::permanent(taint.derive(group().whole()))));
@@ -255,6 +257,11 @@ impl Causes {
                     .get(&**name)
                     .is_some_and(|stream| stream.is_changelog(&model.log(log).id.partition.topic))
             };
+            let delays_start = |log: usize| {
+                let stream = model.config().streams.get(&**name);
+                stream.is_some_and(|stream| stream.is_global(&model.log(log).id.partition.topic))
+                    && model.awaits_global_tables(name)
+            };
             match block.taint.scope.subject {
                 Subject::Client(host) if spec.members.contains(&host) => {
                     all.push(block.derive(group().whole()))
@@ -268,6 +275,10 @@ impl Causes {
                 // A task restores up to the high watermark, and cannot read past an open transaction
                 // (KAFKA-10167).
                 Subject::Reads(log, _) if is_changelog(log) => {
+                    all.push(Blocking::temporary(block.taint.derive(group().whole())))
+                }
+                // An instance starts its threads only once it has read its global tables to their end.
+                Subject::Log(log) | Subject::Reads(log, _) if delays_start(log) => {
                     all.push(Blocking::temporary(block.taint.derive(group().whole())))
                 }
                 _ => {}
@@ -308,10 +319,11 @@ pub(super) fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Mo
                 blocked.stuck.extend(model.election_block(model.log(*log)).map(|_| partition(log)));
             }
             Subject::Isr(log) => _ = blocked.stuck.insert(partition(log)),
-            Subject::Client(host) => _ = blocked.clients.insert(*host),
+            Subject::Client(host) => blocked.clients.extend(model.config().threads_with(*host)),
             Subject::Group(group) => {
                 blocked.groups.insert(group.to_string());
-                blocked.clients.extend(model.config().groups[&**group].members.iter().copied());
+                let members = model.config().groups[&**group].members.iter();
+                blocked.clients.extend(members.flat_map(|member| model.config().threads_with(*member)));
             }
             Subject::Reads(log, Reader::Group(group)) => {
                 _ = blocked.reads.insert((group.to_string(), partition(log)))

@@ -347,7 +347,7 @@ pub const CAUSES: &[CauseRow] = &[
         kind: QuerySemantics,
         recorded_when: "The scenario has a `[[stream]]`.",
         scope: "The rows that the reference evaluation attributes to a late record, a reopened \
-            window, a foreign-key join or a key in several partitions; records that do not fit \
+            or expired window, a foreign-key join or a key in several partitions; records that do not fit \
             the declared columns.",
         closes: "Never.",
         explains: "Differences in those rows; the skipped records",

@@ -74,7 +74,8 @@ pub(super) fn partition_blocks(model: &Model) -> Vec<Blocking> {
             }
         }
         for (name, stream) in &config.streams {
-            if stream.topology.topics.iter().any(|one| *one.name == *topic) {
+            // A running instance does not need the topic of a global table.
+            if stream.topology.find(topic).is_some() && !stream.is_global(topic) {
                 all.push(block.derive(Subject::Group(name.as_str().into()).whole()));
             }
         }

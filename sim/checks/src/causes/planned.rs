@@ -75,6 +75,7 @@ fn query_rules(config: &CheckerConfig) -> impl Iterator<Item = QueryRule> {
             DifferenceCause::Late,
             DifferenceCause::Reopened,
             DifferenceCause::Overtaken,
+            DifferenceCause::Expired,
             DifferenceCause::Scattered,
         ]
         .map(QueryRule::Row);

@@ -175,6 +175,7 @@ fn uses_branch(
     let has_written = members.clone().any(|member| model.client(*member).newest.is_some());
     let mut reads = members.filter_map(|member| model.client(*member).reads.get(&index));
     spec.topology.topics[topic].is_written && has_written
+        || spec.topology.global_tables.contains(&topic)
         || reads.any(|read| read.position.is_some() || read.highest > fork.offsets.start)
 }
 
@@ -217,7 +218,10 @@ impl Application {
                 events = span(name, log, range, parent, model);
                 let is_processed = model.activity(name, log).is_some_and(|one| one.committed() >= range.end);
                 let is_changed = !matches!(parent.scope.subject, Subject::Input(..));
-                if is_changed && group.subscribes_to(topic(log)) && (may_show_later || !is_processed) {
+                // A global store keeps lost rows, with which any later record may be joined.
+                let is_kept = spec.is_global(topic(log))
+                    || group.subscribes_to(topic(log)) && (may_show_later || !is_processed);
+                if is_changed && is_kept {
                     events.end = i64::MAX;
                 }
                 derived.extend(

@@ -537,6 +537,10 @@ fn query(rule: &QueryRule) -> CauseDescription {
         QueryRule::Row(DifferenceCause::Overtaken) => {
             text("a foreign-key inner join misses a deletion when the row changes concurrently", "LEFT JOIN")
         }
+        QueryRule::Row(DifferenceCause::Expired) => text(
+            "without a record cache, EMIT FINAL loses a window that has left its retention when it closes",
+            "a RETENTION that is longer than any pause of the input",
+        ),
         QueryRule::Row(DifferenceCause::Scattered) => plain("the records of a key are in several partitions"),
         QueryRule::Malformed(relation) => text(
             format!("the records do not match the columns of {relation} and are skipped"),

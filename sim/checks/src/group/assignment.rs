@@ -11,6 +11,7 @@ use broker::collections::VecMap;
 use broker::ids::{LogId, TopicPartition};
 use broker::trace::{MemberSnapshot, Observation};
 use engine::history::HistoryEvent;
+use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use super::Epochs;
@@ -147,9 +148,16 @@ fn duplicate_static_member(
     model: &Model,
 ) -> Option<String> {
     let group = model.config().groups.get(group).filter(|group| group.is_static)?;
+    // The name of a stream instance is also a prefix of the names of its threads.
+    let owner = |member: &str| {
+        let has_prefix = |host: &&HostId| {
+            member.strip_prefix(&model.name(**host)).is_some_and(|rest| rest.starts_with('-'))
+        };
+        group.members.iter().filter(has_prefix).max_by_key(|host| model.name(**host).len())
+    };
+    let owners = Vec::from_iter(assignment.iter().filter_map(|(member, _)| owner(member)));
     group.members.iter().find_map(|host| {
-        let instance = format!("{}-", model.name(*host));
-        let occurrences = assignment.iter().filter(|(member, _)| member.starts_with(&instance)).count();
+        let occurrences = owners.iter().filter(|owner| **owner == host).count();
         (occurrences > 1).then(|| {
             format!("static member {} appears {occurrences} times in the assignment", model.name(*host))
         })

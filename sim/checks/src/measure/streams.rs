@@ -1,4 +1,4 @@
-//! Measurements of stream applications: task migrations, open windows, and the final results of pull queries.
+//! Measurements of stream applications: task migrations, open windows, and pull queries.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use streams::format::cells;
 use streams::reference::{Entry, compare};
 use streams::value::Position;
 
-use crate::stream::{committed_records, partitions};
+use crate::stream::{PullTracker, committed_records, partitions};
 use crate::{EndOfRun, Model, StreamSpec};
 
 #[derive(Debug, Clone, Default)]
@@ -24,10 +24,12 @@ pub(super) struct StreamMeter {
     /// The instance that last ran each task of an application, and the time at which it stopped, if it has.
     owners: VecMap<(String, TaskId), (HostId, Option<Instant>)>,
     paused: VecMap<HostId, Instant>,
+    pull_queries: PullTracker,
 }
 
 impl StreamMeter {
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
+        self.pull_queries.observe(event, model);
         let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
         let mut stop = |only: Option<TaskId>| {
             let own = self
@@ -67,6 +69,7 @@ impl StreamMeter {
     }
 
     pub fn finish(mut self, end: &EndOfRun, model: &Model) -> BTreeMap<String, Stream> {
+        let mut pull_queries = self.pull_queries.finish(model);
         for (name, spec) in &model.config().streams {
             let script = &spec.topology.script;
             let results = script.pulls.iter().map(|pull| {
@@ -80,6 +83,7 @@ impl StreamMeter {
             });
             let measured = self.measured.entry(name.clone()).or_default();
             measured.query_results = results.collect();
+            measured.pull_queries = pull_queries.remove(name);
             measured.records_in_open_windows = records_in_open_windows(name, spec, end, model);
         }
         self.measured

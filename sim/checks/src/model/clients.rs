@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use engine::history::{HistoryEvent, Value, ValueRange};
+use engine::history::{HistoryEvent, StreamEvent, Value, ValueRange};
 use engine::plan::{HostId, SlowPoll};
 use engine::trace::{StopKind, TraceEvent, WorldEvent};
 
@@ -54,6 +54,14 @@ pub struct Client {
     pub processing_time: Duration,
     /// Whether the client has reported no processed records since its last poll that returned any.
     pub is_processing: bool,
+    /// Whether a stream thread is in a round over its tasks.
+    pub is_in_round: bool,
+    /// The longest round of a stream thread since its last commit.
+    longest_round: Duration,
+    /// When a stream thread last lost the work of a long round, and how long that round took.
+    lost_round: (Instant, Duration),
+    /// Whether this incarnation of a stream thread has begun to work. It waits for the instance's global tables.
+    pub is_thread_started: bool,
     /// How many of this process's consumer and producer know brokers beyond `bootstrap.servers`.
     pub(super) bootstrapped: i32,
     /// The brokers that this incarnation last reported as the only ones that it can connect to.
@@ -92,6 +100,13 @@ pub struct ReadProgress {
 }
 
 impl Client {
+    /// Returns the time of the last poll's processing. A stream thread that has lost the work of a round reaches the same
+    /// records again through shorter rounds, so the lost one counts for twice its length.
+    fn repeated_processing_time(&self, now: Instant) -> Duration {
+        let (lost_at, lost) = self.lost_round;
+        self.processing_time.max(if now - lost_at < lost * 2 { lost } else { Duration::ZERO })
+    }
+
     /// Returns whether a fault has answered a request with this error at or after a time.
     pub fn was_injected(&self, error: &str, since: Instant) -> bool {
         self.injected.get(error).is_some_and(|(_, at)| *at >= since)
@@ -176,7 +191,7 @@ impl Clients {
                 (client.started, client.active_at, client.last_partition) = (event.event, event.at, None);
                 (client.last_sent_at, client.transactional_id_used) = (event.at, event.at);
                 (client.started_at, client.bootstrapped, client.known_brokers) = (event.at, 0, None);
-                client.failed_in_deleted_log = None;
+                (client.failed_in_deleted_log, client.is_thread_started) = (None, false);
                 client.acked.clear();
                 client.injected.clear();
             }
@@ -186,7 +201,8 @@ impl Clients {
             WorldEvent::Stopped { kind } if *kind != StopKind::End => {
                 (client.in_flight, client.pending, client.processing_time) =
                     (0, VecMap::new(), Duration::ZERO);
-                (client.stopped_at, client.is_processing) = (Some(event.at), false);
+                (client.stopped_at, client.is_processing, client.is_in_round) =
+                    (Some(event.at), false, false);
                 client.unassign(|_| false);
             }
             _ => {}
@@ -226,7 +242,9 @@ impl Model {
     pub fn repeated_slow_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
         let transactions = group.slow_transactions.iter().filter(|slow| self.is_always_aborted(slow));
         let mut all = group.slow_polls.iter().chain(transactions);
-        all.find(|slow| slow.repeats && self.client(slow.host).processing_time >= slow.limit)
+        all.find(|slow| {
+            slow.repeats && self.client(slow.host).repeated_processing_time(self.now()) >= slow.limit
+        })
     }
 
     /// Returns whether a member's slow transactions are not expected to commit. The coordinator looks for
@@ -234,7 +252,7 @@ impl Model {
     fn is_always_aborted(&self, slow: &SlowPoll) -> bool {
         let client = self.client(slow.host);
         let interval = self.config.settings.nodes.iter().map(|node| node.transaction_abort_interval).min();
-        client.processing_time >= slow.limit + interval.unwrap_or_default()
+        client.repeated_processing_time(self.now()) >= slow.limit + interval.unwrap_or_default()
             || client.transaction_attempts > STUCK_ATTEMPTS
     }
 
@@ -318,9 +336,24 @@ impl Model {
                 client.transaction_attempts += 1;
             }
             HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
-                client.transaction_attempts = 0;
+                (client.transaction_attempts, client.longest_round) = (0, Duration::ZERO);
                 (client.transactional_id_used, client.processing_time) =
                     (client.transaction_began, Duration::ZERO)
+            }
+            HistoryEvent::Stream(StreamEvent::Busy(_)) => client.is_thread_started = true,
+            HistoryEvent::Stream(StreamEvent::RoundStarted { since_poll }) => {
+                let polled_at = Instant::ZERO + (event.at - Instant::ZERO).saturating_sub(*since_poll);
+                (client.polled_at, client.is_processing, client.is_in_round) = (polled_at, true, true)
+            }
+            HistoryEvent::Stream(StreamEvent::RoundEnded { took, .. }) => {
+                (client.processing_time, client.is_processing, client.is_in_round) = (*took, false, false);
+                client.longest_round = client.longest_round.max(*took);
+            }
+            HistoryEvent::Stream(StreamEvent::Closed { is_clean, .. }) => {
+                let round = std::mem::take(&mut client.longest_round);
+                if !is_clean && round > client.repeated_processing_time(event.at) / 2 {
+                    client.lost_round = (event.at, round);
+                }
             }
             HistoryEvent::Derived { .. } => {
                 client.processing_time = client.processing_time.max(event.at - client.polled_at)

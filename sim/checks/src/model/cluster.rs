@@ -315,5 +315,6 @@ fn describe_stop(kind: &StopKind) -> String {
         StopKind::Halt { reason } => format!("halt: {reason}"),
         StopKind::Panic { message } => format!("panic: {message}"),
         StopKind::End => "end".to_owned(),
+        StopKind::OtherThreadFailed => "failure of another thread".to_owned(),
     }
 }

@@ -16,7 +16,7 @@ use broker::trace::{Load, Observation, QuorumRole, TruncationReason};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::HistoryEvent;
 use engine::plan::{HostId, MetadataQuorum};
-use engine::trace::{Cluster, EventData, HostState, TraceEvent};
+use engine::trace::{Cluster, EventData, HostState, TraceEvent, WorldEvent};
 
 mod aborted;
 mod acks;
@@ -379,6 +379,18 @@ impl Model {
         self.cluster.state(host) == HostState::Up
     }
 
+    /// Returns whether a stream application has running instances, and all of them still wait for their global tables.
+    pub(crate) fn awaits_global_tables(&self, application: &str) -> bool {
+        let has_tables = self
+            .config()
+            .streams
+            .get(application)
+            .is_some_and(|spec| !spec.topology.global_tables.is_empty());
+        let members = self.config().groups.get(application).filter(|_| has_tables).map(|spec| &spec.members);
+        let mut running = members.into_iter().flatten().filter(|host| self.is_running(**host)).peekable();
+        running.peek().is_some() && running.all(|host| !self.client(*host).is_thread_started)
+    }
+
     /// Returns whether the last process that stopped on a host was shut down on request.
     pub fn was_shut_down(&self, host: HostId) -> bool {
         self.hosts[host.0 as usize].was_clean_shutdown
@@ -515,7 +527,13 @@ impl Model {
             }
             (EventData::World(data), host) => {
                 self.on_world_event(event, host, data, step);
-                host.into_iter().for_each(|host| self.clients.on_world_event(event, host, data));
+                // The network does not know which thread of a process gets an error.
+                let is_of_process = matches!(data, WorldEvent::ErrorInjected { .. });
+                for thread in host.iter().flat_map(|host| self.config.threads_with(*host)) {
+                    if is_of_process || Some(thread) == host {
+                        self.clients.on_world_event(event, thread, data);
+                    }
+                }
             }
             (EventData::Client(HistoryEvent::Operated { fault, n, .. }), _) => {
                 self.on_election_response(fault, *n)

@@ -3,33 +3,51 @@
 //! | file | checks |
 //! |---|---|
 //! | `results.rs` | the results match the queries |
+//! | `global_tables.rs` | tasks start only after the global tables are restored |
 //! | `history.rs` | when an incorrect result was computed |
+//! | `pull_queries.rs` | the results and the availability of pull queries |
+//! | `pull_tracker.rs` | what the client of pull queries has received |
 //! | `skips.rs` | the input that the comparison leaves out |
 //! | `standbys.rs` | a streams group has standby tasks only if it is configured to |
 //! | `stores.rs` | restored stores and standbys match their changelogs |
 //! | `tasks.rs` | each task has one owner, and tasks are balanced at the end |
+//! | `threads.rs` | one thread of an instance runs a task, and polls in time |
 
+mod global_tables;
 mod history;
+mod pull_queries;
+mod pull_tracker;
 mod results;
 mod skips;
 mod standbys;
 mod stores;
 mod tasks;
+mod threads;
+
+use std::ops::Range;
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Duration;
 use engine::history::Value;
+use engine::trace::TraceEvent;
+use streams::assignor::TaskId;
 use streams::format::RawRecord;
 use streams::topology::{TopicId, Topology};
 use streams::value::Record;
 
+pub use global_tables::GlobalTablesRestored;
+pub use pull_queries::{PullQueryAvailability, PullQueryResults};
+pub(crate) use pull_tracker::PullTracker;
 pub use results::StreamResults;
 pub use standbys::StandbysConfigured;
 pub use stores::StoresMatch;
 pub use tasks::{TaskOwnedOnce, TasksBalanced};
+pub use threads::{PollsInTime, TaskLockedOnce};
 
-use super::{EndOfRun, Model};
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::model::LogModel;
+use crate::{ContributingEvent, EndOfRun, Findings, Model};
 
 /// The checker's description of a stream application, apart from its consumer group.
 #[derive(Debug, Clone, PartialEq)]
@@ -40,9 +58,22 @@ pub struct StreamSpec {
     pub is_exactly_once: bool,
     /// `probing.rebalance.interval.ms`.
     pub probing_interval: Duration,
+    /// Whether `statestore.cache.max.bytes` has room for a row.
+    pub has_cache: bool,
 }
 
 impl StreamSpec {
+    /// Returns the task that reads a partition or has it as a changelog.
+    pub(crate) fn task_of(&self, partition: &TopicPartition) -> Option<TaskId> {
+        let part = self.topology.subtopology_of(self.topology.find(&partition.topic)?)?;
+        Some((part as u32, partition.partition as u32))
+    }
+
+    /// Returns whether a topic is that of one of its global tables.
+    pub(crate) fn is_global(&self, topic: &str) -> bool {
+        self.topology.find(topic).is_some_and(|id| self.topology.global_tables.contains(&id))
+    }
+
     /// Returns whether a topic is the changelog of one of its stores.
     pub(crate) fn is_changelog(&self, topic: &str) -> bool {
         self.topology
@@ -82,4 +113,60 @@ pub(super) fn committed_records(
         Some((*offset, is_own, topology.topics[topic].codec.decode(raw).filter(|_| !is_aborted)?))
     });
     records.collect()
+}
+
+/// Why a store is not compared with its changelog outside of [`known_offsets`].
+const UNKNOWN_CHANGELOG: &str = "the changelog was compacted or deleted, or has not settled";
+
+/// Returns the offsets of a changelog for which the end of the run shows what a store must have had there. The final
+/// contents reach up to the first open transaction.
+fn known_offsets(changelog: &TopicPartition, log: &LogModel, end: &EndOfRun, model: &Model) -> Range<Offset> {
+    let is_known = end.is_drained
+        && end.contents.contains_key(changelog)
+        && model.deleted_logs(changelog).next().is_none()
+        && log.start == 0;
+    let readable = model.first_unstable_offset(log).map_or(Offset::MAX, |offset| offset + 1);
+    if is_known { log.compacted.end..readable } else { 0..0 }
+}
+
+/// A store that lacked a committed record. It is reported at the end of the run, when it is known which records the
+/// cluster has lost.
+#[derive(Debug)]
+struct StaleStore {
+    log: usize,
+    /// The offset of the record.
+    offset: Offset,
+    seen: TraceEvent,
+    summary: String,
+}
+
+impl StaleStore {
+    fn report(&self, model: &Model, findings: &mut Findings) {
+        let what = format!("the store lacks offset {} of {}", self.offset, model.log(self.log).id.partition);
+        findings.anomaly(store_conflict(
+            self.log,
+            self.offset,
+            &self.seen,
+            what,
+            self.summary.clone(),
+            model,
+        ));
+    }
+}
+
+/// Returns the anomaly of a store that differs from its changelog at this offset.
+fn store_conflict(
+    log: usize,
+    offset: Offset,
+    seen: &TraceEvent,
+    what: String,
+    summary: String,
+    model: &Model,
+) -> Anomaly {
+    let anomaly = Anomaly::new(AnomalyKind::Conflict, [Subject::Store(log).at(offset)], summary)
+        .with_evidence([ContributingEvent::event(seen, what)]);
+    // A later loss in the changelog changes what the store is compared with.
+    let is_rewritten =
+        !model.log(log).forks.is_empty() || !model.log(log).compacted.missed_markers.is_empty();
+    if is_rewritten { anomaly } else { anomaly.occurred_at(seen.event) }
 }

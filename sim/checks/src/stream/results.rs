@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{HistoryEvent, PositionReason};
+use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent};
-use streams::reference::{Difference, Entry, compare};
+use streams::reference::{Difference, DifferenceCause, Entry, compare};
 use streams::value::Position;
 
 use super::history::ProcessingHistory;
@@ -31,6 +32,8 @@ struct AppProgress {
     starts: VecMap<TopicPartition, BTreeSet<Offset>>,
     /// For each partition, the last committed offset reported to an instance.
     committed: VecMap<TopicPartition, Offset>,
+    /// For each partition, the thread that last fetched that offset.
+    owners: VecMap<TopicPartition, HostId>,
     /// Each log's start offset when the application first joined its group, or [`Offset::MAX`] if the log was
     /// already deleted and is not read. Earlier records are neither input nor output of the application.
     initial_log_start: Option<VecMap<usize, Offset>>,
@@ -38,7 +41,7 @@ struct AppProgress {
 }
 
 impl AppProgress {
-    fn observe(&mut self, name: &str, data: &HistoryEvent, model: &Model) {
+    fn observe(&mut self, name: &str, host: HostId, data: &HistoryEvent, model: &Model) {
         let start = |log: &LogModel| if log.is_deleted { Offset::MAX } else { log.start };
         self.initial_log_start
             .get_or_insert_with(|| model.all_logs().map(|(index, log)| (index, start(log))).collect());
@@ -73,9 +76,17 @@ impl AppProgress {
                     *initial_log_start = (*initial_log_start).min(*first);
                 }
             }
-            HistoryEvent::OffsetsCommitted { offsets, .. } => self.committed.extend(offsets.iter().cloned()),
+            HistoryEvent::OffsetsCommitted { offsets, .. } => {
+                for (partition, offset) in offsets {
+                    // An earlier owner can get the response to its last commit after its successor has committed.
+                    let is_owner = self.owners.get(partition) == Some(&host);
+                    let known = self.committed.entry(partition.clone()).or_default();
+                    *known = if is_owner { *offset } else { *offset.max(known) };
+                }
+            }
             HistoryEvent::OffsetsFetched { offsets, .. } => {
                 for (partition, offset) in offsets {
+                    self.owners.insert(partition.clone(), host);
                     let known = self.committed.insert(partition.clone(), offset.unwrap_or(0));
                     let is_deleted = model.offset_moves_of(name, partition).any(|one| one.offset.is_none());
                     if let Some(known) = known.filter(|_| offset.is_none() && is_deleted) {
@@ -184,7 +195,8 @@ fn anomaly(name: &str, spec: &StreamSpec, difference: &Difference, history: &Pro
         0 => AnomalyKind::StaleResult,
         _ => AnomalyKind::MissingResult,
     };
-    let rows = difference.cause.map(|cause| Subject::Rows(QueryRule::Row(cause)));
+    let cause = difference.cause.filter(|cause| *cause != DifferenceCause::Expired || !spec.has_cache);
+    let rows = cause.map(|cause| Subject::Rows(QueryRule::Row(cause)));
     let spans =
         history.spans(difference).into_iter().map(|events| Subject::Results(name.into()).over(events));
     let scopes = rows.into_iter().map(Subject::whole).chain(spans);
@@ -197,9 +209,8 @@ fn anomaly(name: &str, spec: &StreamSpec, difference: &Difference, history: &Pro
 /// Reports input records that do not match the declared columns. As in ksqlDB, the application skips them.
 fn malformed(spec: &StreamSpec, end: &EndOfRun, findings: &mut Findings) {
     let topology = &spec.topology;
-    for (id, relation) in
-        topology.script.relations.iter().enumerate().filter(|(id, _)| topology.subtopology_of(*id).is_some())
-    {
+    let is_read = |id: &usize| topology.subtopology_of(*id).is_some() || topology.global_tables.contains(id);
+    for (id, relation) in topology.script.relations.iter().enumerate().filter(|(id, _)| is_read(id)) {
         for partition in partitions(spec, id, end) {
             let malformed = end.contents[partition]
                 .iter()
@@ -275,9 +286,9 @@ impl Check for StreamResults {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
-        let Some((name, _)) = model.config().stream_of(event) else { return };
+        let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
         if let (Some(progress), EventData::Client(data)) = (self.0.get_mut(name), &event.data) {
-            progress.observe(name, data, model);
+            progress.observe(name, host, data, model);
         }
     }
 
@@ -339,6 +350,33 @@ impl Check for StreamResults {
                     findings.anomaly(anomaly(name, spec, difference, history));
                 }
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::time::Duration;
+    use streams::topology::Topology;
+
+    use super::*;
+
+    #[test]
+    fn a_final_result_can_expire_only_without_a_cache() {
+        let script = streams::sql::compile("CREATE STREAM s (n INT); SELECT n FROM s", &[]).unwrap();
+        let topology = Topology::new("app", script);
+        let (cause, what) = (Some(DifferenceCause::Expired), String::new());
+        let missing =
+            Difference { topic: 1, surplus: 0, only_grows: false, cause, key: None, timestamps: None, what };
+        for has_cache in [false, true] {
+            let spec = StreamSpec {
+                topology: topology.clone(),
+                is_exactly_once: true,
+                probing_interval: Duration::ZERO,
+                has_cache,
+            };
+            let scopes = anomaly("app", &spec, &missing, &ProcessingHistory::default()).scopes;
+            assert_eq!(scopes.iter().any(|scope| matches!(scope.subject, Subject::Rows(_))), !has_cache);
         }
     }
 }

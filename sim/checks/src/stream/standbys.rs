@@ -65,6 +65,7 @@ mod tests {
             let stream = StreamSpec {
                 topology: Default::default(),
                 is_exactly_once: true,
+                has_cache: true,
                 probing_interval: Duration::ZERO,
             };
             config.groups.insert("app".to_owned(), group);

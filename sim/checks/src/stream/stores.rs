@@ -1,28 +1,48 @@
 //! `store-restored` (W-2), `standby-committed` (W-3): a state store holds exactly the committed content of
-//! its changelog.
+//! its changelog, and a global store that of its topic.
 
 use broker::collections::{VecMap, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{HistoryEvent, StreamEvent};
 use engine::trace::{EventData, TraceEvent};
 use streams::store::Store;
+use streams::value::{Position, Record};
 
-use super::committed_records;
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use super::{UNKNOWN_CHANGELOG, committed_records, known_offsets, store_conflict};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
 /// A store matches its changelog when its task starts running or, with `STANDBY`, while it is a standby.
+/// A global store counts as that of a running task, and is compared up to once a second.
 /// Stores are compared at the end of the run, when transaction outcomes are known. Offsets that the cleaner
 /// has since compacted are skipped. Source: W-2, W-3.
 #[derive(Debug, Default)]
-pub struct StoresMatch<const STANDBY: bool>(VecMap<TopicPartition, Vec<(Offset, u64, TraceEvent)>>);
+pub struct StoresMatch<const STANDBY: bool>(VecMap<(String, TopicPartition), Vec<Report>>);
+
+/// The changelog offset and the digest of a store, with the event that reported them.
+type Report = (Offset, u64, TraceEvent);
+
+/// Returns the committed records of a partition with their offsets, in the form that they have in a store.
+fn store_rows(
+    name: &str,
+    partition: &TopicPartition,
+    end: &EndOfRun,
+    model: &Model,
+) -> impl Iterator<Item = (Offset, Record)> {
+    let topology = &model.config().streams[name].topology;
+    let global = topology.find(&partition.topic).and_then(|topic| topology.script.relations.get(topic));
+    committed_records(name, partition, end, model).into_iter().filter_map(move |(offset, _, record)| {
+        let Some(table) = global else { return Some((offset, record)) };
+        let row = table.schema.widen(record, Position { partition: partition.partition, offset });
+        (!row.key.value.is_null()).then_some((offset, row))
+    })
+}
 
 impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
     fn interest(&self) -> Interest {
         Interest::STREAM
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
         if let EventData::Client(HistoryEvent::Stream(StreamEvent::Holds {
             changelog,
             offset,
@@ -30,36 +50,27 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
             is_standby,
         })) = &event.data
             && *is_standby == STANDBY
+            && let Some((name, _)) = model.config().stream_of(event)
         {
-            self.0.entry(changelog.clone()).or_default().push((*offset, *digest, event.clone()));
+            self.0.entry((name.clone(), changelog.clone())).or_default().push((
+                *offset,
+                *digest,
+                event.clone(),
+            ));
         }
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        for (changelog, reports) in &mut self.0 {
-            let Some(((name, _), index)) =
-                model.config().stream_of(&reports[0].2).zip(model.log_of(changelog))
-            else {
-                continue;
-            };
-            let log = model.log(index);
-            // The final contents reach up to the first open transaction.
-            let readable = model.first_unstable_offset(log).unwrap_or(Offset::MAX);
-            let is_known = end.is_drained
-                && end.contents.contains_key(changelog)
-                && model.deleted_logs(changelog).next().is_none()
-                && log.start == 0;
-            let count = reports.len();
-            reports.retain(|(offset, ..)| is_known && (log.compacted.end..=readable).contains(offset));
-            findings.skip(
-                (count - reports.len()) as u64,
-                "the changelog was compacted or deleted, or has not settled",
-            );
+        for ((name, changelog), reports) in &mut self.0 {
+            let Some(index) = model.log_of(changelog) else { continue };
+            let (known, count) = (known_offsets(changelog, model.log(index), end, model), reports.len());
+            reports.retain(|(offset, ..)| known.contains(offset));
+            findings.skip((count - reports.len()) as u64, UNKNOWN_CHANGELOG);
             sort_by_key(reports, |(offset, ..)| *offset);
             let (mut store, mut rows) =
-                (Store::default(), committed_records(name, changelog, end, model).into_iter().peekable());
+                (Store::default(), store_rows(name, changelog, end, model).peekable());
             for (offset, digest, event) in reports.iter() {
-                while let Some((.., row)) = rows.next_if(|(at, ..)| at < offset) {
+                while let Some((_, row)) = rows.next_if(|(at, _)| at < offset) {
                     store.put(&row);
                 }
                 findings.count_comparison(1);
@@ -71,15 +82,8 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
                     let summary = format!(
                         "the {store_kind} of {instance} differs from the committed content of {changelog} below offset {offset}"
                     );
-                    let anomaly =
-                        Anomaly::new(AnomalyKind::Conflict, [Subject::Store(index).at(*offset)], summary);
-                    let anomaly = anomaly.with_evidence([crate::ContributingEvent::event(
-                        event,
-                        format!("{instance} reports its {store_kind}"),
-                    )]);
-                    // A later loss in the changelog changes what the store is compared with.
-                    let is_rewritten = !log.forks.is_empty() || !log.compacted.missed_markers.is_empty();
-                    findings.anomaly(if is_rewritten { anomaly } else { anomaly.occurred_at(event.event) });
+                    let what = format!("{instance} reports its {store_kind}");
+                    findings.anomaly(store_conflict(index, *offset, event, what, summary, model));
                 }
             }
         }

@@ -198,6 +198,7 @@ mod tests {
         let spec = StreamSpec {
             topology: Default::default(),
             is_exactly_once: true,
+            has_cache: true,
             probing_interval: Duration::from_secs(60),
         };
         config.streams.insert("app".to_owned(), spec);

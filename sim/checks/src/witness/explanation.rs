@@ -221,8 +221,12 @@ impl<'a> Selector<'a> {
 
     /// Selects a task start or unclean close, except before any other step, where it is routine.
     fn task(&mut self, at: usize, stream_event: &StreamEvent) {
-        let is_transition =
-            matches!(stream_event, StreamEvent::Running { .. } | StreamEvent::Closed { is_clean: false, .. });
+        let is_transition = matches!(
+            stream_event,
+            StreamEvent::Running { .. }
+                | StreamEvent::Locked { .. }
+                | StreamEvent::Closed { is_clean: false, .. }
+        );
         if is_transition && self.wants(EvidenceKind::Task) && !self.picked.is_empty() {
             self.pick(EvidenceKind::Task, at, stream_event.to_string(), StepState::default(), None);
         }
@@ -328,8 +332,8 @@ impl<'a> Selector<'a> {
         let description = match kind {
             StopKind::Halt { reason } => format!("halts: {reason}"),
             StopKind::Panic { message } => format!("PANIC {message}"),
-            // The fault's own step covers this.
-            StopKind::Crash(_) | StopKind::End => return,
+            // The step of the fault or of the other thread covers this.
+            StopKind::Crash(_) | StopKind::End | StopKind::OtherThreadFailed => return,
         };
         if self.is_on_relevant_host(at) && self.wants(EvidenceKind::Fault) {
             self.pick(EvidenceKind::Fault, at, description, StepState::default(), None);

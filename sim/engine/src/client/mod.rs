@@ -12,7 +12,8 @@
 //! | `producer/` | [`Producer`]: batching, ordered retries, idempotence, transactions |
 //! | `consumer/` | [`Consumer`]: positions, long polling, truncation detection (KIP-320) |
 //! | `group/` | [`GroupConsumer`]: a consumer that gets its assignment from a group |
-//! | `streams/` | [`StreamThread`]: an instance of a Kafka Streams application |
+//! | `streams/` | [`StreamInstance`]: an instance of a Kafka Streams application |
+//! | `slow_records.rs` | [`SlowRecordsSeen`]: finds a scenario's slow record in a poll |
 //! | `admin/` | [`Admin`]: creates topics; [`Operator`]: executes administrative tasks |
 //! | `znodes.rs` | [`ZooKeeperShell`]: edits znodes for the operator |
 //!
@@ -28,6 +29,7 @@ mod metadata;
 mod network;
 mod producer;
 mod reactions;
+mod slow_records;
 mod streams;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -43,5 +45,9 @@ pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use network::{Network, NetworkEvent, NetworkSettings, RequestFailure};
 pub use producer::{NewRecord, Producer, SendError, TransactionStage};
 pub use reactions::measured_errors;
-pub use streams::{Application, StreamThread, StreamsConfig};
+pub use slow_records::SlowRecordsSeen;
+pub(crate) use slow_records::{offset_of, records_of};
+pub use streams::{
+    Application, PullClient, PullClientConfig, QueryAccess, StreamInstance, StreamsConfig, ThreadSpec,
+};
 pub use znodes::{ZnodeTask, ZooKeeperShell};

@@ -33,8 +33,8 @@ settings! {
         buffered_records: usize = number("buffered.records.per.partition", "1000", "count", INT),
         /// Replicas of internal topics; -1: default.replication.factor of the cluster.
         replication_factor: i32 = number("replication.factor", "-1", "count", ConfigKind::Int { min: -1, max: 32_767 }),
-        /// Threads per instance. Only one is modelled: use more instances instead.
-        threads: u32 = number("num.stream.threads", "1", "count", ConfigKind::Int { min: 1, max: 1 }),
+        /// Threads per instance. Each is a member of the group, with a producer of its own.
+        threads: u32 = number("num.stream.threads", "1", "count", ConfigKind::Int { min: 1, max: 64 }),
     }
 }
 

@@ -63,7 +63,7 @@ pub use external::{ExternalEvent, ExternalProducer, FetchedRecords, RecordConten
 pub use frames::FrameDecoder;
 pub use in_flight::InFlightRecords;
 pub use stale_assignments::{STALE_ASSIGNMENT, StaleAssignments};
-pub use stream::{BlockingCall, StreamEvent, raw, task_name};
+pub use stream::{BlockingCall, PullFailure, ServedQuery, StoreRole, StreamEvent, raw, task_name};
 
 /// The (cause, remedy) text reported when a partition stays paused after a rebalance.
 pub const STAYS_PAUSED: (&str, &str) =

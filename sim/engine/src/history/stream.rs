@@ -4,10 +4,15 @@ use std::fmt;
 
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::log::Record;
+use broker::time::Duration;
+use serde::{Deserialize, Serialize};
 use streams::assignor::TaskId;
 use streams::format::RawRecord;
+use streams::value::Value;
 
-/// One event of a streams application instance.
+use crate::plan::HostId;
+
+/// One event of a thread of a streams application, or of the client that queries the application.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum StreamEvent {
     /// Whether the instance has anything to do: joining, restoring, processing or committing.
@@ -32,6 +37,65 @@ pub enum StreamEvent {
     TimedOut { task: Option<TaskId>, call: BlockingCall },
     /// The thread failed after that timeout. Unless it is replaced, the instance exits.
     ThreadFailed { task: Option<TaskId>, call: BlockingCall, is_replaced: bool },
+    /// The task cannot start, because another thread of the instance has locked its state directory.
+    Locked { task: TaskId },
+    /// A thread whose records take time begins a round over its tasks, this long after its last poll.
+    RoundStarted { since_poll: Duration },
+    /// The round has processed this many records.
+    RoundEnded { records: u32, took: Duration },
+    /// The thread has read a store for a pull query.
+    PullServed(Box<ServedQuery>),
+    /// The client has the result of a pull query, for each partition from this instance. `query` is the index among
+    /// the script's pull queries, and `waited` the time since it was sent.
+    PullAnswered { id: u64, query: usize, waited: Duration, from: Vec<(u32, HostId)> },
+    /// The client has no result of a pull query for a partition.
+    PullFailed { query: usize, waited: Duration, partition: u32, failure: PullFailure },
+}
+
+/// The rows that one store has for a pull query.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct ServedQuery {
+    /// The id of the request.
+    pub id: u64,
+    /// The index among the script's pull queries.
+    pub query: usize,
+    pub task: TaskId,
+    pub changelog: TopicPartition,
+    pub role: StoreRole,
+    /// The store has the changelog below this offset. That of a running task is the one of its last commit.
+    pub offset: Offset,
+    pub rows: Vec<Value>,
+    /// The first offset of each input partition that the task has received and not processed, if there is one.
+    pub buffered: Vec<(TopicPartition, Offset)>,
+    /// Whether the task has changed one of the queried keys since that commit.
+    pub is_uncommitted: bool,
+}
+
+/// The state of the task whose store responds to a pull query.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum StoreRole {
+    Active,
+    Standby,
+    /// The task is active, and not running yet.
+    Restoring,
+}
+
+/// Why a pull query has no result for a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum PullFailure {
+    /// The thread with the active task is not in the state `RUNNING` (`InvalidStateStoreException`).
+    ThreadNotRunning,
+    /// No instance that responded has the active task.
+    NoOwner,
+}
+
+impl fmt::Display for PullFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::ThreadNotRunning => "the thread that had the task was restoring tasks",
+            Self::NoOwner => "no reachable instance had the task",
+        })
+    }
 }
 
 /// A call of a stream thread that can time out (KIP-572).
@@ -88,7 +152,7 @@ impl fmt::Display for StreamEvent {
                 write!(
                     f,
                     "receives its task assignment for generation {generation}{}",
-                    if *is_warming { "; warm-up replicas are pending" } else { "" }
+                    if *is_warming { "; another assignment will follow" } else { "" }
                 )
             }
             Self::Opened { task } => write!(f, "is assigned task {}", task_name(*task)),
@@ -114,6 +178,34 @@ impl fmt::Display for StreamEvent {
                     if *is_replaced { "replaces" } else { "ends" },
                     call.exception()
                 )
+            }
+            Self::Locked { task } => {
+                write!(
+                    f,
+                    "cannot start task {}: another thread has locked its state directory",
+                    task_name(*task)
+                )
+            }
+            Self::RoundStarted { since_poll } => {
+                write!(f, "starts to process records {} ms after its last poll", since_poll.as_millis())
+            }
+            Self::RoundEnded { records, took } => {
+                write!(f, "records processed in {} ms: {records}", took.as_millis())
+            }
+            Self::PullServed(served) => {
+                let ServedQuery { query, changelog, role, offset, rows, .. } = &**served;
+                write!(
+                    f,
+                    "runs pull query {} on {changelog} below {offset} ({role:?}), rows: {}",
+                    query + 1,
+                    rows.len()
+                )
+            }
+            Self::PullAnswered { query, waited, .. } => {
+                write!(f, "gets the result of pull query {} after {} ms", query + 1, waited.as_millis())
+            }
+            Self::PullFailed { query, partition, failure, .. } => {
+                write!(f, "gets no result of pull query {} for partition {partition}: {failure}", query + 1)
             }
             Self::Holds { changelog, offset, .. } => write!(f, "has restored {changelog} below {offset}"),
         }

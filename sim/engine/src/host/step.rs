@@ -33,7 +33,7 @@ pub(super) fn step_machine(sim: &mut Sim, host: u32) -> bool {
     };
     let halted = apply_outputs(sim, host);
     match failure.or(halted) {
-        Some(kind) => sim.core.stop(host, kind),
+        Some(kind) => sim.core.stop_by(host, sim.outputs.failed_thread.take().unwrap_or(HostId(host)), kind),
         None => sim.core.schedule_syncs_and_timer(host),
     }
     flush_events(sim);
@@ -119,7 +119,8 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
         let end = sim.core.hosts[host as usize].clock.to_world_time(end).map_or(at, Instant);
         observer.backoff(HostId(host), end);
     }
-    for mut event in out.history.drain(..) {
+    let own = out.history.drain(..).map(|event| (HostId(host), event));
+    for (thread, mut event) in own.chain(out.thread_history.drain(..)) {
         // Convert times from the client's clock to world time.
         if let HistoryEvent::Throttled { until: time } | HistoryEvent::OffsetsFetched { sent_at: time, .. } =
             &mut event
@@ -127,7 +128,7 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
             *time = sim.core.hosts[host as usize].clock.to_world_time(*time).map_or(at, Instant);
         }
         if let Some(observer) = &mut sim.observer {
-            observer.event(at, Some(HostId(host)), EventData::Client(event));
+            observer.event(at, Some(thread), EventData::Client(event));
         }
     }
     stop

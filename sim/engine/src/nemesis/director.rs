@@ -254,6 +254,27 @@ impl Director {
             self.end_events(view, now);
         }
         std::mem::take(&mut self.pending_events)
+            .into_iter()
+            .flat_map(|event| self.with_threads(event))
+            .collect()
+    }
+
+    /// Extends an event about hosts to their threads.
+    fn with_threads(&self, mut event: WorldEvent) -> Vec<WorldEvent> {
+        let mut of_threads = Vec::new();
+        match &mut event {
+            WorldEvent::FaultFired { targets, .. } => {
+                let threads = Vec::from_iter(targets.iter().flat_map(|host| self.plan.threads_of(*host)));
+                targets.extend(threads)
+            }
+            WorldEvent::OutOfService { host, failure } => of_threads.extend(
+                self.plan
+                    .threads_of(*host)
+                    .map(|host| WorldEvent::OutOfService { host, failure: failure.clone() }),
+            ),
+            _ => {}
+        }
+        [event].into_iter().chain(of_threads).collect()
     }
 
     /// Clears the current node events once all triggers have seen them.

@@ -90,6 +90,8 @@ struct ConsumerReads {
     host: HostId,
     topic: String,
     partitions: Option<Vec<u32>>,
+    /// Whether it is the global thread of a stream instance, which has nothing to read while it is down.
+    is_global_thread: bool,
 }
 
 /// A consumer group. A partition counts as read when any member has read it.
@@ -204,6 +206,19 @@ fn topics_of(plan: &Plan) -> VecSet<String> {
     own.chain(caused.into_iter().filter(|(is_so, _)| *is_so).map(|(_, topic)| topic.to_owned())).collect()
 }
 
+/// Returns what the threads of global tables read: the partitions that their topics have at the start.
+fn global_reads(plan: &Plan) -> impl Iterator<Item = ConsumerReads> {
+    let instances = plan.members.iter().filter(|member| !plan.threads.contains_key(&member.host));
+    instances.filter_map(|member| member.stream.as_ref()?.global.as_ref()).flat_map(|global| {
+        plan.topics.iter().filter(|topic| global.topics.contains(&topic.name)).map(|topic| ConsumerReads {
+            host: global.thread,
+            topic: topic.name.clone(),
+            partitions: Some((0..topic.partitions).collect()),
+            is_global_thread: true,
+        })
+    })
+}
+
 fn groups_of(plan: &Plan) -> Vec<GroupReads> {
     let mut groups: Vec<GroupReads> = Vec::new();
     for member in &plan.members {
@@ -240,7 +255,9 @@ impl ClusterView {
                 host: consumer.host,
                 topic: consumer.topic.clone(),
                 partitions: consumer.partitions.clone(),
+                is_global_thread: false,
             })
+            .chain(global_reads(plan))
             .collect();
         let mut readers = Vec::new();
         for own in &reads {
@@ -301,7 +318,7 @@ impl ClusterView {
             assignments: VecMap::new(),
             refusals: VecMap::new(),
             has_joined: plan.members.iter().map(|member| (member.host, false)).collect(),
-            workers: plan.members.iter().filter(|one| one.processing.is_some()).map(|one| one.host).collect(),
+            workers: plan.members.iter().filter(|one| one.work().is_some()).map(|one| one.host).collect(),
             busy_workers: VecSet::new(),
             farthest: VecMap::new(),
             progress_count: 0,

@@ -131,11 +131,13 @@ impl Plan {
         let consumers = consumers(scenario, seed, &mut hosts)?;
         let mut members = members(scenario, seed, &producers, &mut hosts)?;
         members.extend(transforms(scenario, seed, &producers, &mut hosts)?);
-        StreamPlanner {
+        let mut threads = BTreeMap::new();
+        let pull_clients = StreamPlanner {
             hosts: &mut hosts,
             topics: &mut topics,
             members: &mut members,
-            producers: producers.len() as u32,
+            threads: &mut threads,
+            producers: &producers,
             brokers,
         }
         .add(scenario, seed)?;
@@ -174,6 +176,8 @@ impl Plan {
             producers,
             consumers,
             members,
+            threads,
+            pull_clients,
             applications,
             phases: scenario.phases.iter().map(phase).collect(),
             faults: scenario.faults.iter().map(|fault| scripted(fault, seed)).collect(),

@@ -60,7 +60,10 @@ pub use model::{
 pub use own_code::PlannedApplication;
 pub use replication_keys::ReplicationKeys;
 pub use sample::{below, pareto_quantiles, sample, usual_range};
-pub use stream::{PlannedStream, deploy, random_json_value, topic_configs};
+pub use stream::{
+    PlannedGlobalTables, PlannedPullClient, PlannedStream, PlannedStreamProcessing, random_json_value,
+    topic_configs,
+};
 pub use zookeeper::ZOOKEEPER_TICK;
 
 #[cfg(test)]

@@ -72,6 +72,13 @@ pub struct Plan {
     /// Members of consumer groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<PlannedMember>,
+    /// The threads of stream instances, apart from the first of each, with the host that runs them. A thread
+    /// reports its own events, and starts, pauses and stops with that host. No fault targets it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub threads: BTreeMap<HostId, HostId>,
+    /// The clients that send pull queries to stream instances.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pull_clients: Vec<super::PlannedPullClient>,
     /// The instances of applications whose code a test supplies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub applications: Vec<super::PlannedApplication>,
@@ -272,14 +279,21 @@ pub struct PlannedMember {
 }
 
 impl PlannedMember {
-    /// Returns the longest usual time for processing a poll of `max.poll.records` records, in microseconds.
+    /// Returns the longest usual time for processing records between two polls, in microseconds.
     pub fn max_processing_us(&self) -> u64 {
-        self.processing_us(u64::from(self.config.typed().consumer.max_poll_records))
+        let of_all = self.processing_us(self.max_records_between_polls());
+        // A stream thread polls after the round in which half of `max.poll.interval.ms` has passed.
+        let half = self.config.typed().consumer.max_poll_interval.as_micros() as u64 / 2;
+        if self.stream.is_some() {
+            of_all.min(half.saturating_add(self.max_uninterrupted_us()))
+        } else {
+            of_all
+        }
     }
 
     /// Returns the longest usual time for processing a poll of this many records, in microseconds.
     pub fn processing_us(&self, records: u64) -> u64 {
-        let Some(work) = &self.processing else { return 0 };
+        let Some(work) = self.work() else { return 0 };
         let of_records = work.per_record.map_or(0, |time| time.0.saturating_mul(records));
         let of_slow_record = work.slow_record.map_or(0, |(.., time)| time.0);
         super::usual_range(&work.time).1.saturating_add(of_records).saturating_add(of_slow_record)
@@ -470,10 +484,15 @@ impl Plan {
             || self.consumers.iter().any(|one| one.host == host && one.is_verifier)
     }
 
-    /// Returns the scenario's clients, without the setup and operator clients.
+    /// Returns the scenario's clients, without threads and the setup and operator clients.
     pub fn clients(&self) -> Vec<HostId> {
         let is_client = |host: &PlannedHost| matches!(host.kind, HostKind::Client { .. });
-        let is_own = |id: HostId| id == self.setup || Some(id) == self.operator || self.is_spare(id);
+        let is_own = |id: HostId| {
+            id == self.setup
+                || Some(id) == self.operator
+                || self.is_spare(id)
+                || self.threads.contains_key(&id)
+        };
         self.hosts().filter(|(id, host)| is_client(host) && !is_own(*id)).map(|(id, _)| id).collect()
     }
 
@@ -504,7 +523,9 @@ impl Plan {
                     self.served.iter().flat_map(|served| &served.members).map(|(of, host)| (of, *host));
                 let all = self.members.iter().map(|member| (&member.group, member.host)).chain(external);
                 let all = all.chain(self.applications.iter().map(|one| (&one.group, one.host)));
-                all.filter(|(of, _)| *of == group).map(|(_, host)| host).collect()
+                all.filter(|(of, host)| *of == group && !self.threads.contains_key(host))
+                    .map(|(_, host)| host)
+                    .collect()
             }
             Target::Union(a, b) => {
                 let (mut a, b) = both(a, b);

@@ -1,22 +1,27 @@
-//! Plans streams applications: their instances, which are both group members and producers, and their topics.
+//! Plans streams applications: their threads, which are both group members and producers, and their topics.
+//!
+//! The first thread of an instance has the instance's host. Every further thread has a host id only for its
+//! events ([`Plan::threads`]), so that the checks see it as a client of its own.
 
 use std::collections::BTreeMap;
 
 use broker::collections::{VecMap, btree_map};
-use scenarios::model::{ConfigMap, ExceptionHandler, Field, Scenario, Stream};
+use scenarios::model::{ConfigMap, ExceptionHandler, Field, Processing, Scenario, Stream};
 use serde::{Deserialize, Serialize};
 use streams::format::Codec;
 use streams::topology::{Topic, Topology};
 
+use super::application::Input;
 use super::build::{PlanError, parse_configs, push_client, random_index};
 use super::sample::sample_value;
-use super::{Plan, PlannedHost, PlannedMember, PlannedTopic};
+use super::{HostId, Plan, PlannedHost, PlannedMember, PlannedProducer, PlannedTopic};
+use crate::config::MemberConfig;
 use crate::seed::{ChaCha8Rng, Seed};
 
 /// The streams-specific part of a group member. The `application.id` is the member's group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedStream {
-    /// The instance's number among all producers of the run; part of its record ids.
+    /// The thread's number among all producers of the run; part of its record ids.
     pub number: u32,
     /// The application's SQL script.
     pub sql: String,
@@ -29,9 +34,109 @@ pub struct PlannedStream {
     pub handler: ExceptionHandler,
     /// The `transactional.id`, set with `exactly_once_v2`.
     pub transactional_id: Option<String>,
+    /// The time that records take; `None`: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub processing: Option<PlannedStreamProcessing>,
+    /// The instance's global tables, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub global: Option<PlannedGlobalTables>,
+}
+
+/// The time that a stream thread spends on processing.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedStreamProcessing {
+    /// The time for each record, and the slow record.
+    pub work: Processing,
+    /// The number of partitions that the application reads, for each of which a thread may buffer records.
+    pub partitions: u32,
+}
+
+/// The global tables of one instance (KIP-99).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedGlobalTables {
+    /// The thread that reads them.
+    pub thread: HostId,
+    /// Their names in the script.
+    pub tables: Vec<String>,
+    /// Their topics.
+    pub topics: Vec<String>,
+}
+
+/// A client that sends the pull queries of a streams application to its instances.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedPullClient {
+    /// The host that runs the client.
+    pub host: HostId,
+    /// The `application.id`.
+    pub application: String,
+    /// The time after which it sends each query again, in microseconds.
+    pub interval_us: u64,
+    /// How long it waits for an instance, in microseconds.
+    pub timeout_us: u64,
+    /// Whether standby and restoring stores respond too.
+    pub standby_reads: bool,
+}
+
+impl PlannedStream {
+    /// Compiles the script against these topics. Returns its topology and the partition count of each of its
+    /// topics.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the script does not compile or does not fit the topics.
+    pub fn deploy(&self, name: &str, topics: &[PlannedTopic]) -> Result<(Topology, Vec<u32>), PlanError> {
+        deploy(name, &self.sql, self.global.as_ref().map_or(&[], |global| &global.tables), topics)
+    }
 }
 
 impl PlannedMember {
+    /// Returns the time that the member spends on records, also if it is a stream thread.
+    pub fn work(&self) -> Option<&Processing> {
+        self.processing.as_ref().or_else(|| Some(&self.stream.as_ref()?.processing.as_ref()?.work))
+    }
+
+    /// Returns the most records that the member can process between two polls.
+    pub(super) fn max_records_between_polls(&self) -> u64 {
+        let config = self.config.typed();
+        let partitions = self.stream.iter().flat_map(|stream| &stream.processing).map(|one| one.partitions);
+        let buffered = u64::from(partitions.sum::<u32>()) * config.streams.buffered_records as u64;
+        u64::from(config.consumer.max_poll_records) + buffered
+    }
+
+    /// Returns the longest time for which the member can neither commit nor poll, in microseconds: one poll, or one round
+    /// of a stream thread. A task's turn in a round is at most one record and twice `commit.interval.ms`.
+    pub fn max_uninterrupted_us(&self) -> u64 {
+        let stream = self.stream.as_ref().and_then(|stream| stream.processing.as_ref());
+        let Some((per_record, tasks)) = stream.and_then(|one| Some((one.work.per_record?.0, one.partitions)))
+        else {
+            return self.processing_us(self.max_records_between_polls());
+        };
+        let between_commits =
+            self.config.typed().streams.commit_interval.as_micros() as u64 / per_record.max(1);
+        let turn = between_commits.saturating_mul(2).saturating_add(1);
+        self.processing_us(turn.saturating_mul(tasks.into()).min(self.max_records_between_polls()))
+    }
+
+    /// Returns the time for which the member can neither commit nor poll again and again, in microseconds. Under a lasting
+    /// backlog a round is halved whenever a commit or a poll is due, so it exceeds their interval by one record per task.
+    pub fn repeatedly_uninterrupted_us(&self) -> u64 {
+        let stream = self.stream.as_ref().and_then(|stream| stream.processing.as_ref());
+        let (config, most) = (self.config.typed(), self.max_uninterrupted_us());
+        let interval = config.streams.commit_interval.min(config.consumer.max_poll_interval / 2);
+        let round = |one: &PlannedStreamProcessing| {
+            self.processing_us(one.partitions.into()).saturating_add(interval.as_micros() as u64)
+        };
+        stream.map_or(most, round).min(most)
+    }
+
+    /// Returns whether the member is a stream thread whose application reads or writes this topic.
+    fn streams(&self, topic: &str) -> bool {
+        self.stream.as_ref().is_some_and(|stream| {
+            let global = stream.global.iter().flat_map(|global| &global.topics);
+            self.topics.iter().chain(&stream.writes).chain(global).any(|own| own == topic)
+        })
+    }
+
     /// Returns the member's `transactional.id`, if it writes in transactions.
     pub fn transactional_id(&self) -> Option<&str> {
         let of_stream = self.stream.as_ref().and_then(|stream| stream.transactional_id.as_deref());
@@ -50,31 +155,39 @@ impl PlannedMember {
 }
 
 impl Plan {
+    /// Returns the host that runs a thread, or `host` itself if it is no [thread](Plan::threads).
+    pub fn process_of(&self, host: HostId) -> HostId {
+        self.threads.get(&host).copied().unwrap_or(host)
+    }
+
+    /// Returns the [threads](Plan::threads) that a host runs.
+    pub fn threads_of(&self, host: HostId) -> impl Iterator<Item = HostId> {
+        self.threads.iter().filter(move |(_, process)| **process == host).map(|(thread, _)| *thread)
+    }
+
     /// Returns whether a streams application reads or writes this topic.
     pub fn is_streamed(&self, topic: &str) -> bool {
-        let mut instances = self.members.iter().filter(|member| member.stream.is_some());
-        instances.any(|member| member.topics.iter().chain(member.writes()).any(|own| own == topic))
+        self.members.iter().any(|member| member.streams(topic))
     }
 
     /// Returns whether every streams application that uses this topic also reads its open transactions.
     pub fn is_streamed_uncommitted(&self, topic: &str) -> bool {
-        let mut users = self.members.iter().filter(|member| {
-            member.stream.is_some() && member.topics.iter().chain(member.writes()).any(|own| own == topic)
-        });
+        let mut users = self.members.iter().filter(|member| member.streams(topic));
         users.all(|member| !member.config.typed().consumer.is_read_committed)
     }
 }
 
-/// Compiles a script against these topics. Returns its topology and the partition count of each of its
-/// topics.
-///
-/// # Errors
-///
-/// Fails if the script does not compile or does not fit the topics.
-pub fn deploy(name: &str, sql: &str, topics: &[PlannedTopic]) -> Result<(Topology, Vec<u32>), PlanError> {
+fn deploy(
+    name: &str,
+    sql: &str,
+    global_tables: &[String],
+    topics: &[PlannedTopic],
+) -> Result<(Topology, Vec<u32>), PlanError> {
     let refuse = |reason: String| PlanError::Stream { name: name.to_owned(), reason };
     let script = streams::sql::compile(sql, &[]).map_err(|mut errors| refuse(errors.remove(0).message))?;
-    let topology = Topology::new(name, script);
+    let global_tables = global_tables.iter().map(|table| script.global_table(table).map_err(refuse));
+    let global_tables = global_tables.collect::<Result<_, _>>()?;
+    let topology = Topology::with_global_tables(name, script, global_tables);
     let existing = |name: &str| topics.iter().find(|topic| topic.name == name).map(|topic| topic.partitions);
     let partitions = topology.partitions(existing).map_err(|(_, reason)| refuse(reason))?;
     Ok((topology, partitions))
@@ -85,51 +198,90 @@ pub(super) struct StreamPlanner<'a> {
     pub hosts: &'a mut Vec<PlannedHost>,
     pub topics: &'a mut Vec<PlannedTopic>,
     pub members: &'a mut Vec<PlannedMember>,
-    pub producers: u32,
+    pub threads: &'a mut BTreeMap<HostId, HostId>,
+    pub producers: &'a [PlannedProducer],
     pub brokers: u32,
 }
 
 impl StreamPlanner<'_> {
-    /// Adds the instances and topics of every application.
-    pub fn add(mut self, scenario: &Scenario, seed: Seed) -> Result<(), PlanError> {
+    /// Adds the instances and topics of every application, and returns the clients that query them.
+    pub fn add(mut self, scenario: &Scenario, seed: Seed) -> Result<Vec<PlannedPullClient>, PlanError> {
+        let mut pull_clients = Vec::new();
         for table in &scenario.streams {
-            let (topology, partitions) = deploy(&table.name, &table.sql, self.topics)?;
+            let (topology, partitions) = deploy(&table.name, &table.sql, &table.global_tables, self.topics)?;
             self.add_topics(&topology, &partitions, replication_factor(scenario, table))?;
-            let sources = topology.subtopologies.iter().flat_map(|part| &part.sources);
-            let written = topology.topics.iter().filter(|topic| topic.is_written);
-            for n in 0..sample_value(
-                &table.instances,
-                &mut seed.stream(&format!("plan/client/{}/count", table.name)),
-            ) {
-                let name = format!("{}-{n}", table.name);
-                let stream = PlannedStream {
-                    number: self
-                        .members
-                        .iter()
-                        .filter_map(PlannedMember::number)
-                        .max()
-                        .unwrap_or(self.producers)
-                        + 1,
-                    sql: table.sql.clone(),
-                    leaves_group: table.leaves_group,
-                    handler: table.uncaught_exception_handler,
-                    writes: written.clone().map(|topic| topic.name.to_string()).collect(),
-                    transactional_id: table.is_exactly_once().then(|| name.clone()),
-                };
-                self.members.push(PlannedMember {
-                    client: Default::default(),
-                    host: push_client(self.hosts, name),
-                    group: table.name.clone(),
-                    topics: sources.clone().map(|source| topology.topics[*source].name.to_string()).collect(),
-                    pattern: None,
-                    is_static: table.is_static,
-                    instance_id: None,
-                    processing: None,
-                    transform: None,
-                    stream: Some(stream),
-                    config: parse_configs(&table.name, config(table))?,
-                });
+            let rng = |what: &str| seed.stream(&format!("plan/client/{}/{what}", table.name));
+            for n in 0..sample_value(&table.instances, &mut rng("count")) {
+                self.add_instance(format!("{}-{n}", table.name), table, &topology, &partitions)?;
             }
+            pull_clients.extend(table.pull_queries.iter().map(|queries| PlannedPullClient {
+                host: push_client(self.hosts, format!("{}-0", queries.name)),
+                application: table.name.clone(),
+                interval_us: sample_value(&queries.rate, &mut rng("pull_queries/rate")).interval_us(),
+                timeout_us: queries.timeout.0,
+                standby_reads: queries.standby_reads,
+            }));
+        }
+        Ok(pull_clients)
+    }
+
+    /// Adds the threads of one instance.
+    fn add_instance(
+        &mut self,
+        name: String,
+        table: &Stream,
+        topology: &Topology,
+        partitions: &[u32],
+    ) -> Result<(), PlanError> {
+        let (config, process) = (
+            parse_configs::<MemberConfig>(&table.name, config(table))?,
+            push_client(self.hosts, name.clone()),
+        );
+        let mut add_thread = |thread: &str| {
+            let host = push_client(self.hosts, format!("{name}-{thread}"));
+            self.threads.insert(host, process);
+            host
+        };
+        let further = (2..=config.typed().streams.threads).map(|n| add_thread(&format!("StreamThread-{n}")));
+        let hosts = Vec::from_iter([process].into_iter().chain(further));
+        let topic_name = |id: &usize| topology.topics[*id].name.to_string();
+        let global = (!table.global_tables.is_empty()).then(|| PlannedGlobalTables {
+            thread: add_thread("GlobalStreamThread"),
+            tables: table.global_tables.clone(),
+            topics: topology.global_tables.iter().map(topic_name).collect(),
+        });
+        let sources = topology.subtopologies.iter().flat_map(|part| &part.sources);
+        let topics = Vec::from_iter(sources.clone().map(topic_name));
+        let input = Input { group: &table.name, topics: &topics, producers: self.producers };
+        let work = table.processing().map(|work| input.with_records(work, None, table.slow_record.as_ref()));
+        let partitions = sources.map(|source| partitions[*source]).sum();
+        let processing = work.transpose()?.map(|work| PlannedStreamProcessing { work, partitions });
+        for host in hosts {
+            let last_number = self.members.iter().filter_map(PlannedMember::number).max();
+            let written = topology.topics.iter().filter(|topic| topic.is_written);
+            let stream = PlannedStream {
+                number: last_number.unwrap_or(self.producers.len() as u32) + 1,
+                sql: table.sql.clone(),
+                leaves_group: table.leaves_group,
+                handler: table.uncaught_exception_handler,
+                writes: written.map(|topic| topic.name.to_string()).collect(),
+                transactional_id: table.is_exactly_once().then(|| self.hosts[host.0 as usize].name.clone()),
+                processing: processing.clone(),
+                global: global.clone(),
+            };
+            self.members.push(PlannedMember {
+                client: Default::default(),
+                host,
+                group: table.name.clone(),
+                topics: topics.clone(),
+                pattern: None,
+                is_static: table.is_static,
+                instance_id: None,
+                processing: None,
+                transform: None,
+                stream: Some(stream),
+                config: config.clone(),
+            });
         }
         Ok(())
     }

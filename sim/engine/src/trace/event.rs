@@ -61,6 +61,8 @@ pub enum StopKind {
     Panic { message: String },
     /// The run is over.
     End,
+    /// The process ended because another of its threads failed. That thread reports the error.
+    OtherThreadFailed,
 }
 
 impl StopKind {

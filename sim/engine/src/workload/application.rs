@@ -1,9 +1,9 @@
 //! A consumer application that processes and commits the records that it polls.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::io::{Effect, ExitReason};
 use broker::time::{Duration, Instant, earliest};
@@ -11,40 +11,11 @@ use reports::model::ProcessExit;
 use scenarios::model::{Micros, OnCommitFailure, OnFailure, Ppm, Processing};
 
 use super::SubscribeLoad;
-use crate::client::{GroupConsumer, Polled};
-use crate::history::{HistoryEvent, Value};
+use crate::client::{GroupConsumer, Polled, SlowRecordsSeen, offset_of, records_of};
+use crate::history::HistoryEvent;
 use crate::host::Outputs;
 use crate::plan::{below, sample};
 use crate::seed::ChaCha8Rng;
-
-/// The slow records with `once` that each group has begun to process. All clients of a run share it, and it
-/// survives their restarts.
-#[derive(Debug, Clone, Default)]
-pub struct SlowRecordsSeen(Arc<Mutex<VecSet<GroupRecord>>>);
-
-/// A group, a producer's number, and the index of one of its records.
-type GroupRecord = (Arc<str>, u32, u64);
-
-impl SlowRecordsSeen {
-    /// Returns the slow record if it delays this poll. With `once`, it then delays no other poll of the
-    /// group. `events` are those of the poll.
-    pub(super) fn take(
-        &self,
-        group: &Arc<str>,
-        work: &Processing,
-        polled: &[Polled],
-        events: &[HistoryEvent],
-    ) -> Option<(u32, u64, Micros)> {
-        let (producer, n, _) = work.slow_record?;
-        polled.iter().find_map(|one| offset_of((producer, n), one, events))?;
-        work.slow_record.filter(|_| !work.is_slow_once || self.insert((group.clone(), producer, n)))
-    }
-
-    /// Adds a record, and returns whether it is new.
-    fn insert(&self, record: GroupRecord) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(record)
-    }
-}
 
 /// Returns the exit of an application that does not catch its failure to process a record.
 pub(super) fn crash_at(partition: &TopicPartition, offset: Offset) -> Effect {
@@ -332,21 +303,4 @@ impl Application {
             self.record_ends.front().map(|(at, ..)| *at),
         )
     }
-}
-
-/// Returns the offset of a producer's `n`-th record, if it is among these. `events` are those of their poll.
-fn offset_of((producer, n): (u32, u64), polled: &Polled, events: &[HistoryEvent]) -> Option<Offset> {
-    let id = Value::new(producer * Value::INCARNATIONS, n);
-    records_of(polled, events).find(|(_, value)| *value == id).map(|(offset, _)| *offset)
-}
-
-/// Returns the offsets and ids of these records. `events` are those of their poll.
-fn records_of<'a>(
-    polled: &'a Polled,
-    events: &'a [HistoryEvent],
-) -> impl Iterator<Item = &'a (Offset, Value)> {
-    events.iter().flat_map(|event| match event {
-        HistoryEvent::Polled { partition, records } if *partition == polled.partition => &records[..],
-        _ => &[],
-    })
 }

@@ -79,7 +79,7 @@ fn member_misconfiguration(member: &PlannedMember, broker: &BrokerConfig) -> Opt
 
 /// Detects processing that exceeds `max.poll.interval.ms` for some polls, such as full ones.
 pub fn slow_poll(member: &PlannedMember) -> Option<SlowPoll> {
-    let work = member.processing.as_ref().filter(|work| !work.in_background)?;
+    let work = member.work().filter(|work| !work.in_background)?;
     let (limit, most) = (member.config.typed().consumer.max_poll_interval, member.max_processing_us());
     let left = (limit.as_micros() as u64).saturating_sub(usual_range(&work.time).1);
     // Half of the interval is left for commits and rebalances.
@@ -105,9 +105,9 @@ pub fn slow_poll(member: &PlannedMember) -> Option<SlowPoll> {
     })
 }
 
-/// Detects a transform whose processing of some polls exceeds `transaction.timeout.ms` at every attempt.
+/// Detects a transactional member whose processing of some polls exceeds `transaction.timeout.ms` at every attempt.
 pub fn slow_transaction(member: &PlannedMember, broker: &BrokerConfig) -> Option<SlowPoll> {
-    let limit = member.transform.as_ref().map(|_| member.config.typed().producer.transaction_timeout)?;
+    let limit = member.transactional_id().map(|_| member.config.typed().producer.transaction_timeout)?;
     let setting = Misconfiguration {
         reason: format!("processing one poll took longer than transaction.timeout.ms={}", limit.as_millis()),
         fix: longer_timeout("transaction.timeout.ms", broker.transaction_max_timeout_ms, member),
@@ -130,10 +130,10 @@ fn every_transaction_exceeds(member: &PlannedMember, limit: Duration) -> bool {
 
 /// Returns whether some records make a poll take this long, also when they are delivered again.
 fn always_exceeds(member: &PlannedMember, limit: Duration) -> bool {
-    let Some(work) = &member.processing else { return false };
+    let Some(work) = member.work() else { return false };
     let once = work.slow_record.filter(|_| work.is_slow_once).map_or(0, |(.., time)| time.0);
     (work.per_record.is_some() || work.slow_record.is_some() && !work.is_slow_once)
-        && Duration::from_micros(member.max_processing_us().saturating_sub(once)) >= limit
+        && Duration::from_micros(member.repeatedly_uninterrupted_us().saturating_sub(once)) >= limit
 }
 
 fn longer_poll_interval(member: &PlannedMember) -> Fix {
@@ -142,7 +142,7 @@ fn longer_poll_interval(member: &PlannedMember) -> Fix {
 
 /// Returns a timeout of twice the member's processing time per poll, unless that exceeds `max_ms`.
 fn longer_timeout(name: &'static str, max_ms: i32, member: &PlannedMember) -> Fix {
-    match 2 * member.max_processing_us().div_ceil(1_000) {
+    match 2 * member.max_uninterrupted_us().div_ceil(1_000) {
         ms if ms <= max_ms as u64 => Fix::Client(name, ms.to_string()),
         _ => Fix::Other("less work for each poll".to_owned()),
     }

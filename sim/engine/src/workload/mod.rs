@@ -40,7 +40,6 @@ mod timeouts;
 mod transactions;
 mod transform;
 
-pub use application::SlowRecordsSeen;
 pub use consume::ConsumeLoad;
 pub use gauge::Gauge;
 pub use keys::Keys;
@@ -49,7 +48,7 @@ pub use operator::OperatorProgram;
 pub use produce::ProduceLoad;
 pub use refusals::possible_refusals;
 pub use setup::Setup;
-pub use stream::StreamLoad;
+pub use stream::{StreamLoad, ThreadOfInstance};
 pub use subscribe::SubscribeLoad;
 pub use timeouts::{consumer_misconfiguration, quorum_misconfiguration};
 pub use transactions::Checkpoint;

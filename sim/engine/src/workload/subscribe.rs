@@ -5,8 +5,8 @@ use broker::io::{Address, Disk, Effect, Input};
 use broker::time::{Instant, earliest};
 use scenarios::model::Processing;
 
-use super::application::{Application, SlowRecordsSeen};
-use crate::client::{ConsumerConfig, GroupConsumer, GroupMember};
+use super::application::Application;
+use crate::client::{ConsumerConfig, GroupConsumer, GroupMember, SlowRecordsSeen};
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::seed::Seed;
 use crate::world::StartError;

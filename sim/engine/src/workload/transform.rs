@@ -9,10 +9,11 @@ use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use scenarios::model::{OnFailure, Processing};
 
-use super::application::{SlowRecordsSeen, crash_at};
+use super::application::crash_at;
 use super::keys::{KeySampler, Keys};
 use crate::client::{
-    ConsumerConfig, GroupConsumer, GroupMember, Polled, Producer, ProducerConfig, TransactionStage,
+    ConsumerConfig, GroupConsumer, GroupMember, Polled, Producer, ProducerConfig, SlowRecordsSeen,
+    TransactionStage,
 };
 use crate::history::{HistoryEvent, Value};
 use crate::host::{Boot, Machine, Outputs, Program};

@@ -97,6 +97,11 @@ impl Core {
             let clock = SkewedClock::new(host.clock);
             hosts.push(HostSlot::new(host.name, host.program, host.is_node, clock, disk));
         }
+        for process in 0..count {
+            for thread in hosts[process].threads.clone() {
+                hosts[thread.0 as usize].process = Some(HostId(process as u32));
+            }
+        }
         let mut core = Core {
             now: 0,
             seed: spec.seed,
@@ -186,7 +191,7 @@ impl Core {
             slot.program.set_mode(mode);
             self.record(host, WorldEvent::Configured { mode });
         }
-        self.record(host, WorldEvent::Started { incarnation });
+        self.record_with_threads(host, WorldEvent::Started { incarnation });
         self.lifecycle.push(Lifecycle::Start(host));
     }
 
@@ -199,9 +204,14 @@ impl Core {
 
     /// Stops a machine for the given reason.
     pub(crate) fn stop(&mut self, host: u32, kind: StopKind) {
+        self.stop_by(host, HostId(host), kind)
+    }
+
+    /// Like [`Core::stop`], but an error or a panic is that of this thread of the machine.
+    pub(crate) fn stop_by(&mut self, host: u32, thread: HostId, kind: StopKind) {
         let termination = match &kind {
             StopKind::Crash(CrashMode::Power | CrashMode::Wipe) => Termination::PowerLoss,
-            StopKind::Halt { .. } | StopKind::End => Termination::Exit,
+            StopKind::Halt { .. } | StopKind::OtherThreadFailed | StopKind::End => Termination::Exit,
             StopKind::Crash(CrashMode::Process) | StopKind::Panic { .. } => Termination::Crash,
         };
         let slot = &mut self.hosts[host as usize];
@@ -238,7 +248,7 @@ impl Core {
             let (net, mut ctx) = self.net();
             net.host_stopped(&mut ctx, host, termination);
         }
-        self.record(host, WorldEvent::Stopped { kind });
+        self.record_stop(host, thread, kind);
         if let Some(values) = buffered.filter(|values| !values.is_empty()) {
             self.record(host, WorldEvent::BufferLost { values });
         }
@@ -251,6 +261,22 @@ impl Core {
 
     fn record(&mut self, host: u32, data: WorldEvent) {
         self.events.push((Some(HostId(host)), EventData::World(data)));
+    }
+
+    fn record_with_threads(&mut self, host: u32, data: WorldEvent) {
+        let all = [HostId(host)].into_iter().chain(self.hosts[host as usize].threads.iter().copied());
+        self.events.extend(all.map(|one| (Some(one), EventData::World(data.clone()))));
+    }
+
+    /// Records the stop of each thread of a machine, beginning with the one that caused it.
+    fn record_stop(&mut self, host: u32, first: HostId, kind: StopKind) {
+        let has_failed = kind.is_error_exit() || matches!(kind, StopKind::Panic { .. });
+        let of_others = if has_failed { StopKind::OtherThreadFailed } else { kind.clone() };
+        self.record(first.0, WorldEvent::Stopped { kind });
+        let all = [HostId(host)].into_iter().chain(self.hosts[host as usize].threads.clone());
+        for other in all.filter(|one| *one != first) {
+            self.record(other.0, WorldEvent::Stopped { kind: of_others.clone() });
+        }
     }
 
     fn slot(&mut self, host: HostId) -> Option<&mut HostSlot> {
@@ -270,9 +296,11 @@ impl Control for Core {
     }
 
     fn state(&self, host: HostId) -> HostState {
-        self.hosts
-            .get(host.0 as usize)
-            .map_or(HostState::Down, |slot| slot.runs_at.map_or(slot.state, |_| HostState::Starting))
+        match self.hosts.get(host.0 as usize) {
+            Some(HostSlot { process: Some(process), .. }) => self.state(*process),
+            Some(slot) => slot.runs_at.map_or(slot.state, |_| HostState::Starting),
+            None => HostState::Down,
+        }
     }
 
     fn in_flight_messages(&self) -> Vec<InFlightMessage> {
@@ -291,7 +319,8 @@ impl Control for Core {
 
     fn start_after(&mut self, host: HostId, delay: Duration) -> bool {
         let is_down = self.state(host) == HostState::Down;
-        let Some(slot) = self.hosts.get_mut(host.0 as usize).filter(|_| is_down) else { return false };
+        let slot = self.hosts.get_mut(host.0 as usize).filter(|slot| is_down && slot.process.is_none());
+        let Some(slot) = slot else { return false };
         slot.is_powered = true;
         if slot.is_node && self.boot != Delay::NONE || !delay.is_zero() {
             let time = self.boot.sample(&mut self.seed.stream(&format!("boot/{}/{}", host.0, slot.boots)));
@@ -324,7 +353,7 @@ impl Control for Core {
         self.finish_boot(host);
         let Some(slot) = self.slot(host).filter(|slot| slot.state == HostState::Up) else { return false };
         slot.state = HostState::Paused;
-        self.record(host.0, WorldEvent::Paused);
+        self.record_with_threads(host.0, WorldEvent::Paused);
         self.lifecycle.push(Lifecycle::Pause(host.0));
         true
     }
@@ -333,7 +362,7 @@ impl Control for Core {
         let Some(slot) = self.slot(host).filter(|slot| slot.state == HostState::Paused) else { return false };
         slot.state = HostState::Up;
         slot.wake();
-        self.record(host.0, WorldEvent::Resumed);
+        self.record_with_threads(host.0, WorldEvent::Resumed);
         self.lifecycle.push(Lifecycle::Resume(host.0));
         true
     }

@@ -9,7 +9,7 @@ use super::disk::SimDisk;
 use super::event_queue::{Event, EventQueue};
 use super::machine::{Machine, Program};
 use super::task_waker::TaskWaker;
-use crate::plan::NodeMode;
+use crate::plan::{HostId, NodeMode};
 use crate::trace::HostState;
 
 /// A machine's timer. Queued events cannot be cancelled, so they are validated when they fire.
@@ -28,6 +28,10 @@ pub(crate) struct HostSlot {
     pub(crate) name: String,
     pub(crate) program: Box<dyn Program>,
     pub(crate) is_node: bool,
+    /// The hosts that stand for its further threads.
+    pub(crate) threads: Vec<HostId>,
+    /// The machine that runs this host, if it stands for a thread.
+    pub(crate) process: Option<HostId>,
     /// The mode in the node's config files, if a migration has changed them.
     pub(crate) mode: Option<NodeMode>,
     pub(crate) clock: SkewedClock,
@@ -57,6 +61,8 @@ impl HostSlot {
     ) -> HostSlot {
         HostSlot {
             name,
+            threads: program.threads(),
+            process: None,
             program,
             is_node,
             mode: None,

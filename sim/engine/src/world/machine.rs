@@ -5,7 +5,7 @@ use broker::io::{Disk, Effects, Input};
 use broker::time::{Duration, Instant};
 
 use crate::history::{HistoryEvent, Value};
-use crate::plan::NodeMode;
+use crate::plan::{HostId, NodeMode};
 
 /// The output of one step of a machine: effects for the world, and history events for the checker.
 #[derive(Debug, Default)]
@@ -14,6 +14,10 @@ pub struct Outputs {
     pub effects: Effects,
     /// The history events of the client on this machine, in order. Empty for nodes.
     pub history: Vec<HistoryEvent>,
+    /// The history events of a machine with [threads](Program::threads), each with the thread that reports it.
+    pub thread_history: Vec<(HostId, HistoryEvent)>,
+    /// The thread whose failure halts the process, if it has several.
+    pub failed_thread: Option<HostId>,
     /// The end of the longest backoff that the client is in, by its own clock.
     pub backoff_end: Option<Instant>,
 }
@@ -77,8 +81,8 @@ pub enum StartError {
         "{client} starts more than {incarnation} times, which is the simulator's limit for a client that produces; restart it less often"
     )]
     TooManyRestarts { client: String, incarnation: u32 },
-    /// The host only stands for external clients.
-    #[error("the host of external clients has no program")]
+    /// The host only stands for external clients, or for a thread of another host.
+    #[error("the host has no program")]
     NoProgram,
 }
 
@@ -93,4 +97,15 @@ pub trait Program: Send {
 
     /// Sets the mode of the incarnations that boot from now on. Only Kafka nodes have one.
     fn set_mode(&mut self, _mode: NodeMode) {}
+
+    /// Returns the hosts that stand for further threads of the machine. Their own programs never run: they start,
+    /// pause and stop with this one.
+    fn threads(&self) -> Vec<HostId> {
+        Vec::new()
+    }
+
+    /// Returns whether the machine accepts connections although it is no node.
+    fn listens(&self) -> bool {
+        false
+    }
 }

@@ -65,7 +65,7 @@ fn sources(script: &Script) -> Result<Vec<Source>, FileError> {
 
 /// Returns the lines of a `[[producer]]` whose records fit a schema, or what a producer cannot write.
 fn producer_settings(schema: &Schema) -> Result<String, &'static str> {
-    if schema.value_encoding != (Encoding::Json { is_wrapped: true }) {
+    if !schema.value_encoding.is_object() {
         return Err("values that are not JSON objects");
     }
     let time_column = match &schema.timestamp {
@@ -93,7 +93,7 @@ fn key_format(schema: &Schema) -> Result<Option<String>, &'static str> {
     let format = match (schema.key_encoding, &schema.keys[..]) {
         _ if schema.is_windowed => return Err("windowed keys"),
         (_, []) => return Ok(None),
-        (Encoding::Json { is_wrapped: true }, all) => {
+        (encoding, all @ [_, _, ..]) if encoding.is_object() => {
             format!("{{{}}}", all.iter().map(member).collect::<Result<Vec<_>, &str>>()?.join(","))
         }
         (Encoding::Delimited(delimiter), all) => all

@@ -189,6 +189,18 @@ impl ConfigChanges {
         if !current.is_assigned_by_broker() {
             self.halve_and_double(table, "session.timeout.ms", current.session_timeout);
         }
+        if stream.processing().is_some() {
+            self.halve_and_double(table, "max.poll.interval.ms", current.max_poll_interval);
+        }
+        if stream.pull_queries.as_ref().is_some_and(|queries| !queries.standby_reads) {
+            let description = "with standby replicas and standby reads";
+            self.add(description, format!("{table}.pull_queries.standby_reads"), true);
+            let name = match current.is_assigned_by_broker() {
+                true => "broker.config.group.streams.num.standby.replicas".to_owned(),
+                false => format!("{table}.config.num.standby.replicas"),
+            };
+            self.add(description, name, 1);
+        }
     }
 
     fn of_cluster(&mut self, plan: &Plan, check: &str) {

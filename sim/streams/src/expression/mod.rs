@@ -10,7 +10,7 @@ use std::cmp::Ordering;
 
 use crate::functions::{Arguments, Function};
 use crate::types::Type;
-use crate::value::{Key, Record, Value};
+use crate::value::{Key, Value};
 
 /// The most bytes or elements of a computed value, above which its expression fails. Source: this project's choice.
 pub(crate) const MAX_LENGTH: i64 = 1 << 20;
@@ -168,41 +168,4 @@ fn length(value: &Value) -> usize {
         Value::Bytes(bytes) => bytes.len(),
         other => other.fields().len(),
     }
-}
-
-/// Evaluates the expressions into a new row. A null row gives null.
-pub fn project(columns: &[Expr], key: &Key, row: &Value) -> Value {
-    if row.is_null() { Value::Null } else { Value::row(columns.iter().map(|one| one.eval(key, row))) }
-}
-
-/// Returns one record for each position in the longest of these arrays, with the element of each array appended as an extra
-/// field (`flatMapValues`).
-pub fn explode(arrays: &[Expr], record: &Record) -> Vec<Record> {
-    let arrays = project(arrays, &record.key, &record.value);
-    let longest = arrays.fields().iter().map(|array| array.fields().len()).max().unwrap_or(0);
-    let row = |n| {
-        record.value.fields().iter().cloned().chain(arrays.fields().iter().map(move |array| array.field(n)))
-    };
-    (0..longest).map(|n| Record { value: Value::row(row(n)), ..record.clone() }).collect()
-}
-
-/// Evaluates the expressions of `GROUP BY`. The key is null if the row or any of the values is null.
-pub fn group_key(columns: &[Expr], key: &Key, row: &Value) -> Value {
-    match columns {
-        [only] if !row.is_null() => only.eval(key, row),
-        _ => Some(project(columns, key, row)).filter(|key| !key.fields().contains(&Value::Null)).into(),
-    }
-}
-
-/// Evaluates the expressions of `PARTITION BY`. For a null row, only those that read none of its fields have a value.
-pub fn partition_key(columns: &[Expr], key: &Key, row: &Value) -> Key {
-    let part = |one: &Expr| {
-        if row.is_null() && !one.columns().is_empty() { Value::Null } else { one.eval(key, row) }
-    };
-    let value = match columns {
-        [] => Value::Null,
-        [only] => part(only),
-        several => Value::row(several.iter().map(part)),
-    };
-    Key { value, window: key.window }
 }

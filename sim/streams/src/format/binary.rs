@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::value::Value;
+use crate::value::{InsertionOrder, Value};
 
 /// Serializes each value as a type letter followed by its big-endian payload.
 pub(super) fn pack(values: &[&Value]) -> Vec<u8> {
@@ -19,6 +19,7 @@ pub(super) fn pack(values: &[&Value]) -> Vec<u8> {
             Value::Text(text) => put_sized(b't', text.as_bytes(), out),
             Value::Decimal(number) => put_sized(b'c', number.to_plain_string().as_bytes(), out),
             Value::Bytes(bytes) => put_sized(b'y', bytes, out),
+            Value::Inserted(InsertionOrder(order)) => head(b'o', &order.to_be_bytes()),
             Value::Row(fields) => {
                 head(b'r', &(fields.len() as u32).to_be_bytes());
                 fields.iter().for_each(|field| put(field, out));
@@ -40,6 +41,7 @@ pub(super) fn unpack(rest: &mut &[u8]) -> Option<Value> {
         b"t" => str::from_utf8(take_sized(rest)?).ok()?.into(),
         b"c" => Value::Decimal(Arc::new(str::from_utf8(take_sized(rest)?).ok()?.parse().ok()?)),
         b"y" => take_sized(rest)?.to_vec().into(),
+        b"o" => Value::Inserted(InsertionOrder(u32::from_be_bytes(take(rest)?))),
         b"r" => {
             Value::Row((0..u32::from_be_bytes(take(rest)?)).map(|_| unpack(rest)).collect::<Option<_>>()?)
         }

@@ -13,6 +13,8 @@ pub enum Encoding {
     ///
     /// Differs from ksqlDB: a `STRING` that is not wrapped may also be plain text.
     Json { is_wrapped: bool },
+    /// A JSON object with the values of a Protobuf message: a null number, string, array or map becomes its default.
+    Protobuf,
     /// Fields with this delimiter, quoted as in RFC 4180. An empty field is null.
     Delimited(char),
     /// The only column.
@@ -22,6 +24,11 @@ pub enum Encoding {
 }
 
 impl Encoding {
+    /// Returns whether a row is written as a JSON object.
+    pub fn is_object(self) -> bool {
+        matches!(self, Encoding::Json { is_wrapped: true } | Encoding::Protobuf)
+    }
+
     /// Deserializes a row. Returns `None` if the bytes do not match the columns.
     pub(super) fn read(self, columns: &[Column], bytes: &[u8]) -> Option<Value> {
         let (text, first) =
@@ -29,6 +36,7 @@ impl Encoding {
         match self {
             _ if columns.is_empty() => Some(Value::row([])),
             Encoding::Json { is_wrapped: true } => json::read_object(text, columns),
+            Encoding::Protobuf => json::read_object(text, columns).map(|row| with_defaults(&row, columns)),
             Encoding::Json { .. } => {
                 let plain = || (*first == Type::String).then(|| text.into());
                 let only = json::validated(text).map_or_else(plain, |text| json::read(text, first))?;
@@ -51,6 +59,9 @@ impl Encoding {
         let only = || fields.first().filter(|field| !field.is_null());
         let text = match self {
             Encoding::Json { is_wrapped: true } => json::write_object(columns, fields),
+            Encoding::Protobuf => {
+                json::write_object(columns, with_defaults(&Value::row(fields.to_vec()), columns).fields())
+            }
             Encoding::Json { .. } => json::write(only()?, &columns[0].kind),
             Encoding::Kafka => field_text(only()?),
             Encoding::Delimited(delimiter) => {
@@ -61,6 +72,29 @@ impl Encoding {
             }
         };
         Some(text.into_bytes())
+    }
+}
+
+/// Replaces the nulls of a row that Protobuf cannot represent.
+fn with_defaults(row: &Value, columns: &[Column]) -> Value {
+    let field = |(n, column): (usize, &Column)| or_default(&row.field(n), &column.kind);
+    if row.is_null() { Value::Null } else { Value::row(columns.iter().enumerate().map(field)) }
+}
+
+/// Returns a value with Protobuf's defaults. Structs, decimals and times are messages, which can be absent.
+fn or_default(value: &Value, kind: &Type) -> Value {
+    match (value, kind) {
+        (_, Type::Struct(fields)) => with_defaults(value, fields),
+        (_, Type::Array(element)) => Value::row(value.fields().iter().map(|one| or_default(one, element))),
+        (_, Type::Map(_, kind)) => {
+            Value::map(value.entries().map(|(key, one)| (key, or_default(&one, kind))))
+        }
+        (Value::Null, Type::Boolean) => false.into(),
+        (Value::Null, Type::Int | Type::Bigint) => Value::Int(0),
+        (Value::Null, Type::Double) => Value::double(0.0),
+        (Value::Null, Type::String) => "".into(),
+        (Value::Null, Type::Bytes) => Vec::<u8>::new().into(),
+        _ => value.clone(),
     }
 }
 

@@ -177,9 +177,12 @@ impl Schema {
         Record { value, ..record }
     }
 
-    /// Returns a key as JSON: the value of its only column, or an object.
+    /// Returns a key as JSON: an object, or the value of its only column unless the format is Protobuf.
     pub fn key_json(&self, key: &Key) -> String {
         match &self.keys[..] {
+            [only] if self.key_encoding == Encoding::Protobuf && !key.value.is_null() => {
+                json::write_object(std::slice::from_ref(only), std::slice::from_ref(&key.value))
+            }
             [only] => json::write(&key.value, &only.kind),
             _ if key.value.is_null() => "null".to_owned(),
             several => json::write_object(several, key.value.fields()),
@@ -212,6 +215,10 @@ impl Schema {
         }
         let value = match self.keys.len() {
             0 => Value::Null,
+            // Also without its message, because a producer computes the partition from the key as it writes it.
+            1 if self.key_encoding == Encoding::Protobuf && !bytes.starts_with(b"{") => {
+                Encoding::Json { is_wrapped: false }.read(&self.keys, bytes)?.field(0)
+            }
             1 => self.key_encoding.read(&self.keys, bytes)?.field(0),
             _ => self.key_encoding.read(&self.keys, bytes)?,
         };

@@ -87,7 +87,8 @@ fn items(a: &Arguments<'_>) -> Option<Vec<Vec<Value>>> {
 fn filter(a: &Arguments<'_>) -> Option<Value> {
     let mut kept = Vec::new();
     for one in a.items(0)? {
-        let parameters = if let Type::Map(..) = a.kind(0) { one.fields() } else { std::slice::from_ref(one) };
+        let parameters =
+            if let Type::Map(..) = a.kind(0) { &one.fields()[..2] } else { std::slice::from_ref(one) };
         let Value::Bool(is_kept) = a.apply(1, parameters)? else { return None };
         kept.extend(is_kept.then(|| one.clone()));
     }

@@ -26,6 +26,8 @@ pub(super) struct Groups<'a> {
     /// The windows that are still open, so that their final result is not yet expected.
     open: BTreeSet<Key>,
     reopened: BTreeSet<Key>,
+    /// The windows that had left their retention when they closed.
+    expired: BTreeSet<Key>,
     /// The late records of sliding and session windows by key, whose effect only the processors know. Each
     /// has its timestamp and whether it is already counted as late.
     late_records: BTreeMap<Value, Vec<(Millis, bool)>>,
@@ -43,8 +45,18 @@ struct Arrival {
 
 impl<'a> Groups<'a> {
     pub fn new(grouping: &'a Grouping) -> Self {
-        let (rows, timestamps, open, reopened, late_records) = Default::default();
-        Groups { grouping, rows, timestamps, late: 0, in_open_windows: 0, open, reopened, late_records }
+        let (rows, timestamps, open, reopened, expired, late_records) = Default::default();
+        Groups {
+            grouping,
+            rows,
+            timestamps,
+            late: 0,
+            in_open_windows: 0,
+            open,
+            reopened,
+            expired,
+            late_records,
+        }
     }
 
     /// Adds the records of one partition. Each item tells whether a task started reading there, and holds the
@@ -53,6 +65,7 @@ impl<'a> Groups<'a> {
         let counts_nulls =
             matches!(self.grouping.windows, Some(Windows::Hopping { .. } | Windows::Session { .. }));
         let (mut by_key, mut time, mut time_of_task) = (BTreeMap::<Key, Vec<Arrival>>::new(), -1, -1);
+        let mut stream_times = BTreeSet::new();
         for (is_first, record) in partition {
             time_of_task = if is_first { -1 } else { time_of_task };
             if let Some(Record { key, value: row, timestamp: at, .. }) =
@@ -66,6 +79,7 @@ impl<'a> Groups<'a> {
                     is_in_open_window: Cell::new(false),
                 });
                 (time, time_of_task) = (time.max(at), time_of_task.max(at));
+                stream_times.extend(self.grouping.is_final.then_some(time));
             }
         }
         for (key, arrivals) in by_key {
@@ -75,7 +89,7 @@ impl<'a> Groups<'a> {
                 None => self.rows.entry(key).or_default().extend(arrivals.into_iter().map(|one| one.row)),
                 Some(Windows::Hopping { size, advance }) => arrivals
                     .iter()
-                    .for_each(|one| self.add_to_hopping_windows(&key, one, (size, advance), time)),
+                    .for_each(|one| self.add_to_hopping_windows(&key, one, (size, advance), &stream_times)),
                 Some(Windows::Sliding { size }) => {
                     let starts = times.iter().flat_map(|at| [(at - size).max(0), at + 1]);
                     self.add_to_windows(
@@ -100,15 +114,24 @@ impl<'a> Groups<'a> {
         key: &Key,
         arrival: &Arrival,
         (size, advance): (Millis, Millis),
-        last_time: Millis,
+        stream_times: &BTreeSet<Millis>,
     ) {
+        let last_time = stream_times.last().copied().unwrap_or(-1);
         let starts = (0..=arrival.at / advance).rev().map(|n| n * advance);
         let mut is_late = false;
         for window in starts.map(|start| (start, start + size)).take_while(|(_, end)| arrival.at < *end) {
-            match window.1 + self.grouping.grace {
-                closes if arrival.time < closes => self.put(key, window, arrival, last_time),
-                closes if arrival.time_of_task < closes => _ = self.reopened.insert(key.with_window(window)),
-                _ => is_late = true,
+            let closes = window.1 + self.grouping.grace;
+            if arrival.time < closes {
+                self.put(key, window, arrival, last_time);
+            } else if arrival.time_of_task < closes {
+                self.reopened.insert(key.with_window(window));
+            } else {
+                is_late = true;
+            }
+            let newest_start =
+                stream_times.range(closes..).next().map(|closed_at| closed_at - closed_at % advance);
+            if newest_start.is_some_and(|newest| newest - window.0 > self.grouping.retention) {
+                self.expired.insert(key.with_window(window));
             }
         }
         self.late += i64::from(is_late);
@@ -178,10 +201,13 @@ impl<'a> Groups<'a> {
     }
 
     /// Returns the known cause of a difference in this group, if there is one. Late records that cause it are
-    /// added to the late count.
-    pub fn cause(&mut self, key: &Key) -> Option<DifferenceCause> {
+    /// added to the late count. `is_missing`: the output has no row of the group.
+    pub fn cause(&mut self, key: &Key, is_missing: bool) -> Option<DifferenceCause> {
         let (start, end) = key.window?;
         let reach = match self.grouping.windows? {
+            Windows::Hopping { .. } if is_missing && self.expired.contains(key) => {
+                return Some(DifferenceCause::Expired);
+            }
             Windows::Hopping { .. } => {
                 return self.reopened.contains(key).then_some(DifferenceCause::Reopened);
             }

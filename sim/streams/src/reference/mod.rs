@@ -6,18 +6,20 @@
 //! |---|---|
 //! | `rows.rs` | `FROM`, `JOIN`, `WHERE`: which rows are required and which are allowed |
 //! | `groups.rs` | `GROUP BY` and `WINDOW` |
+//! | `pulls.rs` | pull queries on the changelog of a store |
 //!
 //! Whether a record is late depends on the order in which the aggregation received it. That order is taken
 //! from the repartition topic, which is first checked against the expected rows.
 
 mod groups;
+mod pulls;
 mod rows;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::groups::Groups;
+pub use self::pulls::StoreHistory;
 use self::rows::{Choice, Requirement};
-use crate::expression::project;
 use crate::query::{Query, table};
 use crate::topology::{Aggregation, TopicId, Topology};
 use crate::value::{Key, Millis, Position, Record, Value};
@@ -47,6 +49,8 @@ pub enum DifferenceCause {
     /// An inner foreign-key join drops a "no match" response if the left row has changed in the meantime, and
     /// requests no other.
     Overtaken,
+    /// A window had left its retention when it closed, so `EMIT FINAL` did not find its result.
+    Expired,
     /// Records with the same key are in several partitions.
     Scattered,
 }
@@ -84,7 +88,33 @@ pub struct Comparison {
 /// Compares the output topic of a stream or table with the result of evaluating its queries directly over
 /// their whole input. All input must have been processed.
 pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison {
-    let mut comparer = Comparer { topology, logs, found: Comparison::default() };
+    let (mut comparison, retained) =
+        (compare_with(topology, logs, relation, &[]), retained_rows(topology, logs, relation));
+    if !retained.is_empty() {
+        let others = compare_with(topology, logs, relation, &retained).differences;
+        let explained =
+            comparison.differences.iter_mut().filter(|one| others.iter().all(|other| other.key != one.key));
+        explained.for_each(|one| _ = one.cause.get_or_insert(DifferenceCause::Overtaken));
+    }
+    comparison
+}
+
+/// Returns the rows in the store of a table's inner foreign-key join whose keys should have none.
+fn retained_rows(topology: &Topology, logs: &Logs, relation: usize) -> Vec<Record> {
+    let mut queries = topology.script.queries.iter().zip(&topology.table_stores);
+    let Some((query, stores)) = queries.find(|(query, _)| query.into == relation) else { return Vec::new() };
+    let is_inner = query.joins.first().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
+    let Some(store) = stores.first().filter(|_| is_inner) else { return Vec::new() };
+    let mut stored = table(records(&logs[*store]));
+    for choice in rows::joined_rows(&topology.script, query.from, &query.joins[..1], logs, &[]) {
+        choice.options.iter().for_each(|row| _ = stored.remove(&row.key));
+    }
+    stored.into_iter().map(|(key, row)| Record::new(key, row, 0)).collect()
+}
+
+/// Like [`compare`], but expects the first join to yield the `retained` rows too.
+fn compare_with(topology: &Topology, logs: &Logs, relation: usize, retained: &[Record]) -> Comparison {
+    let mut comparer = Comparer { topology, logs, retained, found: Comparison::default() };
     let (script, mut events) = (&topology.script, Vec::new());
     let (mut scattered, mut keeps_keys) = (BTreeSet::new(), true);
     for (query, aggregation) in
@@ -96,13 +126,14 @@ pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison 
         match aggregation {
             Some(aggregation) => comparer.aggregation(query, *aggregation),
             None => events.extend(
-                rows::expected_rows(script, query, logs)
+                rows::expected_rows(script, query, logs, retained)
                     .map(|one| one.map(|row| comparer.result(query, row))),
             ),
         }
         if aggregation.is_none() && script.relations[relation].is_table {
-            comparer
-                .table(query, table(events.drain(..).flat_map(|one| one.options)), |_| RowDetails::default());
+            comparer.table(query, table(events.drain(..).flat_map(|one| one.options)), |_, _| {
+                RowDetails::default()
+            });
         }
     }
     if !script.relations[relation].is_table {
@@ -129,7 +160,8 @@ fn records(log: &[Vec<Entry>]) -> impl Iterator<Item = Record> {
 fn relies_on_keys(topology: &Topology, query: &Query) -> impl Iterator<Item = TopicId> {
     let by_key = query
         .joins
-        .first()
+        .iter()
+        .find(|join| join.on[0].is_some() || !topology.global_tables.contains(&join.with))
         .map_or(query.grouping.is_some() && query.new_key.is_none(), |join| join.on[0].is_none());
     let left = (by_key || topology.script.relations[query.from].is_table).then_some(query.from);
     left.into_iter().chain(query.joins.iter().filter(|join| join.on[1].is_none()).map(|join| join.with))
@@ -190,6 +222,7 @@ struct RowDetails {
 struct Comparer<'a> {
     topology: &'a Topology,
     logs: &'a Logs,
+    retained: &'a [Record],
     found: Comparison,
 }
 
@@ -198,7 +231,8 @@ impl Comparer<'_> {
     /// decode it.
     fn result(&self, query: &Query, row: Record) -> Option<Record> {
         let codec = &self.topology.topics[query.into].codec;
-        codec.decode(&codec.encode(&Record { value: project(&query.select, &row.key, &row.value), ..row }))
+        let value = (!row.value.is_null()).then(|| Value::row(rows::evaluate(&query.select, &row)));
+        codec.decode(&codec.encode(&Record { value: value.into(), ..row }))
     }
 
     fn written(&self, topic: TopicId) -> impl Iterator<Item = Record> {
@@ -247,7 +281,7 @@ impl Comparer<'_> {
         let (from, mut groups) = (&script.relations[query.from], Groups::new(grouping));
         if from.is_table {
             groups.add(
-                rows::expected_rows(script, query, logs)
+                rows::expected_rows(script, query, logs, self.retained)
                     .flat_map(|one| one.options)
                     .map(|row| (false, Some(row))),
             );
@@ -256,7 +290,7 @@ impl Comparer<'_> {
                 .into_keys()
                 .for_each(|key| _ = groups.rows.entry(key).or_default());
         } else if query.new_key.is_some() {
-            self.stream(input, rows::expected_rows(script, query, logs).collect());
+            self.stream(input, rows::expected_rows(script, query, logs, &[]).collect());
             logs[input].iter().for_each(|log| {
                 groups.add(log.iter().map(|one| (one.follows_task_start, Some(one.record.clone()))))
             });
@@ -280,10 +314,10 @@ impl Comparer<'_> {
         {
             timestamps.entry(record.key.clone()).or_default().insert(record.timestamp);
         }
-        self.table(query, expected, |key| {
+        self.table(query, expected, |key, is_missing| {
             let counted = stored.get(key).and_then(|row| row.field(0).int()).unwrap_or(0);
             let surplus = counted - groups.rows.get(key).map_or(0, Vec::len) as i64;
-            RowDetails { surplus, cause: groups.cause(key), timestamps: timestamps.remove(key) }
+            RowDetails { surplus, cause: groups.cause(key, is_missing), timestamps: timestamps.remove(key) }
         });
         if groups.late > 0 {
             let (what, cause) = (
@@ -302,26 +336,23 @@ impl Comparer<'_> {
         }
     }
 
-    /// Compares a table with the expected rows. `explain` is called for each row that differs.
+    /// Compares a table with the expected rows. `explain` gets the key of each row that differs, and whether
+    /// the table lacks it.
     fn table(
         &mut self,
         query: &Query,
         expected: BTreeMap<Key, Value>,
-        mut explain: impl FnMut(&Key) -> RowDetails,
+        mut explain: impl FnMut(&Key, bool) -> RowDetails,
     ) {
         let (relations, found) = (&self.topology.script.relations, table(self.written(query.into)));
         let (reads_table, schema) = (relations[query.from].is_table, &relations[query.into].schema);
-        let is_foreign =
-            reads_table && query.joins.first().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
         for key in expected.keys().chain(found.keys()).collect::<BTreeSet<_>>() {
             self.found.examined += 1;
             let [due, has] = [&expected, &found].map(|rows| rows.get(key).unwrap_or(&Value::Null));
             if due == has {
                 continue;
             }
-            let RowDetails { surplus, cause, timestamps } = explain(key);
-            let cause = cause
-                .or((is_foreign && (due.is_null() || surplus > 0)).then_some(DifferenceCause::Overtaken));
+            let RowDetails { surplus, cause, timestamps } = explain(key, has.is_null());
             let what =
                 format!("row {key} is {}, expected {}", schema.value_json(has), schema.value_json(due));
             let only_grows = !reads_table && !schema.is_windowed;

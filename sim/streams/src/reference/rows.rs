@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Logs;
-use crate::expression::{explode, group_key, partition_key};
+use crate::expression::Expr;
 use crate::query::{Join, JoinWindow, Query, Script, table};
 use crate::value::{Key, Millis, Record, Value};
 
@@ -42,9 +42,34 @@ impl Choice {
     }
 }
 
-/// Returns the expected rows of a query before grouping or projection.
-pub(super) fn expected_rows(script: &Script, query: &Query, logs: &Logs) -> impl Iterator<Item = Choice> {
-    let is_table = script.relations[query.from].is_table;
+/// Returns the expected rows of a query before grouping or projection. The first join also yields `retained`.
+pub(super) fn expected_rows(
+    script: &Script,
+    query: &Query,
+    logs: &Logs,
+    retained: &[Record],
+) -> impl Iterator<Item = Choice> {
+    let rows = joined_rows(script, query.from, &query.joins, logs, retained);
+    rows.into_iter().map(|choice| choice.map(|row| filter_and_rekey(query, row))).flat_map(|choice| {
+        if query.explode.is_empty() {
+            return vec![choice];
+        }
+        let rows = |(row, requirement)| {
+            exploded(&query.explode, row).into_iter().map(move |row| Choice::only(row, requirement))
+        };
+        choice.alternatives().flat_map(rows).collect()
+    })
+}
+
+/// Returns the rows of a relation after these joins. The first join also yields `retained`.
+pub(super) fn joined_rows(
+    script: &Script,
+    from: usize,
+    joins: &[Join],
+    logs: &Logs,
+    retained: &[Record],
+) -> Vec<Choice> {
+    let is_table = script.relations[from].is_table;
     let read = |relation: usize| -> Vec<Record> {
         let all = logs[relation]
             .iter()
@@ -56,9 +81,8 @@ pub(super) fn expected_rows(script: &Script, query: &Query, logs: &Logs) -> impl
             all.collect()
         }
     };
-    let mut rows =
-        Vec::from_iter(read(query.from).into_iter().map(|row| Choice::only(row, Requirement::Must)));
-    for join in &query.joins {
+    let mut rows = Vec::from_iter(read(from).into_iter().map(|row| Choice::only(row, Requirement::Must)));
+    for (n, join) in joins.iter().enumerate() {
         let right = read(join.with);
         let joined = Joined { join, is_table, rights: by_key(join, &right) };
         let all = match join.within {
@@ -67,27 +91,49 @@ pub(super) fn expected_rows(script: &Script, query: &Query, logs: &Logs) -> impl
         };
         rows =
             all.into_iter().map(|choice| choice.map(|row| (!row.value.is_null()).then_some(row))).collect();
+        rows.extend(
+            retained.iter().filter(|_| n == 0).map(|row| Choice::only(row.clone(), Requirement::Must)),
+        );
     }
-    rows.into_iter().map(|choice| choice.map(|row| filter_and_rekey(query, row))).flat_map(|choice| {
-        if query.explode.is_empty() {
-            return vec![choice];
-        }
-        let rows = |(row, requirement)| {
-            explode(&query.explode, row).into_iter().map(move |row| Choice::only(row, requirement))
-        };
-        choice.alternatives().flat_map(rows).collect()
-    })
+    rows
+}
+
+/// Returns the value of each expression for a row.
+pub(super) fn evaluate(columns: &[Expr], row: &Record) -> Vec<Value> {
+    columns.iter().map(|column| column.eval(&row.key, &row.value)).collect()
+}
+
+/// Returns copies of a row, each extended by the next element of every array, until all arrays have ended.
+fn exploded(arrays: &[Expr], row: &Record) -> Vec<Record> {
+    let (arrays, mut rows) = (evaluate(arrays, row), Vec::new());
+    while !row.value.is_null() && arrays.iter().any(|array| rows.len() < array.fields().len()) {
+        let mut fields = row.value.fields().to_vec();
+        fields.extend(arrays.iter().map(|array| array.field(rows.len())));
+        rows.push(Record { value: Value::row(fields), ..row.clone() });
+    }
+    rows
+}
+
+/// Returns the key with these columns. It is null if there are none.
+fn key_of(mut columns: Vec<Value>) -> Value {
+    if columns.len() > 1 { Value::row(columns) } else { columns.pop().into() }
 }
 
 /// Applies `WHERE` and the query's new key to a row. Returns `None` if the row is dropped.
 pub(super) fn filter_and_rekey(query: &Query, mut row: Record) -> Option<Record> {
     let passes = query.filter.as_ref().is_none_or(|filter| filter.is_true(&row.key, &row.value));
     if let Some(by) = &query.new_key {
-        row.key = if query.grouping.is_some() {
-            group_key(by, &row.key, &row.value).into()
+        let mut columns = evaluate(by, &row);
+        if query.grouping.is_some() {
+            let is_complete = !row.value.is_null() && !columns.contains(&Value::Null);
+            row.key = Key::from(if is_complete { key_of(columns) } else { Value::Null });
         } else {
-            partition_key(by, &row.key, &row.value)
-        };
+            // A record without a value keeps only the key columns that do not depend on one.
+            let missing =
+                columns.iter_mut().zip(by).filter(|(_, by)| row.value.is_null() && !by.columns().is_empty());
+            missing.for_each(|(column, _)| *column = Value::Null);
+            row.key.value = key_of(columns);
+        }
     }
     (passes && (query.grouping.is_none() || !row.key.value.is_null())).then_some(row)
 }
@@ -121,8 +167,20 @@ impl Joined<'_> {
         (if self.is_table { left.key.clone() } else { key.into() }, partners)
     }
 
-    fn row(&self, key: &Key, pair: [&Value; 2], timestamp: Millis) -> Record {
-        Record::new(key.clone(), self.join.row(pair), timestamp)
+    /// Returns the result of a pair, either of which may be missing. Its value is null if the join yields none.
+    fn row(&self, key: &Key, [left, right]: [&Value; 2], timestamp: Millis) -> Record {
+        let Join { is_outer: [keeps_left, keeps_right], widths: [left_width, right_width], .. } = *self.join;
+        let exists = match (left.is_null(), right.is_null()) {
+            (false, false) => true,
+            (false, true) => keeps_left,
+            (true, false) => keeps_right,
+            (true, true) => false,
+        };
+        let mut fields = left.fields().to_vec();
+        fields.resize(left_width, Value::Null);
+        fields.extend_from_slice(right.fields());
+        fields.resize(left_width + right_width, Value::Null);
+        Record::new(key.clone(), exists.then(|| Value::row(fields)).into(), timestamp)
     }
 
     /// Returns the right rows as results without a match, for the keys that have a requirement.

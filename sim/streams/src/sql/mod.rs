@@ -9,7 +9,8 @@
 //! | `operators.rs`, `unify.rs` | type checking of operators |
 //! | `calls.rs`, `signature.rs` | type checking of function calls |
 //!
-//! Differs from ksqlDB: a topic without `KAFKA_TOPIC` has the name of its relation as it is written, not in upper case.
+//! Differs from ksqlDB: a topic without `KAFKA_TOPIC` has the name of its relation as it is written, not in upper case, and
+//! needs no `VALUE_FORMAT`: its values are JSON.
 
 mod calls;
 mod from;
@@ -109,7 +110,7 @@ struct Compiler<'a> {
     /// The types of `CREATE TYPE`.
     types: Vec<Column>,
     /// The formats of keys and of values where a declaration names none.
-    default_encodings: [Encoding; 2],
+    default_encodings: [Option<Encoding>; 2],
     uses_position: bool,
 }
 

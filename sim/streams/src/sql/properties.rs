@@ -12,8 +12,8 @@ const PROPERTIES: &str = "KAFKA_TOPIC PARTITIONS REPLICAS FORMAT KEY_FORMAT VALU
 const JSON: Encoding = Encoding::Json { is_wrapped: true };
 /// The formats that need a schema registry. Their records are JSON here.
 const REGISTRY_FORMATS: [&str; 4] = ["AVRO", "PROTOBUF", "PROTOBUF_NOSR", "JSON_SR"];
-/// The default formats of keys and values. Differs from ksqlDB, which has no default for values.
-pub(super) const DEFAULT_ENCODINGS: [Encoding; 2] = [Encoding::Kafka, JSON];
+/// The default formats of keys and values. As in ksqlDB, values have none.
+pub(super) const DEFAULT_ENCODINGS: [Option<Encoding>; 2] = [Some(Encoding::Kafka), None];
 
 /// An invalid property: its location, the message and the help.
 type Invalid = (Span, String, String);
@@ -85,9 +85,20 @@ impl<'a> Properties<'a> {
 
     fn apply_formats(&self, schema: &mut Schema, is_declared: bool) -> Result<(), Invalid> {
         let has_map = schema.keys.iter().any(|one| one.kind.contains(&|kind| matches!(kind, Type::Map(..))));
-        let is_inferred = schema.values.is_empty()
-            && self.format("VALUE").is_some_and(|format| REGISTRY_FORMATS.contains(&&*format));
-        self.require(!is_inferred, "there is no schema registry that has the value columns", "declare them")?;
+        let has_registry = |part| {
+            self.format(part)
+                .is_some_and(|format| REGISTRY_FORMATS.contains(&&*format) && !format.ends_with("NOSR"))
+        };
+        self.require(
+            !(schema.values.is_empty() && has_registry("VALUE")),
+            "there is no schema registry that has the value columns",
+            "declare them",
+        )?;
+        self.require(
+            !(is_declared && schema.keys.is_empty() && has_registry("KEY")),
+            "there is no schema registry that has the key columns",
+            "declare them, or set KEY_FORMAT='NONE' and VALUE_FORMAT",
+        )?;
         self.require(!has_map, "a key cannot contain a map", "use a STRUCT")?;
         let is_needed =
             is_declared || !schema.keys.is_empty() || self.format("KEY").as_deref() == Some("NONE");
@@ -96,8 +107,11 @@ impl<'a> Properties<'a> {
         schema.value_encoding = self.encoding("VALUE", &schema.values, schema.value_encoding)?;
         let wraps = self.parse("WRAP_SINGLE_VALUE", |text| match text.to_lowercase().parse() {
             _ if schema.values.len() != 1 => Err("it needs exactly one value column".to_owned()),
-            Ok(true) if !matches!(schema.value_encoding, Encoding::Json { .. }) => {
+            Ok(true) if matches!(schema.value_encoding, Encoding::Kafka | Encoding::Delimited(_)) => {
                 Err("this format cannot wrap a value".to_owned())
+            }
+            Ok(false) if schema.value_encoding == Encoding::Protobuf => {
+                Err("this format always wraps a value".to_owned())
             }
             parsed => parsed.map_err(|_| "write true or false".to_owned()),
         })?;
@@ -179,6 +193,7 @@ fn encoding_named(name: &str) -> Result<Encoding, String> {
     match name.to_uppercase().as_str() {
         "KAFKA" | "NONE" => Ok(Encoding::Kafka),
         "DELIMITED" => Ok(Encoding::Delimited(',')),
+        "PROTOBUF" | "PROTOBUF_NOSR" => Ok(Encoding::Protobuf),
         name if name == "JSON" || REGISTRY_FORMATS.contains(&name) => Ok(JSON),
         name => {
             Err(suggest(name, ["JSON", "DELIMITED", "KAFKA", "NONE"].into_iter().chain(REGISTRY_FORMATS)))
@@ -208,7 +223,7 @@ fn unsupported(encoding: Encoding, columns: &[Column]) -> Option<String> {
             matches!(kind, Type::Int | Type::Bigint | Type::Double | Type::String | Type::Bytes)
         }),
         Encoding::Delimited(_) => ("DELIMITED", |kind| !kind.is_nested()),
-        Encoding::Json { .. } => ("JSON", |kind| {
+        Encoding::Json { .. } | Encoding::Protobuf => ("JSON", |kind| {
             !kind.contains(&|kind| matches!(kind, Type::Map(key, _) if **key != Type::String))
         }),
     };
@@ -238,7 +253,12 @@ impl Compiler<'_> {
             self.check(name.span, [(is_repeated, "this property is given twice", "leave one out")]);
         }
         let properties = Properties(head);
+        let lacks_format = is_declared
+            && properties.get("KAFKA_TOPIC").is_some()
+            && properties.format("VALUE").is_none()
+            && self.default_encodings[1].is_none();
         let results = [
+            properties.require(!lacks_format, "VALUE_FORMAT is missing", "add VALUE_FORMAT='JSON' to WITH"),
             properties.apply_topic(relation),
             properties.apply_formats(&mut relation.schema, is_declared),
             properties.apply_window(&mut relation.schema, is_declared),
@@ -263,7 +283,7 @@ impl Compiler<'_> {
             .strip_prefix("ksql.persistence.default.format.")
             .and_then(|part| ["key", "value"].iter().position(|one| *one == part));
         match (part, encoding_named(value)) {
-            (Some(part), Ok(encoding)) => self.default_encodings[part] = encoding,
+            (Some(part), Ok(encoding)) => self.default_encodings[part] = Some(encoding),
             (Some(_), Err(help)) => self.error(*value_span, format!("{name} cannot be `{value}`"), help),
             // This is the default.
             _ if (name.as_str(), value.as_str()) == ("auto.offset.reset", "earliest") => {}

@@ -5,11 +5,12 @@ use super::calls::EVERY_ROW;
 use super::from::Input;
 use super::projection::Selected;
 use super::scope::{Scope, Typed, WINDOW_BOUNDS};
-use super::syntax::{Select, Source, Span, default_grace};
+use super::syntax::{Select, Source, Span, WindowClause, default_grace};
 use crate::expression::Expr;
 use crate::format::Schema;
 use crate::query::{Aggregate, Grouping, Limit, PullQuery, Query, Windows};
 use crate::types::{Column, Type};
+use crate::value::Millis;
 
 /// The limit on the number of hopping windows that one record may fall into. Source: this project's choice.
 const MAX_OVERLAP: i64 = 10_000;
@@ -126,7 +127,7 @@ impl Compiler<'_> {
 
     fn check_clauses(&mut self, select: &Select, reads_table: bool) {
         let is_grouped = !select.group_by.is_empty();
-        if let Some(((windows, _), span)) = select.windows {
+        if let Some((WindowClause { windows, .. }, span)) = select.windows {
             let (size, advance) = match windows {
                 Windows::Hopping { size, advance } => (size, advance),
                 Windows::Sliding { size } | Windows::Session { gap: size } => (size, size),
@@ -265,7 +266,7 @@ impl Scope<'_, '_> {
     fn grouping(&mut self, select: &Select, input: &Input) -> Grouping {
         let having = select.having.as_ref().and_then(|having| self.condition(having));
         let having = having.map(|having| self.of_group(having, &input.key));
-        let (windows, grace) = select.windows.map(|(both, _)| both).unzip();
+        let windows = select.windows.map(|(clause, _)| clause.windows);
         let aggregates = self.aggregates.take().unwrap_or_default();
         let (is_session, has_none) =
             (matches!(windows, Some(Windows::Session { .. })), self.aggregate_calls.is_empty());
@@ -301,19 +302,35 @@ impl Scope<'_, '_> {
             self.compiler.check(*span, rules);
         }
         let is_final = select.emit.is_some_and(|(is_final, _)| is_final);
-        let grace = grace.flatten().unwrap_or(match windows.filter(|_| !is_final) {
-            Some(
-                Windows::Hopping { size, .. } | Windows::Sliding { size } | Windows::Session { gap: size },
-            ) => default_grace(size),
-            None => 0,
-        });
+        let (grace, retention) =
+            select.windows.map_or((0, 0), |clause| self.grace_and_retention(clause, is_final));
         Grouping {
             aggregates: aggregates.into_iter().map(|(one, _)| one).collect(),
             windows,
             grace,
+            retention,
             is_final,
             having,
         }
+    }
+
+    /// Returns the grace period and the retention of a window, with their defaults.
+    fn grace_and_retention(
+        &mut self,
+        (clause, span): (WindowClause, Span),
+        is_final: bool,
+    ) -> (Millis, Millis) {
+        let (Windows::Hopping { size, .. } | Windows::Sliding { size } | Windows::Session { gap: size }) =
+            clause.windows;
+        let grace = clause.grace.unwrap_or(if is_final { 0 } else { default_grace(size) });
+        let retention = clause.retention.unwrap_or(size + grace);
+        let message = format!(
+            "RETENTION is {retention} ms, expected at least the window plus its grace period, {} ms",
+            size + grace
+        );
+        self.compiler
+            .check(span, [(retention < size + grace, message, "raise it, or set a shorter GRACE PERIOD")]);
+        (grace, retention)
     }
 
     /// Rewrites an expression to be evaluated on a group's key and aggregates.

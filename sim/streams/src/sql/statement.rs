@@ -7,7 +7,7 @@ use super::select::AnalyzedSelect;
 use super::syntax::{ColumnDef, CreateHeader, Name, Select, Span, Statement, TypeName};
 use super::{Compiler, suggest};
 use crate::cast::MAX_PRECISION;
-use crate::format::Schema;
+use crate::format::{Encoding, Schema};
 use crate::query::{Query, Relation};
 use crate::types::{Column, Type};
 
@@ -145,7 +145,8 @@ impl Compiler<'_> {
             head.name.span,
             [(lacks_key, "a table needs a primary key", "write PRIMARY KEY after the type of a column")],
         );
-        let [key_encoding, value_encoding] = self.default_encodings;
+        let [key_encoding, value_encoding] =
+            self.default_encodings.map(|encoding| encoding.unwrap_or(Encoding::Json { is_wrapped: true }));
         self.create(head, Schema { key_encoding, value_encoding, ..Schema::new(keys, values) }, true);
         is_complete.then_some(()).or_else(|| self.script.relations.pop().and(None))
     }

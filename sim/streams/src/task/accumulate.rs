@@ -1,5 +1,7 @@
 //! How the aggregates of a group change when a row is added or subtracted, or when two sessions merge.
 
+use std::collections::BTreeMap;
+
 use crate::query::{Aggregate, Grouping, Limit};
 use crate::value::{Key, Value};
 
@@ -102,7 +104,8 @@ fn sum(so_far: &Value, next: &Value, sign: i64) -> Value {
 
 /// Changes the count of a value in a histogram, and removes it at 0.
 fn count_in(histogram: &Value, value: Value, change: i64) -> Value {
-    let (own, others): (Vec<_>, Vec<_>) = histogram.entries().partition(|(known, _)| *known == value);
-    let count = own.first().and_then(|(_, count)| count.int()).unwrap_or(0) + change;
-    Value::map(others.into_iter().chain((count > 0).then_some((value, count.into()))))
+    let mut counts = BTreeMap::from_iter(histogram.entries());
+    let count = counts.remove(&value).and_then(|count| count.int()).unwrap_or(0) + change;
+    counts.extend((count > 0).then_some((value, count.into())));
+    Value::map(counts)
 }

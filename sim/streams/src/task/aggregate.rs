@@ -80,12 +80,22 @@ impl ProcessorContext<'_> {
         self.update(store, Record::new(record.key.with_window(merged), group, merged.1));
     }
 
-    /// Buffers the latest result of each window and emits it `delay` after the window's end. The buffer is
+    /// Buffers the latest result of each window and emits it when the window closes (KIP-825). The buffer is
     /// ordered by window end, then key.
     ///
-    /// Differs from ksqlDB, which reads final results from the window store, and so loses those that have left its retention.
-    pub(super) fn suppress(&mut self, store: TopicId, delay: Millis, record: Record) {
-        let due = self.advance_stream_time(store, record.timestamp) - delay;
+    /// ksqlDB reads final results from the window store. Without a cache, the record that closes a tumbling or hopping
+    /// window is stored first, and the result is lost if that moves the store's retention past the window.
+    ///
+    /// Differs from ksqlDB: results are emitted at once, not once a second, and none is lost with a cache.
+    pub(super) fn suppress(&mut self, store: TopicId, grouping: &Grouping, record: Record) {
+        let time = self.advance_stream_time(store, record.timestamp);
+        let (due, retained_from) = match grouping.windows {
+            Some(Windows::Session { gap }) => (time - grouping.grace - gap, 0),
+            Some(Windows::Hopping { advance, .. }) if self.task.cached_rows == 0 => {
+                (time - grouping.grace, time / advance * advance - grouping.retention)
+            }
+            _ => (time - grouping.grace, 0),
+        };
         let end = |key: &Key| key.window.map_or(0, |(_, end)| end);
         let value = Value::row([Value::Int(end(&record.key)), record.key.value]);
         self.write(store, Record::new(Key { value, ..record.key }, record.value, record.timestamp));
@@ -93,7 +103,9 @@ impl ProcessorContext<'_> {
         for mut result in waiting.take_while(|one| end(&one.key) <= due).collect::<Vec<_>>() {
             self.write(store, Record::new(result.key.clone(), Value::Null, result.timestamp));
             result.key.value = result.key.value.field(1);
-            self.forward(result);
+            if result.key.window.is_some_and(|(start, _)| start >= retained_from) {
+                self.forward(result);
+            }
         }
     }
 }

@@ -3,6 +3,7 @@
 //! the left row's hash is unchanged.
 
 use super::ProcessorContext;
+use super::rows::join_rows;
 use crate::expression::Expr;
 use crate::query::Join;
 use crate::store::digest;
@@ -77,7 +78,7 @@ impl ProcessorContext<'_> {
     pub(super) fn resolve(&mut self, join: &Join, table: TopicId, record: Record) {
         let (left, _) = self.store(table).get(&record.key);
         if version(&left) == record.value.field(0) {
-            self.forward(Record { value: join.row([&left, &record.value.field(1)]), ..record });
+            self.forward(Record { value: join_rows(join, [&left, &record.value.field(1)]), ..record });
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Joins by key: stream-table, table-table and stream-stream.
 
 use super::ProcessorContext;
+use super::rows::join_rows;
 use crate::query::{Join, JoinWindow};
 use crate::topology::TopicId;
 use crate::value::{Key, Millis, Record, Value};
@@ -10,13 +11,29 @@ use crate::value::{Key, Millis, Record, Value};
 const SCAN_INTERVAL: Millis = 1_000;
 
 fn joined(join: &Join, side: usize, own: &Value, other: &Value) -> Value {
-    join.row(if side == 0 { [own, other] } else { [other, own] })
+    join_rows(join, if side == 0 { [own, other] } else { [other, own] })
 }
 
 impl ProcessorContext<'_> {
     /// Joins a stream record with the table's current row, regardless of timestamps (`KStreamKTableJoin`).
     pub(super) fn look_up(&mut self, join: &Join, table: TopicId, record: Record) {
-        let value = join.row([&record.value, &self.store(table).get(&record.key).0]);
+        let (row, _) = self.store(table).get(&record.key);
+        self.forward_joined(join, record, &row);
+    }
+
+    /// Joins a stream record with the row that the instance's copy of a global table has (`KStreamGlobalKTableJoin`).
+    ///
+    /// Differs from Kafka: of a key that is in several partitions, the row with the highest timestamp counts, not the
+    /// one that was read last.
+    pub(super) fn look_up_globally(&mut self, join: &Join, record: Record) {
+        let rows =
+            self.global_stores.get(&join.with).into_iter().flatten().map(|store| store.get(&record.key));
+        let (row, _) = rows.max_by_key(|(_, timestamp)| *timestamp).unwrap_or_default();
+        self.forward_joined(join, record, &row);
+    }
+
+    fn forward_joined(&mut self, join: &Join, record: Record, row: &Value) {
+        let value = join_rows(join, [&record.value, row]);
         if !value.is_null() {
             self.forward(Record { value, ..record });
         }

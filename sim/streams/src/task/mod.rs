@@ -3,6 +3,7 @@
 //!
 //! | file | processors |
 //! |---|---|
+//! | `rows.rs` | projections, new keys and `EXPLODE` |
 //! | `aggregate.rs` | unwindowed, hopping-window and session aggregations; suppression for final results |
 //! | `accumulate.rs` | how each aggregate changes with a value |
 //! | `sliding.rs` | sliding windows |
@@ -13,19 +14,25 @@ mod accumulate;
 mod aggregate;
 mod foreign_key;
 mod join;
+mod rows;
 mod sliding;
 
 use std::collections::BTreeMap;
 
-use crate::expression::{Expr, explode, group_key, partition_key, project};
+use self::rows::{explode, group_key, partition_key, project};
+use crate::expression::Expr;
 use crate::format::Codec;
+use crate::query::PullQuery;
 use crate::store::Store;
-use crate::topology::{NodeId, Processor, TopicId, Topology};
+use crate::topology::{Node, NodeId, Processor, TopicId, Topology};
 use crate::value::{Millis, Position, Record, Value};
 
 /// The assumed size of a cached row. Differs from Kafka, which measures rows and has one budget for all
 /// stores.
-const CACHED_ROW_BYTES: u64 = 128;
+pub const CACHED_ROW_BYTES: u64 = 128;
+
+/// An instance's copy of each global table, with one store for each partition.
+pub type GlobalStores = BTreeMap<TopicId, Vec<Store>>;
 
 /// A stream task: the state stores and pending output of one partition of a sub-topology.
 #[derive(Debug, Clone, Default)]
@@ -51,6 +58,7 @@ impl Task {
     pub fn process(
         &mut self,
         topology: &Topology,
+        global_stores: &GlobalStores,
         (topic, position): (TopicId, Position),
         mut record: Record,
         now: Millis,
@@ -59,25 +67,54 @@ impl Task {
             if let Codec::Declared(schema) = &topology.topics[topic].codec {
                 record = schema.widen(record, position);
             }
-            ProcessorContext { topology, task: self, node, now }.process(record);
+            ProcessorContext { topology, global_stores, task: self, node, now }.process(record);
         }
     }
 
     /// Flushes the record caches, upstream first. Call this before each commit.
     pub fn flush(&mut self, topology: &Topology, now: Millis) {
+        let global_stores = &GlobalStores::new();
         for (node, one) in topology.nodes.iter().enumerate() {
             if let Processor::Materialize { store, .. } | Processor::Aggregate { store, .. } = one.step
                 && self.stores.contains_key(&store)
             {
-                ProcessorContext { topology, task: self, node, now }.flush_cache(store);
+                ProcessorContext { topology, global_stores, task: self, node, now }.flush_cache(store);
             }
         }
+    }
+
+    /// Evaluates a pull query on the store of its table (KIP-67). The rows of the store pass through the processors
+    /// between the store and the table's topic. Returns nothing unless [`Topology::queried_store`] succeeds.
+    ///
+    /// Differs from ksqlDB: windows beyond their retention are returned too.
+    pub fn query(&self, topology: &Topology, pull: &PullQuery) -> Vec<Value> {
+        let Ok(store) = topology.queried_store(pull) else { return Vec::new() };
+        let writes_store = |node: &Node| matches!(node.step, Processor::Materialize { store: own, .. } | Processor::Aggregate { store: own, .. } if own == store);
+        let (Some(rows), Some(node)) =
+            (self.stores.get(&store), topology.nodes.iter().position(writes_store))
+        else {
+            return Vec::new();
+        };
+        let (key, mut results) = (pull.key(&topology.script), Task::default());
+        let rows = rows.rows_from(key.clone().unwrap_or_default().into());
+        for row in rows.take_while(|row| key.as_ref().is_none_or(|key| row.key.value == *key)) {
+            ProcessorContext {
+                topology,
+                global_stores: &GlobalStores::new(),
+                task: &mut results,
+                node,
+                now: 0,
+            }
+            .forward(row);
+        }
+        pull.evaluate(&topology.script, results.output.into_iter().map(|(_, record)| record))
     }
 }
 
 /// The context of one processor while it handles a record (`ProcessorContext`).
 struct ProcessorContext<'a> {
     topology: &'a Topology,
+    global_stores: &'a GlobalStores,
     task: &'a mut Task,
     node: NodeId,
     now: Millis,
@@ -108,11 +145,12 @@ impl ProcessorContext<'_> {
                 self.forward(Record { old, ..record });
             }
             Processor::Aggregate { store, grouping } => self.aggregate(*store, grouping, &record),
-            Processor::Suppress { store, delay } => self.suppress(*store, *delay, record),
+            Processor::Suppress { store, grouping } => self.suppress(*store, grouping, record),
             &Processor::StreamJoin { ref join, within, side, stores, unmatched } => {
                 join::StreamJoin { join, within, side, stores, unmatched }.process(self, record);
             }
             Processor::Lookup { join, table } => self.look_up(join, *table, record),
+            Processor::GlobalLookup(join) => self.look_up_globally(join, record),
             Processor::TableJoin { join, side, other } => self.join_tables(join, *side, *other, record),
             Processor::Subscribe { by, is_outer } => self.subscribe(by, *is_outer, &record),
             Processor::Subscribed { subscriptions, table } => {
@@ -124,10 +162,10 @@ impl ProcessorContext<'_> {
     }
 
     fn forward(&mut self, record: Record) {
-        let (topology, now) = (self.topology, self.now);
+        let (topology, global_stores, now) = (self.topology, self.global_stores, self.now);
         let children = &topology.nodes[self.node].children;
         for (&node, record) in children.iter().zip(std::iter::repeat_n(record, children.len())) {
-            ProcessorContext { topology, task: self.task, node, now }.process(record);
+            ProcessorContext { topology, global_stores, task: self.task, node, now }.process(record);
         }
     }
 

@@ -117,3 +117,22 @@ fn a_windowed_stream_keeps_its_window_and_a_column_can_be_its_time() {
         [r#"a@3/10 {"LENGTH":7,"TIME":62000}"#]
     );
 }
+
+#[test]
+fn protobuf_has_defaults_instead_of_nulls_and_wraps_its_key() {
+    let sql = "CREATE STREAM v (id INT KEY, w STRING, l ARRAY<INT>, p STRUCT<x DOUBLE>, q STRUCT<x DOUBLE>) WITH (format='protobuf');
+        CREATE STREAM o AS SELECT id, w IS NULL AS missing, l, p, q, NULLIF(id, 4) AS n FROM v";
+    let expected = r#"{"ID":4} {"MISSING":false,"L":[],"P":{"X":0.0},"Q":null,"N":0}"#;
+    for key in [r#"{"id":4}"#, "4"] {
+        assert_eq!(output(sql, &[("v", key, r#"{"p":{}}"#)]), [expected]);
+    }
+}
+
+#[test]
+fn entries_in_one_hash_bucket_keep_their_order_but_the_maps_are_equal() {
+    // Java's `HashMap` with four buckets has `a` and `e` in the same one.
+    let sql = "CREATE STREAM v (m MAP<STRING, INT>, other MAP<STRING, INT>);
+        CREATE STREAM o AS SELECT MAP_KEYS(m) AS own, MAP_KEYS(other) AS others, m = other AS same FROM v";
+    let value = r#"{"m":{"e":1,"a":2},"other":{"a":2,"e":1}}"#;
+    assert_eq!(output(sql, &[("v", "-", value)]), [r#"- {"OWN":["e","a"],"OTHERS":["a","e"],"SAME":true}"#]);
+}

@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use kafkasim_streams::reference::{Difference, DifferenceCause, Entry, compare};
-use kafkasim_streams::task::Task;
+use kafkasim_streams::query::table;
+use kafkasim_streams::reference::{Difference, DifferenceCause, Entry, StoreHistory, compare};
+use kafkasim_streams::task::{GlobalStores, Task};
 use kafkasim_streams::topology::Topology;
-use kafkasim_streams::value::{Position, Record, Value};
+use kafkasim_streams::value::{Key, Position, Record, Value};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -21,7 +22,7 @@ const QUERIES: &[&str] = &[
     "g, SUM(n), COUNT(*) FROM s WHERE n > 1 GROUP BY g",
     "g, SUM(CASE WHEN n = 8 THEN 1e12 ELSE n * 0.7e0 END) FROM s GROUP BY g HAVING SUM(n * 0.1e0) > 0",
     "g, SUM(n) FROM a WINDOW HOPPING (SIZE 10 SECONDS, ADVANCE BY 3 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY g",
-    "k, COUNT(*) FROM a WINDOW TUMBLING (SIZE 5 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k EMIT FINAL",
+    "k, COUNT(*) FROM a WINDOW TUMBLING (SIZE 5 SECONDS, RETENTION 1 HOUR, GRACE PERIOD 5 SECONDS) GROUP BY k EMIT FINAL",
     "k, SUM(n) FROM a WINDOW SESSION (3 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k",
     "k, SUM(n) FROM a WINDOW SESSION (3 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k EMIT FINAL",
     "k, SUM(n) FROM a WINDOW SLIDING (SIZE 9 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k",
@@ -80,7 +81,7 @@ fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
                 is_from_application: true,
                 follows_task_start: begun.insert(topic),
             });
-            task.process(topology, (topic, position), record, n * 300);
+            task.process(topology, &GlobalStores::new(), (topic, position), record, n * 300);
             if n % 30 == 0 {
                 task.flush(topology, n * 300);
             }
@@ -169,4 +170,66 @@ fn an_extra_contribution_is_counted() {
         logs[0][0].iter().position(|one| !one.record.key.value.is_null() && !one.record.value.is_null());
     logs[0][0].remove(counted.unwrap());
     assert!(matches!(differences(&topology, &logs)[..], [Difference { surplus: 1, cause: None, .. }]));
+}
+
+/// Removes all records of a key from a topic.
+fn remove_key(logs: &mut Logs, topic: usize, key: &Key) {
+    logs[topic][0].retain(|entry| entry.record.key != *key);
+}
+
+#[test]
+fn only_a_window_that_has_expired_may_lack_its_final_result() {
+    let topology = topology("k, COUNT(*) FROM a WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY k EMIT FINAL");
+    let mut logs = run(&topology, 3, 0);
+    let causes = |logs: &Logs| BTreeSet::from_iter(differences(&topology, logs).iter().map(|one| one.cause));
+    assert_eq!(causes(&logs), [Some(DifferenceCause::Expired)].into());
+    let emitted = logs[RESULT][0][0].record.key.clone();
+    remove_key(&mut logs, RESULT, &emitted);
+    assert!(causes(&logs).contains(&None));
+}
+
+#[test]
+fn a_row_that_a_foreign_key_join_retains_explains_only_its_own_results() {
+    let topology = topology("* FROM s JOIN t ON s.g = t.k FULL JOIN u ON s.k = u.k");
+    let mut logs = run(&topology, 1, 0);
+    let joined = topology.table_stores[0][0];
+    let last = |logs: &Logs, topic: usize, key: &Key| {
+        logs[topic][0].iter().rfind(|one| one.record.key == *key).unwrap().clone()
+    };
+    let key = table(logs[joined][0].iter().map(|one| one.record.clone())).into_keys().next().unwrap();
+    let causes = |logs: &Logs| Vec::from_iter(differences(&topology, logs).iter().map(|one| one.cause));
+    // The left row is deleted, and the join misses that.
+    let mut deletion = last(&logs, 2, &key);
+    deletion.record.value = Value::Null;
+    logs[2][0].push(deletion);
+    assert_eq!(causes(&logs), [Some(DifferenceCause::Overtaken)]);
+    // The result has a row that the join does not have.
+    remove_key(&mut logs, joined, &key);
+    assert_eq!(causes(&logs), [None]);
+}
+
+#[test]
+fn a_store_gives_a_pull_query_the_rows_of_its_changelog() {
+    for (query, condition) in [
+        ("g AS k, SUM(n) AS n FROM a WHERE n > 1 GROUP BY g HAVING COUNT(*) > 1", "k = 'y'"),
+        ("k, COUNT(*) AS n FROM a WINDOW SESSION (3 SECONDS) GROUP BY k", "k = 'x' AND n > 1"),
+        ("s.k AS k, t.n AS n FROM s LEFT JOIN t ON s.g = t.k WHERE s.n >= 0", "k <> 'w'"),
+        ("k, n + 1 AS n FROM s", "n > 0"),
+    ] {
+        let topology = crate::topology(&format!(
+            "{SOURCES} CREATE TABLE r AS SELECT {query}; SELECT * FROM r WHERE {condition}"
+        ));
+        let (logs, pull, mut task) = (run(&topology, 0, 0), &topology.script.pulls[0], Task::new(0));
+        let store = topology.queried_store(pull).unwrap();
+        let history =
+            StoreHistory::new(logs[store][0].iter().map(|one| (one.position.offset, one.record.clone())));
+        let mut rows = 0;
+        for Entry { record, position, .. } in &logs[store][0] {
+            task.stores.entry(store).or_default().put(record);
+            let expected = history.query(&topology.script, pull, position.offset + 1);
+            assert_eq!(task.query(&topology, pull), expected, "{query}");
+            rows += expected.len();
+        }
+        assert!(rows > 0, "{query}");
+    }
 }

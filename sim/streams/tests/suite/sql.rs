@@ -3,6 +3,7 @@
 use kafkasim_streams::driver::Driver;
 use kafkasim_streams::format::RawRecord;
 use kafkasim_streams::sql::compile;
+use kafkasim_streams::topology::Topology;
 use kafkasim_streams::value::Record;
 
 use crate::topology;
@@ -115,6 +116,19 @@ fn what_ksqldb_refuses_is_refused() {
             "CREATE SOURCE STREAM o (k STRING KEY, n BIGINT); INSERT INTO o SELECT k, n FROM s",
             "[o] a SOURCE stream is read-only",
         ),
+        ("CREATE STREAM o (n INT) WITH (kafka_topic='o')", "[o] VALUE_FORMAT is missing"),
+        (
+            "CREATE STREAM o (n INT) WITH (format='avro')",
+            "[o] there is no schema registry that has the key columns",
+        ),
+        (
+            "CREATE STREAM o (n INT) WITH (value_format='protobuf', wrap_single_value=false)",
+            "[false] WRAP_SINGLE_VALUE cannot",
+        ),
+        (
+            "SELECT COUNT(*) FROM s WINDOW SESSION (2 DAYS, RETENTION 1 DAY) GROUP BY k",
+            "[SESSION (2 DAYS, RETENTION 1 DAY)] RETENTION is 86400000 ms",
+        ),
         ("SELECT w FROM s GROUP BY w", "[w] GROUP BY needs an aggregate"),
         ("SELECT GREATEST(n, none) FROM s", "[GREATEST] several signatures"),
         ("SELECT n = NULL FROM s", "[n = NULL] BIGINT cannot be compared with NULL"),
@@ -168,4 +182,66 @@ fn joined_topics_must_be_copartitioned_unless_one_is_repartitioned() {
         Err((1, "joined topics s (2) and t (3) have different partition counts".to_owned()))
     );
     assert_eq!(partitions("w"), Ok(vec![2, 3, 2, 3, 3]));
+}
+
+#[test]
+fn a_final_result_is_lost_if_its_window_leaves_the_retention_as_it_closes() {
+    for (retention, expected) in [("", &[0, 50][..]), (", RETENTION 40 MILLISECONDS", &[0, 10, 50])] {
+        let sql = format!(
+            "SELECT COUNT(*) FROM s WINDOW TUMBLING (SIZE 10 MILLISECONDS{retention}) GROUP BY k EMIT FINAL"
+        );
+        let topology = topology(&format!("{SOURCES}{sql}"));
+        let mut driver = Driver::new(&topology);
+        let written = [3, 19, 59, 60].into_iter().flat_map(|timestamp| {
+            driver.pipe(0, RawRecord { key: Some("a".into()), value: Some("{}".into()), timestamp })
+        });
+        let starts =
+            written.filter(|(topic, _)| *topic == 2).filter_map(|(_, result)| Some(result.key.window?.0));
+        assert_eq!(Vec::from_iter(starts), expected);
+    }
+}
+
+#[test]
+fn a_join_with_a_global_table_is_repartitioned_only_for_a_later_join() {
+    let topics = |joins: &str| {
+        let script = compile(
+            &format!("{SOURCES} CREATE TABLE u (k STRING PRIMARY KEY, n INT); SELECT w FROM s {joins}"),
+            &[],
+        )
+        .unwrap();
+        let global = vec![script.global_table("T").unwrap()];
+        let topics = Topology::with_global_tables("app", script, global).topics;
+        topics.iter().filter(|topic| topic.name.ends_with("-repartition")).count()
+    };
+    assert_eq!(topics("JOIN t ON w = t.k"), 0);
+    assert_eq!(topics("JOIN t ON s.k = t.k JOIN u ON s.k = u.k"), 0);
+    assert_eq!(topics("JOIN t ON w = t.k JOIN u ON w = u.k"), 1);
+}
+
+#[test]
+fn only_a_declared_table_that_is_joined_with_streams_can_be_global() {
+    for (sql, name, expected) in [
+        ("SELECT w FROM s", "s", "the script has no table named s"),
+        ("SELECT w FROM s", "t", "no query joins a stream with t"),
+        ("CREATE TABLE c AS SELECT * FROM t", "t", "c reads t without joining a stream with it"),
+        ("CREATE TABLE c AS SELECT * FROM t", "c", "c is the result of a query"),
+    ] {
+        assert_eq!(
+            compile(&format!("{SOURCES}{sql}"), &[]).unwrap().global_table(name),
+            Err(expected.to_owned())
+        );
+    }
+}
+
+#[test]
+fn a_pull_query_looks_up_one_key_only_if_its_condition_requires_that_key() {
+    for (condition, key) in [
+        ("k = 'a'", Some("a")),
+        ("n > 1 AND 'b' = k", Some("b")),
+        ("k = 'a' OR n > 1", None),
+        ("k <> 'a'", None),
+    ] {
+        let script = compile(&format!("{SOURCES} SELECT * FROM t WHERE {condition}"), &[]).unwrap();
+        assert_eq!(script.pulls[0].key(&script), key.map(Into::into), "{condition}");
+    }
 }

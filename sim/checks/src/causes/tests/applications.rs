@@ -281,7 +281,8 @@ fn an_added_partition_explains_only_that_the_assignor_refuses_a_topology_that_ca
         let mut config = transform_config();
         let spec = config.topics["orders"];
         config.topics.extend(topology.topics.iter().map(|topic| (topic.name.to_string(), spec)));
-        let stream = StreamSpec { topology, is_exactly_once: true, probing_interval: Duration::ZERO };
+        let stream =
+            StreamSpec { topology, is_exactly_once: true, has_cache: true, probing_interval: Duration::ZERO };
         config.streams.insert("copy".to_owned(), stream);
         let mut trace = TraceBuilder::started(config);
         trace.add_partition().halt(PRODUCER, error);

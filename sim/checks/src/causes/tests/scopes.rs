@@ -347,7 +347,12 @@ fn query_semantics(case: Case) -> Finding {
     const SQL: &str = "CREATE STREAM orders (amount BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');
         CREATE STREAM copies AS SELECT amount FROM orders;";
     let topology = Topology::new(GROUP, streams::sql::compile(SQL, &[]).expect("the script is valid"));
-    let spec = StreamSpec { topology, is_exactly_once: true, probing_interval: Duration::from_secs(60) };
+    let spec = StreamSpec {
+        topology,
+        is_exactly_once: true,
+        has_cache: true,
+        probing_interval: Duration::from_secs(60),
+    };
     let mut trace =
         TraceBuilder::started(CheckerConfig { streams: [(GROUP.to_owned(), spec)].into(), ..group_config() });
     trace.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1).positioned(0);

@@ -46,7 +46,7 @@ impl Diagnosis<'_> {
             let slow = reader.repeated_slow_poll.as_ref().filter(|_| is_killed);
             return Some(slow.map_or(Reason::NotRunning, slow_poll_reason));
         }
-        if let Some(reason) = self.unconnected_consumer() {
+        if let Some(reason) = self.unconnected_consumer().or_else(|| self.restoring_global_tables()) {
             return Some(reason);
         }
         let no_coordinator = self.unavailable_coordinator();
@@ -89,6 +89,10 @@ impl Diagnosis<'_> {
             Some(Reason::NoListedBroker(host, list))
         });
         reasons.collect::<Option<Vec<_>>>()?.into_iter().next()
+    }
+
+    fn restoring_global_tables(&self) -> Option<Reason> {
+        self.model.awaits_global_tables(self.reader.group.as_ref()?).then_some(Reason::RestoringGlobalTables)
     }
 
     /// Returns why the group's coordinator does not serve requests, if it does not.
@@ -168,9 +172,13 @@ impl Diagnosis<'_> {
             .or(partition.is_repeating().then_some(Reason::Redelivery))
             .or_else(|| awaits_follower(self.offsets_log()?, model).then_some(Reason::OffsetsNotReplicated))
             .or(is_in_poll.then_some(Reason::Processing))
+            .or(model.client(owner).is_in_round.then_some(Reason::ProcessingRound))
             .or_else(|| self.unavailable_output(owner))
             .or_else(|| self.former_coordinator(owner))
-            .or_else(|| self.of_delivery(owner).filter(|reason| matches!(reason, Reason::Restoring(_))))
+            .or_else(|| {
+                self.of_delivery(owner)
+                    .filter(|reason| matches!(reason, Reason::Restoring(_) | Reason::Locked(_)))
+            })
     }
 
     /// Returns why a running member does not finish its next record.
@@ -215,12 +223,17 @@ impl Diagnosis<'_> {
             Some(Reason::LeftPaused)
         } else if model.leader_of(log).is_none_or(|leader| !model.is_running(leader)) {
             Some(Reason::NoLeader)
+        } else if let Some(holder) = reader.lock_holder(owner, &log.id.partition, model) {
+            Some(Reason::Locked(holder))
         } else if let Some(changelogs) = reader.restored_changelogs(owner, &log.id.partition, model) {
             let is_blocked =
                 changelogs.iter().any(|one| model.first_unstable_offset(model.log(*one)).is_some());
             let offline = changelogs.iter().find(|one| model.leader_of(model.log(**one)).is_none());
             let reason = if is_blocked {
                 Reason::OpenChangelogTransaction
+            } else if model.client(owner).is_in_round {
+                // The thread starts a restored task only between two records.
+                Reason::ProcessingRound
             } else {
                 Reason::Restoring(self.state_loss(owner))
             };
@@ -229,6 +242,8 @@ impl Diagnosis<'_> {
             Some(Reason::NoTransactionCoordinator)
         } else if partition.is_repeating() {
             Some(Reason::Redelivery)
+        } else if model.client(owner).is_in_round {
+            Some(Reason::ProcessingRound)
         } else if partition.delivered > next {
             Some(Reason::Processing)
         } else if let Some(first) = model.first_unstable_offset(log).filter(is_blocking) {

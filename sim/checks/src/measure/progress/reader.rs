@@ -118,6 +118,8 @@ pub(super) struct Reader {
     processed_at: VecMap<HostId, Instant>,
     /// The stream tasks that are being restored, each with its instance.
     restoring: VecSet<(HostId, TaskId)>,
+    /// The threads that have started each stream task and not closed it, each with the start event of its process.
+    running: VecMap<(TaskId, HostId), u64>,
     lag: GroupLag,
     stalls: Stalls,
     max_delay: (Duration, Option<Text>),
@@ -172,6 +174,14 @@ impl Reader {
     /// Returns the settings of the reader's group, if it is one.
     pub fn spec<'a>(&self, model: &'a Model) -> Option<&'a GroupSpec> {
         model.config().groups.get(self.group.as_ref()?)
+    }
+
+    /// Returns another thread of a stream instance that still runs the task that reads a partition.
+    pub fn lock_holder(&self, host: HostId, input: &TopicPartition, model: &Model) -> Option<HostId> {
+        self.restored_changelogs(host, input, model)?;
+        let task = model.config().streams.get(self.group.as_ref()?)?.task_of(input)?;
+        let mut others = model.config().threads_with(host).filter(|other| *other != host);
+        others.find(|other| self.running.get(&(task, *other)) == Some(&model.client(*other).started))
     }
 
     /// Returns the changelogs from which a stream instance is restoring the task that reads a partition.
@@ -335,10 +345,12 @@ impl Reader {
             HistoryEvent::GroupRevoked { .. } => _ = self.assignments.remove(&host),
             HistoryEvent::Stream(StreamEvent::Opened { task }) => _ = self.restoring.insert((host, *task)),
             HistoryEvent::Stream(StreamEvent::Running { task, .. }) => {
-                _ = self.restoring.remove(&(host, *task))
+                self.restoring.remove(&(host, *task));
+                self.running.insert((*task, host), model.client(host).started);
             }
             HistoryEvent::Stream(StreamEvent::Closed { task, is_clean }) => {
                 self.restoring.remove(&(host, *task));
+                self.running.remove(&(*task, host));
                 self.lost_tasks.extend((!is_clean).then_some((host, model.client(host).started)));
             }
             HistoryEvent::LeftPaused { partition } => self.named(partition, model)?.is_left_paused = true,

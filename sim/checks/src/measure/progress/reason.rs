@@ -53,6 +53,12 @@ pub(super) enum Reason {
     Undiscovered,
     /// A stream task restores its state from its changelog.
     Restoring(Option<StateLoss>),
+    /// The task's new thread waits for the lock that this other thread of its instance holds.
+    Locked(HostId),
+    /// The instances that run have not started their threads, because they are restoring their global tables.
+    RestoringGlobalTables,
+    /// A stream thread is processing records.
+    ProcessingRound,
     /// A restoration waits for the end of a transaction of the task's previous owner.
     OpenChangelogTransaction,
     /// A fetch from a broker that has stopped responding waits for this `request.timeout.ms`.
@@ -104,6 +110,13 @@ impl Reason {
 
     /// Returns whether the condition is in the application, so that it does not end with a fault or a rebalance.
     pub fn is_in_application(&self) -> bool {
-        matches!(self, Reason::FailingRecord | Reason::Redelivery | Reason::SlowPoll(..) | Reason::Processing)
+        matches!(
+            self,
+            Reason::FailingRecord
+                | Reason::Redelivery
+                | Reason::SlowPoll(..)
+                | Reason::Processing
+                | Reason::ProcessingRound
+        )
     }
 }

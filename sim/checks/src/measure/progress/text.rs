@@ -92,6 +92,11 @@ impl Subject<'_> {
                 self.spec().map_or(Duration::ZERO, |spec| spec.partition_discovery_time),
             ),
             Reason::Restoring(loss) => self.restoration(*loss),
+            Reason::Locked(holder) => {
+                plain(format!("{} still had the task's state directory locked", name(holder)))
+            }
+            Reason::RestoringGlobalTables => plain("no instance had restored its global tables yet"),
+            Reason::ProcessingRound => plain("the thread was still processing records"),
             Reason::UnstableOffsets => (
                 "its OffsetFetch waited for the offsets of an open transaction: UNSTABLE_OFFSET_COMMIT"
                     .to_owned(),

@@ -83,7 +83,7 @@ pub struct GroupConsumer {
     has_assignment: bool,
     commit_at: Instant,
     /// When the application started processing the records of the last poll.
-    busy_since: Option<Instant>,
+    pub(super) busy_since: Option<Instant>,
     /// The deadline for the final commit, set while the member is about to revoke its partitions.
     final_commit_deadline: Option<Instant>,
     /// The generation of a commit that librdkafka has sent after a JoinGroup request that is still

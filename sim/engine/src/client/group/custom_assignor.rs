@@ -163,6 +163,11 @@ impl GroupConsumer {
         self.membership.is_lost
     }
 
+    /// Records that the application processes buffered records, and has not polled since `polled_at`.
+    pub fn set_busy_since(&mut self, polled_at: Instant) {
+        self.busy_since = Some(polled_at);
+    }
+
     /// Makes the next poll rejoin the group, which triggers a rebalance (`enforceRebalance`).
     pub fn enforce_rebalance(&mut self) {
         self.membership.must_join = true;

@@ -2,7 +2,7 @@
 //!
 //! Differs from Kafka: user data is JSON, and instances are ordered by name, not by random ids.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use broker::time::Instant;
 use bytes::Bytes;
@@ -17,14 +17,17 @@ use crate::client::group::{AssignmentRound, MemberPayload};
 /// (`FallbackPriorTaskAssignor`).
 const UNKNOWN_END_OFFSET: i64 = RUNNING / 2;
 
-/// The user data of an instance's subscription: its name and its task offset sums (`SubscriptionInfo`).
+/// The user data of a thread's subscription: its instance and its task offset sums (`SubscriptionInfo`).
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Subscription {
     pub instance: String,
     pub progress: Vec<(TaskId, i64)>,
+    /// With several threads: the thread's index in its instance, and its active and standby tasks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub thread: Option<(u8, BTreeSet<TaskId>)>,
 }
 
-/// The user data of an instance's assignment: its active and standby tasks (`AssignmentInfo`).
+/// The user data of a thread's assignment: its active and standby tasks (`AssignmentInfo`).
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Assignment {
     pub active: BTreeSet<TaskId>,
@@ -67,7 +70,10 @@ impl PendingAssignment {
         let changelogs =
             application.tasks(&application.partitions).flat_map(|task| application.changelogs(task));
         changelogs.for_each(|(_, changelog)| ends.look_up(changelog));
-        round.members.sort_by_cached_key(|member| decode_user_data::<Subscription>(member).instance);
+        round.members.sort_by_cached_key(|member| {
+            let Subscription { instance, thread, .. } = decode_user_data(member);
+            (instance, thread)
+        });
         PendingAssignment { round, until: now + application.config.api_timeout }
     }
 
@@ -78,7 +84,7 @@ impl PendingAssignment {
         ends: &EndOffsets,
         now: Instant,
     ) -> Option<Vec<MemberPayload>> {
-        let (members, config) = (&self.round.members, &application.config);
+        let members = &self.round.members;
         let partitions = match self.partitions(application) {
             Ok(partitions) => partitions,
             Err(error) => {
@@ -94,15 +100,7 @@ impl PendingAssignment {
             let end = end.or((now >= self.until).then_some(UNKNOWN_END_OFFSET))?;
             Some((task, application.changelogs(task).next().map(|_| end)))
         });
-        let tasks = tasks.collect::<Option<_>>()?;
-        let progress: Vec<TaskOffsetSums> = members
-            .iter()
-            .map(|one| decode_user_data::<Subscription>(one).progress.into_iter().collect())
-            .collect();
-        let (standbys, warmups) = (config.standby_replicas, config.warmup_replicas);
-        let (assignments, is_warming) =
-            Assignor { standbys, warmups, acceptable_lag: config.acceptable_recovery_lag }
-                .assign(&tasks, &progress);
+        let (assignments, is_warming) = assign(application, &tasks.collect::<Option<_>>()?, members);
         let payloads =
             members.iter().zip(assignments).map(|(member, InstanceTasks { mut active, mut standby })| {
                 // The current owner must revoke the task first, and then rejoins (KIP-429).
@@ -137,6 +135,39 @@ impl PendingAssignment {
             |name: &str| topology.find(name).filter(|id| topology.subtopology_of(*id).is_none()).map(|_| 1);
         topology.partitions(|name| existing(name).or_else(|| unused(name))).map_err(|(_, reason)| reason)
     }
+}
+
+/// Assigns tasks to instances, and those of each instance to its threads. Returns the tasks of each member, and whether
+/// a probing rebalance must follow. The threads of an instance must be adjacent.
+fn assign(
+    application: &Application,
+    tasks: &BTreeMap<TaskId, Option<i64>>,
+    members: &[MemberPayload],
+) -> (Vec<InstanceTasks>, bool) {
+    let subscriptions: Vec<Subscription> = members.iter().map(decode_user_data).collect();
+    let instances = Vec::from_iter(
+        subscriptions.chunk_by(|one, next| one.thread.is_some() && one.instance == next.instance),
+    );
+    let progress = Vec::from_iter(instances.iter().map(|threads| {
+        let mut sums = TaskOffsetSums::new();
+        for (task, sum) in threads.iter().flat_map(|thread| &thread.progress) {
+            sums.entry(*task).and_modify(|known| *known = *sum.max(known)).or_insert(*sum);
+        }
+        sums
+    }));
+    let config = &application.config;
+    let (standbys, warmups) = (config.standby_replicas, config.warmup_replicas);
+    let (assignments, is_warming) =
+        Assignor { standbys, warmups, acceptable_lag: config.acceptable_recovery_lag }.assign(
+            tasks,
+            &progress,
+            &Vec::from_iter(instances.iter().map(|threads| threads.len())),
+        );
+    let of_threads = instances.iter().zip(assignments).flat_map(|(threads, tasks)| {
+        let held = threads.iter().map(|one| one.thread.clone().unwrap_or_default().1);
+        tasks.divide(&Vec::from_iter(held))
+    });
+    (of_threads.collect(), is_warming)
 }
 
 fn payload(

@@ -25,7 +25,13 @@ pub(super) struct ChangelogReader {
 }
 
 impl ChangelogReader {
-    pub fn new(application: &Application, name: &str, seed: u64) -> ChangelogReader {
+    /// Creates a reader for these topics, which follows no partition yet.
+    pub fn new(
+        application: &Application,
+        topics: impl Iterator<Item = TopicId>,
+        name: &str,
+        seed: u64,
+    ) -> ChangelogReader {
         let Application { topology, consumer, brokers, defects, .. } = application;
         let is_read_committed = consumer.is_read_committed && !defects.has(Defect::RestoresUncommitted);
         let config = ConsumerConfig {
@@ -33,7 +39,7 @@ impl ChangelogReader {
             auto_offset_reset: OffsetReset::Earliest,
             ..consumer.clone()
         };
-        let readers = topology.subtopologies.iter().flat_map(|part| &part.stores).map(|&store| {
+        let readers = topics.map(|store| {
             let topic = topology.topics[store].name.clone();
             let mut reader = Consumer::new(config.clone(), name, brokers, topic, Some(Vec::new()), seed);
             reader.set_first_connection_id(CONNECTIONS + ((store as u64) << 32));

@@ -30,10 +30,25 @@ pub struct Application {
     pub handler: scenarios::model::ExceptionHandler,
     /// Whether the instances have a `group.instance.id`.
     pub is_static: bool,
+    /// The time that records take; `None`: none.
+    pub processing: Option<scenarios::model::Processing>,
+    /// The slow records that have already delayed a thread.
+    pub slow_records_seen: crate::client::SlowRecordsSeen,
+    /// The stores that respond to pull queries; `None` if no client sends any.
+    pub queries: Option<QueryAccess>,
     /// The declared state of each stateful task, and how fast it is restored.
     pub data: scenarios::model::Data,
     /// The known bugs that are deliberately enabled in the client.
     pub defects: DefectSet,
+}
+
+/// The stores that respond to pull queries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum QueryAccess {
+    /// Those of active tasks, while their thread is in the state `RUNNING`.
+    ActiveStores,
+    /// Also those of standby and restoring tasks, in any state of their thread (KIP-535).
+    AllStores,
 }
 
 impl Application {

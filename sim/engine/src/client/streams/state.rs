@@ -22,8 +22,12 @@ use super::Application;
 use crate::history::{raw, task_name};
 
 /// For each store the next offset of its changelog.
-type Offsets = BTreeMap<TopicId, Offset>;
+pub(super) type Offsets = BTreeMap<TopicId, Offset>;
 
+/// The size of a record of `[data] task_state`, for comparing it with `acceptable.recovery.lag`. Source: ours.
+const DECLARED_RECORD_BYTES: u64 = 100;
+
+#[derive(Default)]
 pub(super) struct TaskState {
     pub task: Task,
     pub offsets: Offsets,
@@ -62,6 +66,11 @@ impl TaskState {
 
     pub fn offset(&self, store: TopicId) -> Offset {
         self.offsets.get(&store).copied().unwrap_or(0)
+    }
+
+    /// Returns the sum of the changelog offsets, from which the assignor computes the task's lag.
+    pub fn offset_sum(&self) -> i64 {
+        self.offsets.values().sum::<i64>() - (self.missing_bytes / DECLARED_RECORD_BYTES) as i64
     }
 
     /// Applies a changelog record to its store.

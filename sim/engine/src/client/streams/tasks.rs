@@ -1,10 +1,10 @@
-//! The tasks of an instance (`TaskManager`).
+//! The tasks of a thread (`TaskManager`).
 //!
 //! ```text
-//!  Resting ◀──▶ Standby ──▶ Restoring ──▶ Running ──▶ Resting (checkpointed, or reloaded from disk if lost)
+//!  Unassigned ◀──▶ Standby ──▶ Restoring ──▶ Running ──▶ Unassigned (checkpointed, or reloaded from disk if lost)
 //! ```
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
@@ -14,28 +14,33 @@ use broker::io::{Disk, Input};
 use broker::time::{Duration, Instant};
 use streams::assignor::{RUNNING, TaskId};
 use streams::format::Codec;
-use streams::task::Task;
+use streams::task::{GlobalStores, Task};
+use streams::topology::TopicId;
+use streams::value::{Position, Value};
 
 use super::Application;
 use super::assignment::Assignment;
 use super::changelogs::ChangelogReader;
 use super::collector::RecordCollector;
+use super::directory::StateDirectory;
 use super::inputs::{self, Delivery, OffsetAndEpoch, RecordQueue};
-use super::state::TaskState;
+use super::instance::Shared;
+use super::state::{Offsets, TaskState};
 use super::timer::TaskTimer;
 use crate::client::GroupConsumer;
-use crate::history::{BlockingCall, HistoryEvent, StreamEvent};
+use crate::history::{BlockingCall, HistoryEvent, StoreRole, StreamEvent};
 use crate::host::Outputs;
 
-/// The minimum interval between two reports of a standby's store contents. Source: ours.
-const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// The minimum interval between two reports of the contents of a store that follows its topic. Source: ours.
+pub(super) const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The size of a record of `[data] task_state`, for comparing it with `acceptable.recovery.lag`. Source: ours.
-const DECLARED_RECORD_BYTES: u64 = 100;
+/// The time between two attempts to lock a task's state. Differs from Kafka, where it grows to 10 s
+/// (`TaskManager.BackoffRecord`).
+const LOCK_BACKOFF: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Role {
-    /// Not assigned to this instance; only its local state remains.
+    /// Not assigned to this thread. Its state goes back to the state directory.
     Unassigned,
     Standby {
         report_at: Instant,
@@ -46,12 +51,22 @@ enum Role {
     Running,
 }
 
-struct LocalTask {
+pub(super) struct LocalTask {
     id: TaskId,
     role: Role,
-    state: TaskState,
+    /// Whether the thread has locked the task's state. Until then `state` is empty, and nothing is restored.
+    has_lock: bool,
+    pub state: TaskState,
     queues: Vec<RecordQueue>,
     timer: TaskTimer,
+    /// Set while the task runs in an application that is queried.
+    last_commit: Option<LastCommit>,
+}
+
+/// The changelog offsets of a task at its last commit, and the keys that it has written since.
+struct LastCommit {
+    offsets: Offsets,
+    written_since: BTreeSet<(TopicId, Value)>,
 }
 
 pub(super) struct TaskManager {
@@ -63,6 +78,8 @@ pub(super) struct TaskManager {
     is_initial: bool,
     /// The time of the next step in restoring `[data] task_state`. Steps are one second apart.
     pub restore_at: Option<Instant>,
+    /// The time of the next attempt to lock the state of a task.
+    pub lock_at: Option<Instant>,
 }
 
 pub(super) fn record_event(event: StreamEvent, out: &mut Outputs) {
@@ -70,32 +87,38 @@ pub(super) fn record_event(event: StreamEvent, out: &mut Outputs) {
 }
 
 impl TaskManager {
-    /// Loads all tasks from disk, unassigned. `is_initial`: this is the first start of the instance.
-    pub fn new(
-        application: Arc<Application>,
-        changelogs: ChangelogReader,
-        is_initial: bool,
-        disk: &mut dyn Disk,
-    ) -> TaskManager {
-        let all = application
-            .tasks(&application.partitions)
-            .map(|id| (id, LocalTask::load(&application, id, disk)))
-            .collect();
-        TaskManager { application, all, changelogs, is_initial, restore_at: None }
+    /// Creates a manager without tasks. `is_initial`: this is the first start of the instance.
+    pub fn new(application: Arc<Application>, changelogs: ChangelogReader, is_initial: bool) -> TaskManager {
+        TaskManager {
+            application,
+            all: VecMap::new(),
+            changelogs,
+            is_initial,
+            restore_at: None,
+            lock_at: None,
+        }
     }
 
-    /// Returns each task's sum of changelog offsets, from which the assignor computes its lag; `RUNNING` for
-    /// a running task.
-    pub fn progress(&self) -> Vec<(TaskId, i64)> {
-        let of = |one: &LocalTask| {
-            let missing = (one.state.missing_bytes / DECLARED_RECORD_BYTES) as i64;
-            if one.role == Role::Running {
-                RUNNING
-            } else {
-                one.state.offsets.values().sum::<i64>() - missing
-            }
-        };
-        self.all.values().map(|one| (one.id, of(one))).collect()
+    /// Returns the sum of changelog offsets of each task that no other thread has; `RUNNING` for a running task.
+    pub fn progress(&self, directory: &StateDirectory) -> Vec<(TaskId, i64)> {
+        let sum = |one: &LocalTask| if one.role == Role::Running { RUNNING } else { one.state.offset_sum() };
+        let own = self.all.values().filter(|one| one.has_lock).map(|one| (one.id, sum(one)));
+        VecMap::from_iter(directory.offset_sums().chain(own)).into_iter().collect()
+    }
+
+    /// Returns an active or standby task.
+    pub fn get(&self, task: TaskId) -> Option<&LocalTask> {
+        self.all.get(&task)
+    }
+
+    /// Returns the active and standby tasks.
+    pub fn assigned(&self) -> impl Iterator<Item = TaskId> {
+        self.all.keys().copied()
+    }
+
+    /// Returns whether no active task is waiting or restoring.
+    pub fn are_all_running(&self) -> bool {
+        !self.all.values().any(|one| matches!(one.role, Role::Restoring { .. }))
     }
 
     /// Returns the active tasks.
@@ -113,11 +136,14 @@ impl TaskManager {
         &mut self,
         assignment: &Assignment,
         partitions: &VecSet<TopicPartition>,
-        disk: &mut dyn Disk,
+        shared: &mut Shared<'_>,
         out: &mut Outputs,
     ) {
-        for id in &assignment.active {
-            self.all.entry(*id).or_insert_with(|| LocalTask::load(&self.application, *id, disk));
+        for &id in assignment.active.iter().chain(&assignment.standby) {
+            if !self.all.contains_key(&id) {
+                let state = shared.directory.lock(&self.application, id, shared.disk);
+                self.all.insert(id, LocalTask::new(id, state));
+            }
         }
         self.place_declared_state(assignment);
         let application = &*self.application;
@@ -136,11 +162,11 @@ impl TaskManager {
                 continue;
             }
             if !one.is_active() {
-                one.set_role(Role::Restoring { restored: 0 }, application, &mut self.changelogs);
-                application
-                    .changelogs(task)
-                    .for_each(|(_, changelog)| self.changelogs.ends.look_up(changelog));
+                one.begin(Role::Restoring { restored: 0 }, application, &mut self.changelogs);
                 record_event(StreamEvent::Opened { task }, out);
+                if !one.has_lock {
+                    record_event(StreamEvent::Locked { task }, out);
+                }
             }
             for (topic, partition) in
                 application.sources(task).filter(|(_, source)| partitions.contains(source))
@@ -155,6 +181,7 @@ impl TaskManager {
                 }
             }
         }
+        self.release_unassigned(shared);
     }
 
     /// Marks `[data] task_state` as restored for the tasks of the first assignment, because it exists before the
@@ -195,28 +222,57 @@ impl TaskManager {
     }
 
     /// Closes all active tasks without committing (`handleLostAll`).
-    pub fn handle_lost_all(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
+    pub fn handle_lost_all(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) {
         let application = &*self.application;
         for one in self.all.values_mut().filter(|one| one.is_active()) {
             one.set_role(Role::Unassigned, application, &mut self.changelogs);
-            if application.defects.has(Defect::MigratedStoreKept) {
-                one.state.checkpoint(true);
+            if one.has_lock {
+                if application.defects.has(Defect::MigratedStoreKept) {
+                    one.state.checkpoint(true);
+                }
+                one.state.save(shared.disk);
+                one.state = TaskState::load(application, one.id, shared.disk);
             }
-            one.state.save(disk);
-            *one = LocalTask::load(application, one.id, disk);
             record_event(StreamEvent::Closed { task: one.id, is_clean: false }, out);
+        }
+        self.release_unassigned(shared);
+    }
+
+    /// Removes the tasks that are no longer assigned, and unlocks their state.
+    fn release_unassigned(&mut self, shared: &mut Shared<'_>) {
+        self.all.retain(|id, one| {
+            if one.role == Role::Unassigned && one.has_lock {
+                shared.directory.unlock(*id, std::mem::take(&mut one.state), shared.disk);
+            }
+            one.role != Role::Unassigned
+        });
+    }
+
+    /// Tries again to lock the state of the tasks that another thread had, once the backoff has passed.
+    pub fn retry_locks(&mut self, now: Instant, shared: &mut Shared<'_>) {
+        let (application, is_due) = (&*self.application, self.lock_at.take_if(|at| *at <= now).is_some());
+        for one in self.all.values_mut().filter(|one| !one.has_lock) {
+            let Some(state) =
+                is_due.then(|| shared.directory.lock(application, one.id, shared.disk)).flatten()
+            else {
+                self.lock_at.get_or_insert(now + LOCK_BACKOFF);
+                continue;
+            };
+            let role = std::mem::replace(&mut one.role, Role::Unassigned);
+            (one.state, one.has_lock) = (state, true);
+            one.begin(role, application, &mut self.changelogs);
         }
     }
 
     /// Closes all active tasks without committing, and opens them again (`closeDirtyAndRevive`).
-    pub fn revive_all(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
+    pub fn revive_all(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) {
         let standbys = self.all.values().filter(|one| matches!(one.role, Role::Standby { .. }));
         let standby = standbys.map(|one| one.id).collect();
         let same = Assignment { active: self.active().collect(), standby, ..Assignment::default() };
         let queues = self.all.values().flat_map(|one| &one.queues);
         let partitions = queues.map(|queue| queue.partition.clone()).collect();
-        self.handle_lost_all(disk, out);
-        self.assign(&same, &partitions, disk, out);
+        self.handle_lost_all(shared, out);
+        self.assign(&same, &partitions, shared, out);
     }
 
     /// Times the calls that active tasks need in order to start. Returns a task that has been timing out for
@@ -306,6 +362,7 @@ impl TaskManager {
                 record_event(StreamEvent::Running { task: one.id, restored }, out);
                 one.record_store_digests(application, out);
                 one.state.is_restored_only = false;
+                one.note_commit(application);
                 one.state.checkpoint(
                     !application.config.is_exactly_once
                         || application.defects.has(Defect::CheckpointWhileRunning),
@@ -329,24 +386,39 @@ impl TaskManager {
     }
 
     /// Processes all available records and returns whether there were any.
-    pub fn process(
+    pub fn process_all(
         &mut self,
         consumer: &GroupConsumer,
+        global_stores: &GlobalStores,
         collector: &mut RecordCollector,
         now: Instant,
     ) -> bool {
         let mut has_worked = false;
         for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
-            while let Some((source, record)) = inputs::next(&mut one.queues, consumer) {
+            while one.process_next(&self.application, consumer, global_stores, now).is_some() {
                 has_worked = true;
-                one.timer.reset();
-                if let Some(record) = record {
-                    one.state.task.process(&self.application.topology, source, record, now.as_unix_ms());
-                }
             }
             one.emit(&self.application, collector);
         }
         has_worked
+    }
+
+    /// Processes the next record of a task, if it has one, and returns its topic and position. The output waits for
+    /// [`TaskManager::emit`].
+    pub fn process_next(
+        &mut self,
+        task: TaskId,
+        consumer: &GroupConsumer,
+        global_stores: &GlobalStores,
+        now: Instant,
+    ) -> Option<(TopicId, Position)> {
+        let one = self.all.get_mut(&task).filter(|one| one.role == Role::Running)?;
+        one.process_next(&self.application, consumer, global_stores, now)
+    }
+
+    /// Passes the output of all tasks to the collector.
+    pub fn emit(&mut self, collector: &mut RecordCollector) {
+        self.all.values_mut().for_each(|one| one.emit(&self.application, collector));
     }
 
     /// Flushes the store caches.
@@ -377,6 +449,7 @@ impl TaskManager {
     pub fn committed(&mut self) {
         for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
             one.queues.iter_mut().for_each(|queue| queue.uncommitted = None);
+            one.note_commit(&self.application);
             if one.timer.awaited.is_none() {
                 one.timer.reset();
             }
@@ -389,9 +462,7 @@ impl TaskManager {
     /// Returns whether anything is left to restore, process or commit.
     pub fn is_busy(&self) -> bool {
         let has_work = |queue: &RecordQueue| queue.uncommitted.is_some() || !queue.waiting.is_empty();
-        self.all
-            .values()
-            .any(|one| matches!(one.role, Role::Restoring { .. }) || one.queues.iter().any(has_work))
+        !self.are_all_running() || self.all.values().any(|one| one.queues.iter().any(has_work))
     }
 
     /// Writes the stores to disk.
@@ -401,18 +472,83 @@ impl TaskManager {
 }
 
 impl LocalTask {
-    fn load(application: &Application, id: TaskId, disk: &mut dyn Disk) -> LocalTask {
+    /// Creates an unassigned task. `state` is `None` while another thread has locked it.
+    fn new(id: TaskId, state: Option<TaskState>) -> LocalTask {
         LocalTask {
             id,
             role: Role::Unassigned,
-            state: TaskState::load(application, id, disk),
+            has_lock: state.is_some(),
+            state: state.unwrap_or_default(),
             queues: Vec::new(),
             timer: TaskTimer::default(),
+            last_commit: None,
         }
     }
 
-    fn is_active(&self) -> bool {
+    pub fn is_active(&self) -> bool {
         matches!(self.role, Role::Restoring { .. } | Role::Running)
+    }
+
+    /// Returns the role in which the stores can be queried; `None` if they are not open.
+    pub fn store_role(&self) -> Option<StoreRole> {
+        match self.role {
+            _ if !self.has_lock => None,
+            Role::Unassigned => None,
+            Role::Standby { .. } => Some(StoreRole::Standby),
+            Role::Restoring { .. } => Some(StoreRole::Restoring),
+            Role::Running => Some(StoreRole::Active),
+        }
+    }
+
+    /// Returns the changelog offset of a store, without the writes since the task's last commit.
+    pub fn committed_offset(&self, store: TopicId) -> Offset {
+        let offsets = self.last_commit.as_ref().map_or(&self.state.offsets, |commit| &commit.offsets);
+        offsets.get(&store).copied().unwrap_or(0)
+    }
+
+    /// Returns the keys of a store that have changed since the task's last commit.
+    pub fn uncommitted_keys(&self, store: TopicId) -> impl Iterator<Item = &Value> {
+        let task = &self.state.task;
+        let cached =
+            task.stores.get(&store).into_iter().flat_map(|store| store.cached_keys()).map(|key| &key.value);
+        let unsent = task.output.iter().map(|(topic, record)| (topic, &record.key.value));
+        let sent =
+            self.last_commit.iter().flat_map(|commit| &commit.written_since).map(|(topic, key)| (topic, key));
+        cached.chain(unsent.chain(sent).filter(move |(topic, _)| **topic == store).map(|(_, key)| key))
+    }
+
+    /// Returns the offset of the first buffered record of each input partition that has one.
+    pub fn buffered(&self) -> impl Iterator<Item = (TopicPartition, Offset)> {
+        self.queues.iter().filter_map(|queue| Some((queue.partition.clone(), queue.waiting.front()?.0.0 - 1)))
+    }
+
+    /// Notes that the stores have no uncommitted writes, if pull queries need to know.
+    fn note_commit(&mut self, application: &Application) {
+        let commit = |_| LastCommit { offsets: self.state.offsets.clone(), written_since: BTreeSet::new() };
+        self.last_commit = application.queries.map(commit);
+    }
+
+    fn process_next(
+        &mut self,
+        application: &Application,
+        consumer: &GroupConsumer,
+        global_stores: &GlobalStores,
+        now: Instant,
+    ) -> Option<(TopicId, Position)> {
+        let (source, record) = inputs::next(&mut self.queues, consumer)?;
+        self.timer.reset();
+        if let Some(record) = record {
+            self.state.task.process(&application.topology, global_stores, source, record, now.as_unix_ms());
+        }
+        Some(source)
+    }
+
+    /// Gives the task a role. An active task looks up the end offsets up to which it must restore.
+    fn begin(&mut self, role: Role, application: &Application, changelogs: &mut ChangelogReader) {
+        self.set_role(role, application, changelogs);
+        if self.is_active() {
+            application.changelogs(self.id).for_each(|(_, changelog)| changelogs.ends.look_up(changelog));
+        }
     }
 
     fn awaits_offsets(&self, consumer: &GroupConsumer) -> bool {
@@ -433,7 +569,8 @@ impl LocalTask {
 
     /// Changes the task's role, and starts or stops reading its changelogs accordingly.
     fn set_role(&mut self, role: Role, application: &Application, changelogs: &mut ChangelogReader) {
-        let follows = |role: Role| matches!(role, Role::Standby { .. } | Role::Restoring { .. });
+        let has_lock = self.has_lock;
+        let follows = |role: Role| has_lock && matches!(role, Role::Standby { .. } | Role::Restoring { .. });
         for (store, changelog) in
             application.changelogs(self.id).filter(|_| follows(role) != follows(self.role))
         {
@@ -453,10 +590,7 @@ impl LocalTask {
         self.state.checkpoint(false);
         self.state.save(disk);
         self.state = TaskState::load(application, self.id, disk);
-        self.set_role(role, application, changelogs);
-        if self.is_active() {
-            application.changelogs(self.id).for_each(|(_, changelog)| changelogs.ends.look_up(changelog));
-        }
+        self.begin(role, application, changelogs);
     }
 
     /// Closes the processors, and keeps and checkpoints the stores.
@@ -465,6 +599,7 @@ impl LocalTask {
         self.state.task.stores = old.stores;
         self.state.checkpoint(true);
         self.queues.clear();
+        self.last_commit = None;
     }
 
     fn emit(&mut self, application: &Application, collector: &mut RecordCollector) {
@@ -472,6 +607,9 @@ impl LocalTask {
             let raw = collector.collect(application, self.id.1, topic, &record);
             if application.topology.topics[topic].codec == Codec::Changelog {
                 self.state.buffer_update(topic, raw);
+                if let Some(commit) = &mut self.last_commit {
+                    commit.written_since.insert((topic, record.key.value));
+                }
             }
         }
     }

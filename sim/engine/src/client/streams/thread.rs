@@ -1,6 +1,7 @@
-//! The main loop of an instance (`StreamThread`): poll, process and periodically commit. It does nothing else
+//! The main loop of a thread (`StreamThread`): poll, process and periodically commit. It does nothing else
 //! during a commit, and does not commit during a rebalance.
 
+mod rounds;
 mod timeouts;
 
 use std::sync::Arc;
@@ -8,19 +9,21 @@ use std::sync::Arc;
 use broker::collections::VecSet;
 use broker::defects::Defect;
 use broker::ids::TopicPartition;
-use broker::io::{Disk, Effect, ExitReason, Input};
+use broker::io::{Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 
+use self::rounds::Rounds;
 use super::Application;
 use super::assignment::{Assignment, PendingAssignment, Subscription, decode_user_data, encode_user_data};
 use super::changelogs::ChangelogReader;
 use super::collector::RecordCollector;
 use super::inputs::decode_polled;
+use super::instance::{Shared, ThreadSpec};
 use super::protocol;
 use super::tasks::{TaskManager, record_event};
-use crate::client::{GroupConsumer, GroupMember, GroupMetadata, GroupProtocol, SendError, TransactionStage};
+use crate::client::{GroupConsumer, GroupMetadata, GroupProtocol, SendError, TransactionStage};
 use crate::history::{BlockingCall, HistoryEvent, StreamEvent};
-use crate::host::{Boot, Machine, Outputs};
+use crate::host::Outputs;
 
 /// How long a new instance waits for its topics before it joins the group, where a missing source topic is fatal.
 ///
@@ -42,6 +45,8 @@ enum Stage {
     /// Waiting for its topics to exist, at most until this time.
     Starting(Instant),
     Working,
+    /// Processing a record until this time.
+    Processing(Instant),
     /// Waiting until all output is acknowledged, in order to commit as this member.
     Flushing(GroupMetadata),
     /// Waiting for a commit that began at this time.
@@ -52,7 +57,7 @@ enum Stage {
     },
 }
 
-/// Why the uncommitted work of an instance is lost.
+/// Why the uncommitted work of a thread is lost.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Failure {
     /// A record has expired or used up its retries.
@@ -62,20 +67,24 @@ enum Failure {
     Other,
 }
 
-/// One instance of a streams application. On shutdown it commits, writes checkpoints and halts.
-pub struct StreamThread {
+/// One stream thread. On shutdown it commits, writes checkpoints and halts.
+pub(super) struct StreamThread {
     application: Arc<Application>,
-    name: String,
+    /// The name of its instance, and its index there.
+    place: (String, u8),
     consumer: GroupConsumer,
     collector: RecordCollector,
-    tasks: TaskManager,
+    pub tasks: TaskManager,
+    rounds: Rounds,
     stage: Stage,
+    /// A failure of the producer that the thread has not noticed, because it is processing a record.
+    failure: Option<Failure>,
     pending_assignment: Option<PendingAssignment>,
     commit_at: Instant,
     probe_at: Option<Instant>,
     /// The reason for shutting down, once there is one.
     shutdown_reason: Option<ExitReason>,
-    /// Whether the instance last reported that it has work to do: joining, restoring, processing or
+    /// Whether the thread last reported that it has work to do: joining, restoring, processing or
     /// committing.
     is_busy: bool,
     /// The last `Joined` event recorded, used when the coordinator assigns.
@@ -86,28 +95,31 @@ pub struct StreamThread {
 }
 
 impl StreamThread {
-    /// Starts an instance. `number` identifies its producer in record ids.
-    pub fn boot(
+    /// Creates a thread. `place` is the name of its instance and its index there, and `is_first_start` whether the
+    /// instance has never run before.
+    pub fn new(
         application: Arc<Application>,
-        member: GroupMember,
-        number: u32,
-        boot: Boot<'_>,
+        ThreadSpec { member, number, .. }: &ThreadSpec,
+        place: (String, u8),
+        is_first_start: bool,
+        seed: u64,
+        now: Instant,
     ) -> StreamThread {
-        let (name, Boot { now, disk, seed, out, incarnation }) = (member.client_id.clone(), boot);
-        let consumer = GroupConsumer::new(member, application.consumer.clone(), &application.bootstrap, seed);
-        let mut thread = StreamThread {
+        let name = &member.client_id;
+        let consumer =
+            GroupConsumer::new(member.clone(), application.consumer.clone(), &application.bootstrap, seed);
+        let stores = application.topology.subtopologies.iter().flat_map(|part| part.stores.iter().copied());
+        let changelogs = ChangelogReader::new(&application, stores, name, seed);
+        StreamThread {
             consumer: match application.config.protocol {
-                GroupProtocol::Streams => consumer.with_tasks(protocol::topology(&application), &name),
+                GroupProtocol::Streams => consumer.with_tasks(protocol::topology(&application), &place.0),
                 _ => consumer.assigned_by_application("stream"),
             },
-            collector: RecordCollector::new(&application, &name, number, seed, now),
-            tasks: TaskManager::new(
-                application.clone(),
-                ChangelogReader::new(&application, &name, seed),
-                incarnation == 0,
-                disk,
-            ),
+            collector: RecordCollector::new(&application, name, *number, seed, now),
+            tasks: TaskManager::new(application.clone(), changelogs, is_first_start),
+            rounds: Rounds::new(member.group.clone()),
             stage: Stage::Starting(now + TOPICS_TIMEOUT),
+            failure: None,
             pending_assignment: None,
             commit_at: now,
             probe_at: None,
@@ -116,11 +128,9 @@ impl StreamThread {
             joined: None,
             is_initialising: true,
             now,
-            name,
+            place,
             application,
-        };
-        thread.step(now, Input::TimerDue, disk, out);
-        thread
+        }
     }
 
     /// Handles the producer's history events and returns what has failed.
@@ -157,9 +167,9 @@ impl StreamThread {
     }
 
     /// Drops all active tasks and all uncommitted work.
-    fn handle_lost_tasks(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
+    fn handle_lost_tasks(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) {
         if self.tasks.active().next().is_some() {
-            self.tasks.handle_lost_all(disk, out);
+            self.tasks.handle_lost_all(shared, out);
             self.consumer.resubscribe(self.now, out);
             self.stage = Stage::Working;
         }
@@ -176,12 +186,12 @@ impl StreamThread {
     }
 
     /// Performs the next step of the loop and returns whether another may follow.
-    fn run_once(&mut self, disk: &mut dyn Disk, out: &mut Outputs) -> bool {
+    fn run_once(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) -> bool {
         match self.collector.send(&self.application, self.now, out) {
             Ok(()) => {}
             Err(SendError::RecordTooLarge { .. }) => {
                 self.shutdown_reason = Some(ExitReason::fatal("RecordTooLargeException"));
-                self.handle_lost_tasks(disk, out);
+                self.handle_lost_tasks(shared, out);
             }
             Err(_) => return false,
         }
@@ -192,7 +202,11 @@ impl StreamThread {
             {
                 self.stage = Stage::Working
             }
-            Stage::Working => return self.work(disk, out),
+            Stage::Working => return self.continue_round(shared, out) || self.work(shared, out),
+            Stage::Processing(until) if until <= self.now => {
+                self.tasks.emit(&mut self.collector);
+                self.stage = Stage::Working
+            }
             Stage::Flushing(member) if producer.is_idle() => return self.commit(member, out),
             Stage::Committing(_)
                 if producer.transaction() != Some(TransactionStage::Committing)
@@ -203,7 +217,7 @@ impl StreamThread {
                 match self.consumer.take_commit_failure() {
                     Some(error) if FATAL_COMMIT_ERRORS.contains(&error.as_str()) => {
                         self.shutdown_reason = Some(ExitReason::fatal(error));
-                        self.handle_lost_tasks(disk, out);
+                        self.handle_lost_tasks(shared, out);
                     }
                     // The offsets of a deleted topic are given up; those of any other failure are sent again.
                     Some(error) if !error.starts_with("UNKNOWN_TOPIC") => {}
@@ -225,9 +239,9 @@ impl StreamThread {
         self.application.defects.has(Defect::CommitBeforeFlush)
     }
 
-    fn work(&mut self, disk: &mut dyn Disk, out: &mut Outputs) -> bool {
+    fn work(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) -> bool {
         if self.consumer.is_lost() {
-            self.handle_lost_tasks(disk, out);
+            self.handle_lost_tasks(shared, out);
         }
         let (now, has_work) = (self.now, self.tasks.uncommitted().next().is_some());
         let assignment = self.next_assignment();
@@ -242,6 +256,10 @@ impl StreamThread {
                 self.tasks.flush(&mut self.collector, now);
             }
             self.stage = Stage::Flushing(member);
+            self.rounds.has_committed = true;
+            return true;
+        }
+        if self.begin_round_without_poll(shared, out) {
             return true;
         }
         if !has_work && self.commit_at <= now {
@@ -251,19 +269,19 @@ impl StreamThread {
             self.record_joined(member.generation, assignment.as_ref().map(|(given, _)| given), out);
         }
         if let Some((given, partitions)) = assignment.filter(|_| member.is_some()) {
-            self.tasks.assign(&given, &partitions, disk, out);
+            self.tasks.assign(&given, &partitions, shared, out);
             let probe_at = given.is_warming.then(|| now + self.application.config.probing_interval);
             self.probe_at = given.rejoins.then_some(now).or(probe_at);
             self.shutdown_reason = given.error.map(ExitReason::fatal).or(self.shutdown_reason.take());
         }
         if !has_work && self.shutdown_reason.is_some() {
-            self.tasks.assign(&Assignment::default(), &Default::default(), disk, out);
+            self.tasks.assign(&Assignment::default(), &Default::default(), shared, out);
             let awaits_consumer = self.consumer.close_instance(self.application.leaves_group, now, out);
             self.stage = Stage::Closing { awaits_consumer };
             return false;
         }
         self.assign_if_leader(out);
-        self.poll(out)
+        self.poll(shared, out)
     }
 
     /// Returns the assignment that the next poll will apply, and its source partitions.
@@ -286,7 +304,7 @@ impl StreamThread {
         }
     }
 
-    /// Computes the task assignment, if this instance is the group leader.
+    /// Computes the task assignment, if this thread is the group leader.
     fn assign_if_leader(&mut self, out: &mut Outputs) {
         let (now, ends) = (self.now, &mut self.tasks.changelogs.ends);
         if let Some(round) = self.consumer.take_round() {
@@ -300,23 +318,37 @@ impl StreamThread {
         }
     }
 
-    fn poll(&mut self, out: &mut Outputs) -> bool {
+    fn poll(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) -> bool {
         if self.probe_at.take_if(|at| *at <= self.now).is_some() && self.consumer.stable_metadata().is_some()
         {
             self.consumer.enforce_rebalance();
         }
         self.tasks.resume(&mut self.consumer, out);
         self.consumer.set_user_data(|| {
-            encode_user_data(&Subscription { instance: self.name.clone(), progress: self.tasks.progress() })
+            let (instance, index) = self.place.clone();
+            let thread =
+                (self.application.config.threads > 1).then(|| (index, self.tasks.assigned().collect()));
+            encode_user_data(&Subscription {
+                instance,
+                progress: self.tasks.progress(shared.directory),
+                thread,
+            })
         });
-        self.consumer.set_task_offsets(|| protocol::offsets(self.tasks.progress()));
+        self.consumer.set_task_offsets(|| protocol::offsets(self.tasks.progress(shared.directory)));
         let history_len = out.history.len();
         let polled = self.consumer.poll(self.now, out);
         let has_polled = !polled.is_empty();
+        self.rounds.on_poll(&self.application, &polled, &out.history[history_len..], self.now);
         decode_polled(polled, &out.history[history_len..])
             .into_iter()
             .for_each(|delivery| self.tasks.add(delivery));
-        self.tasks.process(&self.consumer, &mut self.collector, self.now) || has_polled
+        let has_worked = match self.application.processing {
+            Some(_) => self.begin_round(shared, out),
+            None => {
+                self.tasks.process_all(&self.consumer, shared.global_stores, &mut self.collector, self.now)
+            }
+        };
+        has_worked || has_polled
     }
 
     /// Commits the offsets, within the transaction if there is one. Returns whether the producer was ready.
@@ -339,7 +371,7 @@ impl StreamThread {
     }
 
     /// Records a change of the busy state. Becoming busy precedes the step's other events, so that the
-    /// instance never appears idle between them.
+    /// thread never appears idle between them.
     fn record_busy(&mut self, first: usize, out: &mut Outputs) {
         let is_busy = self.tasks.is_busy() || self.consumer.stable_metadata().is_none();
         if std::mem::replace(&mut self.is_busy, is_busy) != is_busy {
@@ -347,36 +379,39 @@ impl StreamThread {
             out.history.insert(at, HistoryEvent::Stream(StreamEvent::Busy(is_busy)));
         }
     }
-}
 
-impl Machine for StreamThread {
-    fn step(&mut self, now: Instant, input: Input, disk: &mut dyn Disk, out: &mut Outputs) {
+    /// Handles one input. The consumer's heartbeats, the producer and the restoration run in the background, also while
+    /// the thread is blocked.
+    pub fn step(&mut self, now: Instant, input: Input, shared: &mut Shared<'_>, out: &mut Outputs) {
         let (first, mut handled) = (out.history.len(), out.history.len());
         self.now = now;
         if matches!(input, Input::ShutdownRequested) {
             self.shutdown_reason.get_or_insert(ExitReason::ControlledShutdown);
         }
-        self.tasks.restore(now, &input, disk, out);
+        self.tasks.restore(now, &input, shared.disk, out);
         self.tasks.restore_declared_state(now, out);
         self.consumer.step(now, input.clone(), out);
         self.collector.producer.step(now, input, out);
         loop {
-            match self.handle_producer_events(&out.history[handled..]) {
-                Some(Failure::SendTimeout) => self.handle_send_timeout(BlockingCall::Delivery, disk, out),
-                Some(Failure::CommitTimeout) => self.revive_tasks(disk, out),
-                Some(Failure::Other) => self.handle_lost_tasks(disk, out),
+            self.failure = self.failure.or(self.handle_producer_events(&out.history[handled..]));
+            let is_processing = self.is_processing();
+            match self.failure.take_if(|_| !is_processing) {
+                Some(Failure::SendTimeout) => self.handle_send_timeout(BlockingCall::Delivery, shared, out),
+                Some(Failure::CommitTimeout) => self.revive_tasks(shared, out),
+                Some(Failure::Other) => self.handle_lost_tasks(shared, out),
                 None => {}
             }
             handled = out.history.len();
-            if !self.run_once(disk, out) && !self.handle_timeouts(disk, out) {
+            if !self.run_once(shared, out) && !self.handle_timeouts(shared, out) {
                 self.collector.producer.flush(matches!(self.stage, Stage::Flushing(_)), now, out);
                 if handled == out.history.len() {
                     break;
                 }
             }
         }
+        self.tasks.retry_locks(now, shared);
         self.tasks.changelogs.pump(now, out);
-        self.tasks.save(disk);
+        self.tasks.save(shared.disk);
         self.record_busy(first, out);
         let is_over = match self.stage {
             Stage::Closing { awaits_consumer } => !awaits_consumer || self.consumer.is_closed(),
@@ -387,12 +422,14 @@ impl Machine for StreamThread {
         }
     }
 
-    fn next_deadline(&self) -> Option<Instant> {
+    pub fn next_deadline(&self) -> Option<Instant> {
         let commit = self.tasks.uncommitted().next().map(|_| self.commit_at);
         let own = [
             commit,
             self.probe_at,
             self.tasks.restore_at,
+            self.tasks.lock_at,
+            if let Stage::Processing(until) = self.stage { Some(until) } else { None },
             self.tasks.next_timeout(),
             self.blocked_until(),
             self.pending_assignment.as_ref().map(|one| one.until),

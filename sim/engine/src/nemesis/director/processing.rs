@@ -30,7 +30,11 @@ pub(super) struct ProcessingWait {
 
 impl ProcessingWait {
     pub fn new(plan: &Plan) -> ProcessingWait {
-        let members = plan.slow_members().map(|one| (one.host, (one.clone(), Instant::ZERO, 0)));
+        // A stream thread reports by itself that it has uncommitted work.
+        let members = plan
+            .slow_members()
+            .filter(|one| one.stream.is_none())
+            .map(|one| (one.host, (one.clone(), Instant::ZERO, 0)));
         ProcessingWait { members: members.collect(), partitions: VecMap::new() }
     }
 

@@ -5,7 +5,7 @@ use broker::time::{Duration, Instant};
 use reports::model::ProcessExit;
 
 use super::Director;
-use crate::history::HistoryEvent;
+use crate::history::{HistoryEvent, StreamEvent};
 use crate::nemesis::ClusterView;
 use crate::nemesis::supervisor::Action;
 use crate::plan::HostId;
@@ -19,8 +19,9 @@ const TRANSIENT_START_ERRORS: [&str; 2] = ["NodeExistsException", "ZooKeeperClie
 const START_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl Director {
-    /// Notes the starts, exits and progress of a process.
-    pub(super) fn observe_process(&mut self, host: HostId, data: &EventData, now: Instant) {
+    /// Notes the starts, exits and progress of the process that has this thread.
+    pub(super) fn observe_process(&mut self, thread: HostId, data: &EventData, now: Instant) {
+        let host = self.plan.process_of(thread);
         let was_stopping = matches!(data, EventData::World(WorldEvent::Stopped { .. }))
             && self.active_faults.stopping.remove(&host).is_some();
         match data {
@@ -31,7 +32,7 @@ impl Director {
                 if kind.is_error_exit() =>
             {
                 let error = reason.error().unwrap_or_default();
-                self.exits.record(host, self.plan.host_name(host), error, reason.detail(), now);
+                self.exits.record(host, self.plan.host_name(thread), error, reason.detail(), now);
                 if TRANSIENT_START_ERRORS.contains(&error)
                     && !was_stopping
                     && !self.supervisors.contains_key(&host)
@@ -48,6 +49,7 @@ impl Director {
                 HistoryEvent::Polled { .. }
                 | HistoryEvent::Processed { .. }
                 | HistoryEvent::RecordProcessed { .. }
+                | HistoryEvent::Stream(StreamEvent::RoundEnded { .. })
                 | HistoryEvent::Acked { .. },
             ) => self.supervisors.get_mut(&host).into_iter().for_each(|one| one.on_progress()),
             _ => {}

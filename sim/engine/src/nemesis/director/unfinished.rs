@@ -110,7 +110,7 @@ impl Director {
     /// Returns a group whose slow record is not due yet.
     fn unsent_slow_record(&self, now: Instant) -> Option<&str> {
         self.plan.members.iter().find_map(|member| {
-            let (number, n, _) = member.processing.as_ref()?.slow_record?;
+            let (number, n, _) = member.work()?.slow_record?;
             let producer = self.plan.producers.iter().find(|one| one.number == number)?;
             (producer.interval_us.saturating_mul(n) > now.0 - self.first_run?.0)
                 .then_some(member.group.as_str())

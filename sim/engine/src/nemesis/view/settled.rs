@@ -126,7 +126,7 @@ impl ClusterView {
         let is_read = |(reader, partition): &(HostId, TopicPartition)| {
             let end = self.readable_end([*reader], partition, blocked);
             end.is_some_and(|end| self.is_read_to(end, self.caught_up_offset(*reader, partition), partition))
-                || blocked.clients.contains(reader)
+                || !self.is_awaited(*reader, blocked)
                 || blocked.unreadable.contains(partition)
         };
         let is_committed = |partition: &TopicPartition, _| {
@@ -246,6 +246,13 @@ impl ClusterView {
         self.transactions.iter().filter(|id| !self.is_transaction_blocked(id, blocked))
     }
 
+    /// Returns whether a consumer must read its partitions to their end before the run can end.
+    fn is_awaited(&self, reader: HostId, blocked: &Blocked) -> bool {
+        let is_global_thread =
+            || self.reads.iter().any(|reads| reads.host == reader && reads.is_global_thread);
+        !(blocked.clients.contains(&reader) || self.state(reader) == NodeState::Down && is_global_thread())
+    }
+
     fn name(&self, host: HostId) -> &str {
         &self.names[host.0 as usize]
     }
@@ -288,7 +295,7 @@ impl ClusterView {
         lines.extend(
             self.incomplete_transactions(blocked).map(|id| format!("transaction {id} is not complete")),
         );
-        for (host, partition) in self.readers.iter().filter(|(host, _)| !blocked.clients.contains(host)) {
+        for (host, partition) in self.readers.iter().filter(|(host, _)| self.is_awaited(*host, blocked)) {
             let end = self.high_watermark(partition, None).unwrap_or(0);
             let read = self.caught_up_offset(*host, partition);
             if !self.is_read_to(end, read, partition) && !blocked.unreadable.contains(partition) {

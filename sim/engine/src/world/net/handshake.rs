@@ -96,7 +96,9 @@ impl SimNet {
         {
             return;
         }
-        let accepts = host.state == HostState::Up && host.is_node && connection.listener.is_some();
+        let accepts = host.state == HostState::Up
+            && (host.is_node || host.program.listens())
+            && connection.listener.is_some();
         let reply = match accepts {
             true => NetEvent::SynAck { incarnation: host.incarnation },
             false => NetEvent::Refused,

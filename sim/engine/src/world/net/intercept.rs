@@ -34,9 +34,10 @@ fn be_i32(frame: &[u8], at: usize) -> Option<i32> {
     Some(i32::from_be_bytes(frame.get(at..at + 4)?.try_into().ok()?))
 }
 
-/// Returns the API key and correlation id of a request, which follow the length in every header version.
+/// Returns the API key and correlation id of a request, which follow the length in every header version. A pull
+/// query has a negative key, and is no Kafka request.
 fn request_head(frame: &[u8]) -> Option<(i16, i32)> {
-    Some((be_i16(frame, 4)?, be_i32(frame, 8)?))
+    Some((be_i16(frame, 4).filter(|api_key| *api_key >= 0)?, be_i32(frame, 8)?))
 }
 
 impl PendingRequests {

@@ -82,7 +82,7 @@ pub(super) struct Select {
     pub from: Source,
     pub joins: Vec<JoinClause>,
     /// The `WINDOW` clause, with its grace period if one is given.
-    pub windows: Option<Spanned<(Windows, Option<Millis>)>>,
+    pub windows: Option<Spanned<WindowClause>>,
     pub filter: Option<Node>,
     pub group_by: Vec<Node>,
     pub partition_by: Vec<Node>,
@@ -144,4 +144,12 @@ pub(super) struct SyntaxError {
     pub message: String,
     /// The name of the relation that the statement would have created.
     pub name: Option<String>,
+}
+
+/// A `WINDOW` clause.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct WindowClause {
+    pub windows: Windows,
+    pub retention: Option<Millis>,
+    pub grace: Option<Millis>,
 }

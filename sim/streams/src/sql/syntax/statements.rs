@@ -2,7 +2,8 @@
 
 use super::lexer::Token;
 use super::{
-    ColumnDef, CreateHeader, Item, JoinClause, Name, Node, Parsed, Parser, Select, Source, Spanned, Statement,
+    ColumnDef, CreateHeader, Item, JoinClause, Name, Node, Parsed, Parser, Select, Source, Spanned,
+    Statement, WindowClause,
 };
 use crate::format::MAX_TIMESTAMP;
 use crate::query::{JoinWindow, Windows};
@@ -189,7 +190,7 @@ impl Parser<'_> {
         })
     }
 
-    fn windows(&mut self) -> Parsed<(Windows, Option<Millis>)> {
+    fn windows(&mut self) -> Parsed<WindowClause> {
         if self.peek_is("_ _") {
             self.advance(); // The window's name has no effect.
         }
@@ -209,10 +210,9 @@ impl Parser<'_> {
         } else {
             return self.expected("TUMBLING, HOPPING, SLIDING or SESSION");
         };
-        // `RETENTION` is ignored: closed windows stay in their topic, from which pull queries are served.
-        self.after(", RETENTION", Self::duration)?;
+        let retention = self.after(", RETENTION", Self::duration)?;
         let grace = self.after(",", |own| own.duration_after("GRACE PERIOD"))?;
-        self.expect(")").map(|()| (windows, grace))
+        self.expect(")").map(|()| WindowClause { windows, retention, grace })
     }
 
     fn duration_after(&mut self, keywords: &str) -> Parsed<Millis> {

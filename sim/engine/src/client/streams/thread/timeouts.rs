@@ -1,11 +1,12 @@
 //! What a thread does when a call of one of its clients times out (KIP-572), and when it fails (KIP-671).
 //! Source: Kafka Streams 4.4.0 with a stopped broker.
 
-use broker::io::{Disk, ExitReason};
+use broker::io::ExitReason;
 use broker::time::{Duration, Instant};
 use scenarios::model::ExceptionHandler;
 use streams::assignor::TaskId;
 
+use super::super::instance::Shared;
 use super::super::tasks::record_event;
 use super::{Stage, StreamThread};
 use crate::client::{GroupProtocol, TransactionStage};
@@ -28,11 +29,14 @@ impl StreamThread {
     }
 
     /// Handles the calls that time out now, and returns whether there were any.
-    pub(super) fn handle_timeouts(&mut self, disk: &mut dyn Disk, out: &mut Outputs) -> bool {
+    pub(super) fn handle_timeouts(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) -> bool {
+        if self.is_processing() {
+            return false;
+        }
         if self.blocked_until().is_some_and(|until| until <= self.now) {
             match self.stage {
-                Stage::Committing(_) => self.handle_commit_timeout(disk, out),
-                _ => self.handle_send_timeout(BlockingCall::Metadata, disk, out),
+                Stage::Committing(_) => self.handle_commit_timeout(shared, out),
+                _ => self.handle_send_timeout(BlockingCall::Metadata, shared, out),
             }
             return true;
         }
@@ -40,32 +44,37 @@ impl StreamThread {
         let init_timeout =
             self.is_initialising.then(|| self.application.producer.max_block.max(INIT_BACKOFF));
         let expired = self.tasks.time_starts(init_timeout, &self.consumer, self.now, out);
-        expired.map(|(task, call)| self.fail(Some(task), call, disk, out)).is_some()
+        expired.map(|(task, call)| self.fail(Some(task), call, shared, out)).is_some()
     }
 
     /// Handles a commit that has timed out. A transaction fails, which corrupts the tasks. Offsets are
     /// committed again after `commit.interval.ms`, unless the tasks are about to be closed.
-    fn handle_commit_timeout(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
+    fn handle_commit_timeout(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) {
         if self.application.config.is_exactly_once {
             return self.collector.producer.time_out(out);
         }
         (self.stage, self.commit_at) = (Stage::Working, self.now + self.application.config.commit_interval);
         let is_revoking = self.next_assignment().is_some_and(|(given, _)| self.tasks.loses_any(&given));
         if is_revoking || self.shutdown_reason.is_some() {
-            self.revive_tasks(disk, out);
+            self.revive_tasks(shared, out);
         } else if let Some(task) = self.tasks.time_out_commit(self.now, out) {
-            self.fail(Some(task), BlockingCall::Commit, disk, out);
+            self.fail(Some(task), BlockingCall::Commit, shared, out);
         }
     }
 
     /// Handles a record that could not be sent in time, which corrupts its task. With exactly-once, the
     /// thread then tries to commit the failed transaction, and fails at once
     /// (`TaskManager.handleCorruption`).
-    pub(super) fn handle_send_timeout(&mut self, call: BlockingCall, disk: &mut dyn Disk, out: &mut Outputs) {
+    pub(super) fn handle_send_timeout(
+        &mut self,
+        call: BlockingCall,
+        shared: &mut Shared<'_>,
+        out: &mut Outputs,
+    ) {
         record_event(StreamEvent::TimedOut { task: None, call }, out);
         match self.application.config.is_exactly_once {
-            true => self.fail(None, call, disk, out),
-            false => self.revive_tasks(disk, out),
+            true => self.fail(None, call, shared, out),
+            false => self.revive_tasks(shared, out),
         }
     }
 
@@ -74,10 +83,10 @@ impl StreamThread {
     ///
     /// Differs from Kafka: all active tasks are revived, not only the one whose record failed, and a
     /// transactional producer is replaced instead of retrying its commit.
-    pub(super) fn revive_tasks(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
+    pub(super) fn revive_tasks(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) {
         self.collector.clear();
         if self.tasks.active().next().is_some() {
-            self.tasks.revive_all(disk, out);
+            self.tasks.revive_all(shared, out);
             self.consumer.seek_to_committed(self.now, out);
             self.stage = Stage::Working;
         }
@@ -94,14 +103,14 @@ impl StreamThread {
     /// Differs from Kafka: the process exits at once. A real instance enters the state `ERROR`, and with
     /// exactly-once it can stay in `PENDING_ERROR` while its producer cannot close. A new thread keeps the
     /// connections of the old one.
-    fn fail(&mut self, task: Option<TaskId>, call: BlockingCall, disk: &mut dyn Disk, out: &mut Outputs) {
+    fn fail(&mut self, task: Option<TaskId>, call: BlockingCall, shared: &mut Shared<'_>, out: &mut Outputs) {
         let is_replaced =
             self.application.handler == ExceptionHandler::ReplaceThread && self.shutdown_reason.is_none();
         record_event(StreamEvent::ThreadFailed { task, call, is_replaced }, out);
         self.collector.producer.time_out(out);
-        self.handle_lost_tasks(disk, out);
+        self.handle_lost_tasks(shared, out);
         if !is_replaced {
-            self.tasks.assign(&Default::default(), &Default::default(), disk, out);
+            self.tasks.assign(&Default::default(), &Default::default(), shared, out);
             self.shutdown_reason = Some(ExitReason::fatal(call.exception()));
             self.stage = Stage::Closing { awaits_consumer: false };
         }

@@ -1,0 +1,79 @@
+//! `global-tables-restored`: an instance runs no task before it has restored its global tables.
+
+use broker::collections::VecMap;
+use broker::ids::Offset;
+use engine::history::{HistoryEvent, StreamEvent, task_name};
+use engine::plan::HostId;
+use engine::trace::{EventData, TraceEvent, WorldEvent};
+
+use super::StaleStore;
+use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step};
+
+/// When an instance runs its first task, its global stores have every record that was committed when it started.
+/// Otherwise a join would miss rows that had long existed. `store-restored` checks their contents. Source: KIP-99.
+#[derive(Debug, Default)]
+pub struct GlobalTablesRestored {
+    /// For each instance that has run no task yet and each log: the offset of its store, and the one that it must reach.
+    starting: VecMap<HostId, VecMap<usize, (Offset, Offset)>>,
+    stale: Vec<StaleStore>,
+}
+
+impl GlobalTablesRestored {
+    /// Returns whether a stream application has a global table.
+    pub fn applies(config: &CheckerConfig) -> bool {
+        config.streams.values().any(|spec| !spec.topology.global_tables.is_empty())
+    }
+}
+
+impl Check for GlobalTablesRestored {
+    fn interest(&self) -> Interest {
+        Interest::STREAM.and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let config = model.config();
+        let Some(((name, spec), thread)) = config.stream_of(event).zip(event.host) else { return };
+        let instance = config.process_of(thread);
+        match &event.data {
+            EventData::World(WorldEvent::Started { .. }) => {
+                let logs = model.logs().filter(|(_, log)| {
+                    let partition = &log.id.partition;
+                    spec.is_global(&partition.topic)
+                        && (partition.partition as u32) < config.topics[&*partition.topic].partitions
+                });
+                self.starting
+                    .insert(instance, logs.map(|(index, log)| (index, (0, log.committed.end()))).collect());
+            }
+            EventData::Client(HistoryEvent::Stream(StreamEvent::Holds { changelog, offset, .. })) => {
+                let progress =
+                    model.log_of(changelog).and_then(|log| self.starting.get_mut(&instance)?.get_mut(&log));
+                progress.into_iter().for_each(|(restored, _)| *restored = *offset);
+            }
+            EventData::Client(HistoryEvent::Stream(StreamEvent::Running { task, .. })) => {
+                for (index, (restored, end)) in self.starting.remove(&instance).into_iter().flatten() {
+                    let log = model.log(index);
+                    findings.count_comparison(1);
+                    let missing = log.first_readable(
+                        restored.max(log.start),
+                        end,
+                        config.groups[name].is_read_committed,
+                    );
+                    let Some(missing) = missing.filter(|_| !log.is_deleted) else { continue };
+                    let summary = format!(
+                        "{} runs task {} while its global store lacks offset {missing} of {}, expected it to be restored \
+                         up to offset {end} first",
+                        model.name(thread),
+                        task_name(*task),
+                        log.id.partition
+                    );
+                    self.stale.push(StaleStore { log: index, offset: missing, seen: event.clone(), summary });
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        self.stale.iter().for_each(|store| store.report(model, findings));
+    }
+}

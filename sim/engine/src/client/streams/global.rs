@@ -1,0 +1,141 @@
+//! The thread that keeps an instance's copy of the global tables (`GlobalStreamThread`, KIP-99).
+//!
+//! Differs from Kafka: the copy is in memory, and is read from the beginning at every start. After an invalid offset
+//! the partition is read again, where Kafka Streams shuts down. Partitions that are added during the run are not read.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::io::Input;
+use broker::time::Instant;
+use streams::format::RawRecord;
+use streams::store::Store;
+use streams::task::GlobalStores;
+use streams::topology::TopicId;
+use streams::value::Position;
+
+use super::Application;
+use super::changelogs::ChangelogReader;
+use super::tasks::{REPORT_INTERVAL, record_event};
+use crate::history::{HistoryEvent, StreamEvent};
+use crate::host::Outputs;
+
+/// The progress in one partition of a global table.
+struct Progress {
+    topic: TopicId,
+    /// The offset after the last record in the store.
+    applied: Offset,
+    /// The position that was last reported; `None` until the partition is restored.
+    reported: Option<Offset>,
+}
+
+pub(super) struct GlobalThread {
+    application: Arc<Application>,
+    reader: ChangelogReader,
+    partitions: VecMap<TopicPartition, Progress>,
+    /// The earliest time of the next report of the stores' contents.
+    report_at: Instant,
+}
+
+impl GlobalThread {
+    /// Begins to restore all partitions, and adds their empty stores to `stores`.
+    pub fn new(
+        application: Arc<Application>,
+        name: &str,
+        seed: u64,
+        stores: &mut GlobalStores,
+    ) -> GlobalThread {
+        let topology = &application.topology;
+        let mut reader =
+            ChangelogReader::new(&application, topology.global_tables.iter().copied(), name, seed);
+        let mut partitions = VecMap::new();
+        for &topic in &topology.global_tables {
+            stores.insert(topic, vec![Store::default(); application.partitions[topic] as usize]);
+            for number in 0..application.partitions[topic] as i32 {
+                let partition = TopicPartition::new(topology.topics[topic].name.clone(), number);
+                reader.follow(topic, number, Some(0));
+                reader.ends.look_up(partition.clone());
+                partitions.insert(partition, Progress { topic, applied: 0, reported: None });
+            }
+        }
+        GlobalThread { application, reader, partitions, report_at: Instant::ZERO }
+    }
+
+    /// Returns whether the stores have all records that their topics had when the instance started.
+    pub fn is_restored(&self) -> bool {
+        self.partitions.values().all(|one| one.reported.is_some())
+    }
+
+    pub fn step(&mut self, now: Instant, input: &Input, stores: &mut GlobalStores, out: &mut Outputs) {
+        let (mut read, moved) = self.reader.step(now, input, out);
+        for partition in moved {
+            let Some(one) = self.partitions.get_mut(&partition).filter(|one| one.applied > 0) else {
+                continue;
+            };
+            (one.applied, *store_of(stores, one.topic, &partition)) = Default::default();
+            self.reader.follow(one.topic, partition.partition, None);
+            self.reader.follow(one.topic, partition.partition, Some(0));
+            read.retain(|(other, _)| *other != partition);
+        }
+        for (partition, rows) in read {
+            rows.iter().for_each(|((next, _), row)| self.apply(&partition, *next, row, stores));
+        }
+        self.report(now, stores, out);
+        self.reader.pump(now, out);
+    }
+
+    fn apply(
+        &mut self,
+        partition: &TopicPartition,
+        next: Offset,
+        row: &RawRecord,
+        stores: &mut GlobalStores,
+    ) {
+        let Some(one) = self.partitions.get_mut(partition) else { return };
+        one.applied = next;
+        let topology = &self.application.topology;
+        if let Some(record) =
+            topology.topics[one.topic].codec.decode(row).filter(|one| !one.key.value.is_null())
+        {
+            let position = Position { partition: partition.partition, offset: next - 1 };
+            store_of(stores, one.topic, partition)
+                .put(&topology.script.relations[one.topic].schema.widen(record, position));
+        }
+    }
+
+    /// Reports the end of each restoration, and after it the changes of the position and of the contents.
+    fn report(&mut self, now: Instant, stores: &mut GlobalStores, out: &mut Outputs) {
+        let is_due = self.report_at <= now;
+        for (partition, one) in &mut self.partitions {
+            let position = self.reader.position(one.topic, partition.partition);
+            let Some((offset, (end, by))) = position.zip(self.reader.ends.get(partition)) else { continue };
+            let is_restoring = one.reported.is_none();
+            if one.reported == Some(offset) || is_restoring && offset < end {
+                continue;
+            }
+            one.reported = Some(offset);
+            out.history.push(HistoryEvent::CaughtUp { partition: partition.clone(), offset });
+            if is_restoring {
+                record_event(StreamEvent::RestoredTo { changelog: partition.clone(), end, by }, out);
+            }
+            if is_restoring || is_due {
+                self.report_at = now + REPORT_INTERVAL;
+                let (changelog, digest) =
+                    (partition.clone(), store_of(stores, one.topic, partition).digest());
+                record_event(
+                    StreamEvent::Holds { changelog, offset: one.applied, digest, is_standby: false },
+                    out,
+                );
+            }
+        }
+    }
+
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.reader.next_deadline()
+    }
+}
+
+fn store_of<'a>(stores: &'a mut GlobalStores, topic: TopicId, partition: &TopicPartition) -> &'a mut Store {
+    &mut stores.entry(topic).or_default()[partition.partition as usize]
+}
