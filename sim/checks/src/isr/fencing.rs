@@ -59,6 +59,15 @@ fn check_session_expired(model: &Model) -> Option<String> {
     })
 }
 
+impl FencingLegal {
+    /// Returns whether a broker's session can only come from the data directory of an earlier `serve` process, because the
+    /// broker has not completed its startup in this one.
+    fn is_session_of_earlier_run(&self, broker: NodeId, model: &Model) -> bool {
+        model.config().has_external_clients
+            && model.host_of(broker).is_some_and(|host| self.starting.contains(&host))
+    }
+}
+
 impl Check for FencingLegal {
     fn interest(&self) -> Interest {
         Interest::METADATA.and(Interest::OTHER_NODE).and(Interest::FAULT).and(Interest::STARTED)
@@ -100,6 +109,7 @@ impl Check for FencingLegal {
                     | MetadataEvent::BrokerShuttingDown { broker } => _ = self.active.remove(broker),
                     MetadataEvent::BrokerFenced { broker }
                         if self.active.remove(broker)
+                            && !self.is_session_of_earlier_run(*broker, model)
                             && (model.has_settled_controller() || model.cluster().is_zookeeper_mode()) =>
                     {
                         findings.count_comparison(1);
@@ -145,6 +155,16 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.crash(2, CrashMode::Process).wait(ms).commit_metadata(FENCED);
             assert_eq!(trace.outcome("fencing-legal"), expected, "{ms} ms");
+        }
+    }
+
+    #[test]
+    fn under_serve_only_the_session_of_a_broker_that_has_started_is_compared() {
+        for (state, expected) in [("starting", Vacuous), ("running", Violated)] {
+            let mut trace =
+                TraceBuilder::started(crate::CheckerConfig { has_external_clients: true, ..config() });
+            trace.node(1, Observation::BrokerState { state }).wait(9_000).commit_metadata(FENCED);
+            assert_eq!(trace.outcome("fencing-legal"), expected, "{state}");
         }
     }
 
