@@ -495,6 +495,38 @@ settings! {
         group_streams_max_size: i32 = positive("group.streams.max.size", "2147483647", "none", POSITIVE),
         /// Number of standby replicas of each stateful task in a streams group.
         group_streams_standby_replicas: i32 = int("group.streams.num.standby.replicas", "0", "count", INT),
+        /// Session timeout of members of share groups (KIP-932).
+        group_share_session_timeout: Duration = ms("group.share.session.timeout.ms", "45000", "ms", POSITIVE),
+        /// Heartbeat interval of members of share groups.
+        group_share_heartbeat_interval: Duration = ms("group.share.heartbeat.interval.ms", "5000", "ms", POSITIVE),
+        /// Minimum time between two target assignments of a share group (KIP-1263).
+        group_share_assignment_interval: Duration = ms("group.share.assignment.interval.ms", "1000", "ms", INT),
+        /// How many members a share group may have.
+        group_share_max_size: i32 = positive("group.share.max.size", "200", "none", ConfigKind::Int { min: 1, max: 1000 }),
+        /// How many share sessions a broker keeps.
+        group_share_max_sessions: i32 = positive("group.share.max.share.sessions", "2000", "count", POSITIVE),
+        /// How long a member of a share group holds the records that it acquires.
+        group_share_lock_duration: Duration = ms("group.share.record.lock.duration.ms", "30000", "ms", ConfigKind::Int { min: 1000, max: 3_600_000 }),
+        /// How often a record is delivered to a share group at most.
+        group_share_delivery_limit: i32 = positive("group.share.delivery.count.limit", "5", "count", ConfigKind::Int { min: 2, max: 10 }),
+        /// Maximum distance from the start offset of a share-partition to its highest acquired record.
+        group_share_max_record_locks: i32 = positive("group.share.partition.max.record.locks", "2000", "count", ConfigKind::Int { min: 100, max: 10_000 }),
+        /// Partition count of the share group state topic.
+        share_topic_partitions: i32 = positive("share.coordinator.state.topic.num.partitions", "50", "count", POSITIVE),
+        /// Replication factor of the share group state topic.
+        share_topic_replication_factor: i32 = positive("share.coordinator.state.topic.replication.factor", "3", "count", ConfigKind::Int { min: 1, max: 32767 }),
+        /// Minimum ISR size for writes to the share group state topic.
+        share_topic_min_isr: i32 = positive("share.coordinator.state.topic.min.isr", "2", "count", POSITIVE),
+        /// Segment size of the share group state topic.
+        share_topic_segment_bytes: i32 = positive("share.coordinator.state.topic.segment.bytes", "104857600", "bytes", POSITIVE),
+        /// How long a write of the share coordinator waits for replication.
+        share_write_timeout: Duration = ms("share.coordinator.write.timeout.ms", "5000", "ms", POSITIVE),
+        /// Number of updates of a share-partition after which the share coordinator writes a snapshot.
+        share_updates_per_snapshot: i32 = int("share.coordinator.snapshot.update.records.per.snapshot", "500", "count", ConfigKind::Int { min: 0, max: 500 }),
+        /// Prefix that the name of a dead-letter topic must have (KIP-1191).
+        dead_letter_prefix: String = text("errors.deadletterqueue.topic.name.prefix", "dlq.", "none", ConfigKind::Text),
+        /// Whether a missing dead-letter topic is created.
+        dead_letter_auto_create: bool = flag("errors.deadletterqueue.auto.create.topics.enable", "false", "none", ConfigKind::Bool),
         /// Maximum size of the metadata of a committed offset.
         offset_metadata_max_bytes: i32 = int("offset.metadata.max.bytes", "4096", "bytes", INT),
         /// How long an offset commit waits for replication.
@@ -642,6 +674,10 @@ fn assignors(name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
         true => Ok(names),
         false => fail(name, value, "uniform, range, or both with a comma"),
     }
+}
+
+fn text(_name: &str, value: &str) -> Result<String, ConfigError> {
+    Ok(value.trim().to_owned())
 }
 
 fn timestamp_type(name: &str, value: &str) -> Result<bool, ConfigError> {

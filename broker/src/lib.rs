@@ -27,13 +27,14 @@
 //! | [`coordinator`] | a replicated state machine per partition of an internal topic |
 //! | [`group`] | the group coordinator: membership and committed offsets |
 //! | [`transaction`] | the transaction coordinator: fencing, transaction state, markers |
+//! | [`share`] | share groups: record locks at the partition leader, and the share coordinator |
 //! | [`release`] | the differences between Kafka 4.4 and 3.9 |
 //! | [`quota`] | produce and fetch quotas |
 //! | [`security`] | SASL, ACLs, and the permissions that each API needs |
 //! | [`node`] | routes each input to a component and collects its output |
 //! | [`config`], [`defects`], [`ids`], [`time`], [`rpc`], [`mod@assert`] | shared utilities that depend on no other module |
 //!
-//! Calls go downward (`node` → `controller` → `raft` → `log` → disk; `node` → `group` and `transaction` →
+//! Calls go downward (`node` → `controller` → `raft` → `log` → disk; `node` → `group`, `share` and `transaction` →
 //! `coordinator`; `node` → `replica` → `log` → disk). Information travels upward only as returned events that
 //! the node forwards, which keeps the order of effects explicit. Coordinators access logs only through the
 //! replica manager.
@@ -83,6 +84,7 @@ pub mod release;
 pub mod replica;
 pub mod rpc;
 pub mod security;
+pub mod share;
 pub mod testing;
 pub mod time;
 pub mod trace;

@@ -51,6 +51,12 @@ pub enum Caller {
     DirAssignments,
     /// The ZooKeeper controller's requests to brokers (`ControllerChannelManager`).
     ControllerChannel,
+    /// A partition leader's requests to share coordinators (`PersisterStateManager`).
+    ShareState,
+    /// The group coordinator's requests to share coordinators, and its lookups for the lag of share groups.
+    ShareGroupState,
+    /// A partition leader's writes to dead-letter topics (`ShareGroupDLQStateManager`).
+    DeadLetters,
 }
 
 /// A request to another node.
@@ -103,6 +109,8 @@ pub enum Outgoing {
     Call(Call),
     /// Close a caller's connection to another node. Its calls in flight get no result.
     CloseChannel { caller: Caller, to: NodeId },
+    /// Request the creation of the share group state topic, or of a dead-letter topic.
+    CreateShareTopic { name: std::sync::Arc<str> },
     /// Emit an event to observers.
     Event(Observation),
     /// Perform an action of the ZooKeeper client, which has its own connections.

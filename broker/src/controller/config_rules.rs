@@ -6,6 +6,7 @@ use super::ControllerContext;
 use super::placement::ApiError;
 use crate::config::{ConfigDef, check_configs, is_security_config, split_list};
 use crate::metadata::{ConfigLayers, ResourceType};
+use crate::share::OffsetReset;
 use crate::wire::ErrorCode;
 
 /// The client properties that a client metrics subscription can match on (KIP-714).
@@ -56,6 +57,15 @@ fn check_values(
         // Differs from Kafka, which can change keystores and SASL settings of a listener while it runs.
         (ResourceType::Broker, _) if is_security_config(name) => {
             Err(ApiError::new(code, format!("Security configs are read only at the start: [{name}]")))
+        }
+        (ResourceType::Group, "errors.deadletterqueue.topic.name") if value.trim().starts_with("__") => {
+            Err(ApiError::new(code, format!("{name} must not start with __.")))
+        }
+        (ResourceType::Group, "share.auto.offset.reset") if OffsetReset::parse(value).is_none() => {
+            Err(ApiError::new(
+                code,
+                format!("{name} must be earliest, latest, or like by_duration:PT1H, not {value}."),
+            ))
         }
         (ResourceType::Group, _) => {
             let (min, max) = (group_bound(context, name, "min"), group_bound(context, name, "max"));

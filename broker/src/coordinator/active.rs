@@ -52,6 +52,11 @@ impl<S: Shard, W> LoadedShard<S, W> {
         self.end
     }
 
+    /// Returns the offset after the last committed record.
+    pub fn high_watermark(&self) -> Offset {
+        self.high_watermark
+    }
+
     /// Applies to the written state a batch that is now in the log and ends at offset `end`.
     pub(super) fn apply_written(&mut self, end: Offset, entry: Entry<S::Record>) {
         entry.replay_into(&mut self.written);

@@ -24,17 +24,19 @@ impl<R> From<Vec<R>> for WriteBatch<R> {
 }
 
 impl<R> WriteBatch<R> {
-    /// Encodes the records as a record batch.
-    pub(super) fn to_batch<S: Shard<Record = R>>(&self, now: Instant) -> Bytes {
+    /// Encodes the records as a record batch. Returns `None` if a key is so long that a string in it may not fit its
+    /// 16-bit length, since the log could then not be loaded again.
+    pub(super) fn to_batch<S: Shard<Record = R>>(&self, now: Instant) -> Option<Bytes> {
         let mut batch = BatchBuilder::new();
         if let Some((id, epoch)) = self.transaction {
             batch = batch.producer(id, epoch, -1).transactional();
         }
         for record in &self.records {
             let (key, value) = S::encode(record);
+            i16::try_from(key.len()).ok()?;
             batch.push(now.as_unix_ms(), Some(&key), value.as_deref(), &[]);
         }
-        batch.build()
+        Some(batch.build())
     }
 
     pub(super) fn into_entry(self) -> Entry<R> {

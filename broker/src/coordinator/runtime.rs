@@ -175,7 +175,7 @@ impl<S: Shard, W> CoordinatorRuntime<S, W> {
     ///
     /// # Errors
     ///
-    /// Returns the error together with `operation` if the partition is not loaded or the append fails.
+    /// Returns the error together with `operation` if the partition is not loaded, a key is too long, or the append fails.
     /// Nothing is written then.
     #[expect(
         clippy::too_many_arguments,
@@ -196,7 +196,9 @@ impl<S: Shard, W> CoordinatorRuntime<S, W> {
         };
         let batch = batch.into();
         if let Some(first) = batch.records.first() {
-            let encoded = batch.to_batch::<S>(now);
+            let Some(encoded) = batch.to_batch::<S>(now) else {
+                return Err((ErrorCode::InvalidRequest, operation));
+            };
             let bytes = encoded.len();
             match log.append(partition, encoded, out) {
                 Ok(end) => shard.apply_written(end, batch.into_entry()),

@@ -29,6 +29,7 @@ const NOT_FOUND_VERSION: i16 = 6;
 const CLASSIC: &str = "classic";
 const CONSUMER: &str = "consumer";
 const STREAMS: &str = "streams";
+const SHARE: &str = "share";
 /// The `MemberType` values, which tell the protocol that a member uses (KIP-1099).
 const CLASSIC_MEMBER: i8 = 0;
 const CONSUMER_MEMBER: i8 = 1;
@@ -52,7 +53,10 @@ pub(super) fn list_groups(groups: &Groups, request: &ListGroupsRequest) -> ListG
     });
     let assigned = groups.runtime.partitions().flat_map(|(_, shard)| {
         let consumers = shard.committed.consumers.iter().map(|(id, group)| (id, CONSUMER, group.state()));
-        consumers.chain(shard.committed.streams.iter().map(|(id, group)| (id, STREAMS, group.state())))
+        let shares = shard.committed.shares.iter().map(|(id, group)| (id, SHARE, group.state()));
+        consumers
+            .chain(shares)
+            .chain(shard.committed.streams.iter().map(|(id, group)| (id, STREAMS, group.state())))
     });
     let assigned = assigned.map(|(id, kind, state)| {
         ListedGroup::default()
@@ -158,6 +162,9 @@ fn delete_group(
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
     let partition = groups.coordinator_partition(id, context.image)?;
+    if groups.share_group(partition, id).is_some() {
+        return super::share::offsets::delete_group(groups, (partition, &id.into()), operation, context);
+    }
     let summary = groups.summary(id, context.image).ok_or(ErrorCode::GroupIdNotFound)?;
     if !summary.is_empty {
         return Err(ErrorCode::NonEmptyGroup);

@@ -221,7 +221,10 @@ fn prepare_consumer_group(
         let is_new = is_joining && !group.members.contains_key(&heartbeat.member);
         return if is_new && groups.is_full(group) { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) };
     }
-    if !is_joining || groups.streams_group(coordinator_partition, id).is_some() {
+    if !is_joining
+        || groups.streams_group(coordinator_partition, id).is_some()
+        || groups.share_group(coordinator_partition, id).is_some()
+    {
         return Err(ErrorCode::GroupIdNotFound);
     }
     if groups.classic.get(id).is_some_and(|loaded| loaded.group.state() != GroupState::Empty) {

@@ -41,19 +41,19 @@ pub fn partition_in(topic: &TopicImage, key: &str, image: &MetadataImage) -> i32
 
 /// Returns a dynamic group config: the value set on this group, or else the cluster-wide dynamic broker
 /// config of that name with the prefix `group.` (KIP-848).
-pub(super) fn group_config<'a>(group: &str, name: &str, image: &'a MetadataImage) -> Option<&'a str> {
+pub(crate) fn group_config<'a>(group: &str, name: &str, image: &'a MetadataImage) -> Option<&'a str> {
     let cluster_default =
         || image.broker_config(None).iter().find(|(key, _)| key.strip_prefix("group.") == Some(name));
     Some(image.config(ResourceType::Group, group).get_key_value(name).or_else(cluster_default)?.1)
 }
 
 /// Returns a dynamic group config that is given in milliseconds, as a duration.
-pub(super) fn group_duration_config(group: &str, name: &str, image: &MetadataImage) -> Option<Duration> {
+pub(crate) fn group_duration_config(group: &str, name: &str, image: &MetadataImage) -> Option<Duration> {
     crate::config::ms(name, group_config(group, name, image)?).ok()
 }
 
 /// Maps the error of a failed write to the error returned to clients (`handleOperationException`).
-pub(super) fn client_error(error: ErrorCode) -> ErrorCode {
+pub(crate) fn client_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::NotEnoughReplicas
         | ErrorCode::NotEnoughReplicasAfterAppend

@@ -10,6 +10,7 @@ use super::context::{CoordinatorContext, OFFSETS_TOPIC, client_error, partition_
 use super::deletions::Deletions;
 use super::record::GroupRecord;
 use super::shard::GroupShard;
+use super::share::ShareOperations;
 use super::streams::{StreamsGroup, StreamsMember, StreamsRecord, TransientState};
 use super::summary::GroupSummary;
 use crate::collections::VecMap;
@@ -40,6 +41,8 @@ pub(super) enum PendingOperation {
     Events(Vec<Observation>),
     /// One group of a DeleteGroups request. See [`Deletions`].
     Delete { deletion: u64, index: usize },
+    /// The calls to share coordinators of the operation with this id. See [`ShareOperations`].
+    ShareCalls(u64),
 }
 
 /// The in-memory state of a classic group, with its `__consumer_offsets` partition.
@@ -49,7 +52,7 @@ pub(super) struct LoadedGroup {
     pub(super) group: ClassicGroup,
 }
 
-/// The classic, consumer and streams groups of this coordinator. The state of consumer and streams groups is
+/// The groups of this coordinator. The state of consumer, streams and share groups is
 /// the result of replaying their records. Classic groups are kept in memory.
 #[derive(Debug)]
 pub(super) struct Groups {
@@ -59,6 +62,7 @@ pub(super) struct Groups {
     pub classic: BTreeMap<Arc<str>, LoadedGroup>,
     pub streams: VecMap<Arc<str>, TransientState>,
     pub deletions: Deletions,
+    pub share_operations: ShareOperations,
     timers: TimerQueue<GroupTimer>,
 }
 
@@ -72,6 +76,7 @@ impl Groups {
             classic: BTreeMap::new(),
             streams: VecMap::new(),
             deletions: Deletions::default(),
+            share_operations: ShareOperations::new(config.broker.request_timeout),
             timers: TimerQueue::default(),
         }
     }
@@ -109,9 +114,10 @@ impl Groups {
         }
     }
 
-    /// Returns the earliest deadline of a pending write or a classic group's timer.
+    /// Returns the earliest deadline of a pending write, a classic group's timer or a retry for a share group.
     pub fn next_deadline(&self) -> Option<Instant> {
-        earliest(self.timers.next_deadline(), self.runtime.next_deadline())
+        let writes = earliest(self.runtime.next_deadline(), self.share_operations.next_deadline());
+        earliest(self.timers.next_deadline(), writes)
     }
 
     /// Lists the sessions of the members of classic groups.
@@ -126,6 +132,7 @@ impl Groups {
     pub fn handle_timer(&mut self, context: &mut CoordinatorContext<'_>) {
         let expired = self.runtime.expire(context.now);
         self.finish(expired, Err(ErrorCode::RequestTimedOut), context);
+        self.retry_share_calls(context);
         while let Some(timer) = self.timers.pop_due(context.now) {
             match timer {
                 GroupTimer::Join(group) => {
@@ -459,6 +466,7 @@ impl Groups {
                         group.complete_static_rejoin(&id, before, result, group_context)
                     });
                 }
+                (PendingOperation::ShareCalls(id), result) => self.send_share_calls(id, result, context),
                 (PendingOperation::Delete { deletion, index }, result) => {
                     self.deletions.complete(deletion, index, result, context.out);
                 }

@@ -1,4 +1,4 @@
-//! Member id generation, and the timeouts of members of consumer and streams groups (CG-8).
+//! Member id generation, and the timeouts of members of consumer, streams and share groups (CG-8).
 
 use std::sync::Arc;
 
@@ -69,7 +69,10 @@ impl MemberTimer {
         let thread = groups.streams_member(coordinator_partition, &self.group, &self.member);
         let state = consumer.map(|one| one.current.state).or(thread.map(|one| one.current.state));
         match self.kind {
-            TimeoutKind::Session => state.is_some(),
+            TimeoutKind::Session => {
+                let share_group = groups.share_group(coordinator_partition, &self.group);
+                state.is_some() || share_group.is_some_and(|group| group.members.contains_key(&self.member))
+            }
             TimeoutKind::Rebalance => state == Some(MemberState::Unrevoked),
             TimeoutKind::Join | TimeoutKind::Sync => consumer.is_some_and(|known| known.is_classic()),
         }
@@ -149,6 +152,23 @@ impl Members {
         let rebalance = must_revoke.map(|known| millis(known.metadata.rebalance_timeout_ms));
         let session = session.unwrap_or(groups.config.group_streams_session_timeout);
         self.schedule_timeouts((id, member), session, state_changed.then_some(rebalance), context.now);
+    }
+
+    /// Restarts the session timer of a share group member.
+    pub fn schedule_share_timeout(
+        &mut self,
+        groups: &Groups,
+        id: &Arc<str>,
+        member: &Arc<str>,
+        context: &CoordinatorContext<'_>,
+    ) {
+        let session = group_duration_config(id, "share.session.timeout.ms", context.image);
+        self.schedule_timeouts(
+            (id, member),
+            session.unwrap_or(groups.config.group_share_session_timeout),
+            None,
+            context.now,
+        );
     }
 
     /// Restarts a member's session timer. `moved` is `Some` if the member's assignment state changed, and

@@ -80,7 +80,9 @@ fn prepare_join(
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
     let partition = groups.coordinator_partition(group, context.image)?;
-    if groups.streams_group(partition, group).is_some_and(|streams| !streams.members.is_empty()) {
+    let has_threads =
+        groups.streams_group(partition, group).is_some_and(|streams| !streams.members.is_empty());
+    if has_threads || groups.share_group(partition, group).is_some() {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
     groups.write_tombstones(partition, group, context).map_err(client_error)?;

@@ -23,17 +23,16 @@
 //! | [`classic`] | the state machine of a classic group |
 //! | [`consumer`] | the state machine of a consumer group (KIP-848) |
 //! | [`streams`] | the state machine of a streams group (KIP-1071) |
+//! | [`share`] | share groups (KIP-932): their state machine and their APIs |
 //! | `shard.rs`, `record.rs` | the state replayed from a partition, and its records |
 //!
 //! A group has one protocol, although its members may be migrating to the other. A group is upgraded when a
 //! consumer-protocol member joins and downgraded when the last such member leaves. An empty group takes the
 //! protocol of the next member to join. Committed offsets are kept in each case. A streams group can replace
-//! an empty classic group, and vice versa.
+//! an empty classic group, and vice versa. A share group never changes its type, nor does another become one.
 //!
 //! *Invariant:* an acknowledged offset commit is committed in the log, and only an owner of the partition can
 //! have made it (OFF-1, OFF-2).
-//!
-//! Not implemented, by design: share groups.
 
 mod admin;
 pub mod classic;
@@ -51,6 +50,7 @@ mod record;
 mod retention;
 mod service;
 mod shard;
+pub mod share;
 pub mod streams;
 mod streams_membership;
 mod summary;
@@ -59,6 +59,7 @@ mod tests;
 mod transactional_offsets;
 
 pub use context::{CoordinatorContext, OFFSETS_TOPIC, partition_in, partition_of};
+pub(crate) use context::{client_error, group_config, group_duration_config};
 pub use record::{CommittedOffset, GroupRecord, StoredGroup, StoredMember};
 pub use service::GroupCoordinator;
 pub use shard::{GroupOffsets, GroupShard};

@@ -148,6 +148,9 @@ fn check_commit(
     let (id, generation) = (&*request.member_id, request.generation_id_or_member_epoch);
     let has_group_errors =
         version >= if is_transactional { TXN_GROUP_ERRORS_VERSION } else { GROUP_NOT_FOUND_VERSION };
+    if groups.share_group(partition, group).is_some() {
+        return Err(ErrorCode::GroupIdNotFound);
+    }
     let is_assigned =
         groups.consumer_group(partition, group).is_some() || groups.streams_group(partition, group).is_some();
     if !is_assigned && !groups.classic.contains_key(group) {

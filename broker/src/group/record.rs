@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::consumer::ConsumerRecord;
+use super::share::ShareRecord;
 use super::streams::StreamsRecord;
 use crate::ids::{LeaderEpoch, Offset};
 use crate::records::{coordinator_records, record};
@@ -22,6 +23,8 @@ coordinator_records! {
         Consumer { group: Arc<str>, record: ConsumerRecord }
         /// A record of a streams group (KIP-1071).
         Streams { group: Arc<str>, record: StreamsRecord }
+        /// A record of a share group (KIP-932).
+        Share { group: Arc<str>, record: ShareRecord }
     }
 }
 

@@ -7,14 +7,14 @@ use super::context::{CoordinatorContext, OFFSETS_TOPIC};
 use super::groups::Groups;
 use super::members::{MemberTimer, Members};
 use super::{
-    admin, consumer_membership, membership, migration, offsets, retention, streams_membership,
+    admin, consumer_membership, membership, migration, offsets, retention, share, streams_membership,
     transactional_offsets,
 };
 use crate::config::NodeConfig;
 use crate::defects::Defect;
 use crate::idle::IdleTimers;
 use crate::ids::{LeaderEpoch, Offset};
-use crate::rpc::{Outgoing, ReplyTo};
+use crate::rpc::{CallResult, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
 use crate::trace::Observation;
 use crate::wire::messages::TxnOffsetCommitRequest;
@@ -82,6 +82,17 @@ impl GroupCoordinator {
             Request::StreamsGroupDescribe(describe) => {
                 context.out.reply(to, streams_membership::describe_streams_groups(groups, describe, context));
             }
+            Request::ShareGroupHeartbeat(heartbeat) => {
+                share::membership::heartbeat(groups, members, to, heartbeat, client, context)
+            }
+            Request::ShareGroupDescribe(describe) => {
+                context.out.reply(to, share::membership::describe(groups, describe, context.image))
+            }
+            Request::DescribeShareGroupOffsets(describe) => {
+                share::offsets::describe(groups, to, describe, context)
+            }
+            Request::AlterShareGroupOffsets(alter) => share::offsets::alter(groups, to, alter, context),
+            Request::DeleteShareGroupOffsets(delete) => share::offsets::delete(groups, to, delete, context),
             _ => context.out.list.push(Outgoing::Disconnect { to }),
         }
         Vec::new()
@@ -103,6 +114,11 @@ impl GroupCoordinator {
             verified,
             context,
         );
+    }
+
+    /// Handles the result of a call of [`Caller::ShareGroupState`](crate::rpc::Caller).
+    pub fn handle_share_result(&mut self, id: u64, result: CallResult, context: &mut CoordinatorContext<'_>) {
+        self.groups.handle_share_result(id, result, context);
     }
 
     /// Responds with COORDINATOR_LOAD_IN_PROGRESS for a partition until its leadership is next updated.
@@ -157,6 +173,12 @@ impl GroupCoordinator {
         for (id, group) in &shard.written.streams {
             events.push(group.membership_snapshot(id));
             members.extend(group.members.keys().map(|member| (id.clone(), member.clone())));
+        }
+        for (id, group) in &shard.written.shares {
+            group
+                .members
+                .keys()
+                .for_each(|member| self.members.schedule_share_timeout(&self.groups, id, member, context));
         }
         for (id, member) in members {
             self.members.cancel_timeouts(&id, &member);
@@ -241,9 +263,12 @@ impl GroupCoordinator {
             self.groups.consumer_group(partition, id).into_iter().flat_map(|group| group.members.iter());
         let threads =
             self.groups.streams_group(partition, id).into_iter().flat_map(|group| group.members.iter());
+        let workers =
+            self.groups.share_group(partition, id).into_iter().flat_map(|group| group.members.iter());
         let members = consumers
             .map(|(member, state)| (member, &state.subscription.client_id))
-            .chain(threads.map(|(member, state)| (member, &state.metadata.client_id)));
+            .chain(threads.map(|(member, state)| (member, &state.metadata.client_id)))
+            .chain(workers.map(|(member, state)| (member, &state.subscription.client_id)));
         for member in Vec::from_iter(members.filter_map(selected)) {
             self.on_member_timeout(MemberTimer::session(id, &member), context);
         }
@@ -269,6 +294,15 @@ impl GroupCoordinator {
         let removed = match groups.streams_member(coordinator_partition, id, member) {
             Some(_) => {
                 streams_membership::remove_member(groups, members, coordinator_partition, id, member, context)
+            }
+            None if groups.share_group(coordinator_partition, id).is_some() => {
+                share::membership::remove_member(
+                    groups,
+                    members,
+                    (coordinator_partition, id),
+                    member,
+                    context,
+                )
             }
             None => migration::remove_consumers(
                 groups,

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::consumer::{ConsumerGroup, ConsumerRecord};
 use super::record::{CommittedOffset, GroupRecord, StoredGroup};
+use super::share::{ShareGroup, ShareRecord};
 use super::streams::{StreamsGroup, StreamsRecord};
 use super::transactional_offsets::PendingOffsets;
 use crate::collections::VecMap;
@@ -32,6 +33,8 @@ pub struct GroupShard {
     pub consumers: VecMap<Arc<str>, ConsumerGroup>,
     /// The streams groups (KIP-1071).
     pub streams: VecMap<Arc<str>, StreamsGroup>,
+    /// The share groups (KIP-932).
+    pub shares: VecMap<Arc<str>, ShareGroup>,
     defects: DefectSet,
 }
 
@@ -67,6 +70,7 @@ impl Shard for GroupShard {
         let (GroupRecord::Offset { group, .. }
         | GroupRecord::Group { group, .. }
         | GroupRecord::Consumer { group, .. }
+        | GroupRecord::Share { group, .. }
         | GroupRecord::Streams { group, .. }) = first;
         out.emit(Observation::GroupBatchTooLarge { group: group.clone(), bytes });
     }
@@ -106,6 +110,12 @@ impl Shard for GroupShard {
             }
             GroupRecord::Streams { group, record } => {
                 self.streams.entry(group.clone()).or_insert_with(StreamsGroup::initial).replay(record);
+            }
+            GroupRecord::Share { group, record: ShareRecord::Group { value: None } } => {
+                _ = self.shares.remove(group)
+            }
+            GroupRecord::Share { group, record } => {
+                self.shares.entry(group.clone()).or_insert_with(ShareGroup::initial).replay(record);
             }
         }
     }

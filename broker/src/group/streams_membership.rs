@@ -172,6 +172,7 @@ fn admit_member(
 ) -> Result<(StreamsMember, ConfiguredTopology), ErrorCode> {
     let (request, id, initial) = (heartbeat.request, &heartbeat.request.group_id, StreamsGroup::initial());
     let is_taken = groups.consumer_group(coordinator_partition, id).is_some()
+        || groups.share_group(coordinator_partition, id).is_some()
         || groups.classic.get(id).is_some_and(|loaded| loaded.group.state() != GroupState::Empty);
     let may_begin = request.member_epoch == JOIN_EPOCH && !is_taken;
     let group = groups

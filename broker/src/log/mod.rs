@@ -76,6 +76,7 @@ pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use log_dir::{LogDir, LogLocation};
 pub(crate) use packing::PackedAppends;
 pub use partition_log::{AppendInfo, LogSettings, PartitionLog, RecoveryHints};
+pub(crate) use partition_metadata::{decode_id, encode_id};
 pub use partition_metadata::{directory, find_logs, list_partitions};
 pub use producers::{ProducerBatch, ProducerState, ProducerStates, SequenceCheck, next_sequence};
 pub use record::{Header, Record, Records};

@@ -76,13 +76,14 @@ fn log_in(log_dir: LogDir, name: &str, disk: &dyn Disk) -> Option<(LogId, LogLoc
 
 /// Encodes a topic id as Kafka does, in URL-safe base64 without padding: 22 characters, the last one holding
 /// two bits.
-fn encode_id(id: TopicId) -> String {
+pub(crate) fn encode_id(id: TopicId) -> String {
     let bits = id.as_u128();
     let digits = (0..21).map(|i| (bits >> (122 - 6 * i)) as usize & 63).chain([(bits as usize & 3) << 4]);
     digits.map(|digit| char::from(ALPHABET[digit])).collect()
 }
 
-fn decode_id(text: &str) -> Option<TopicId> {
+/// Decodes a topic id from Kafka's text form.
+pub(crate) fn decode_id(text: &str) -> Option<TopicId> {
     if text.len() != 22 {
         return None;
     }

@@ -10,6 +10,8 @@ pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 pub const GROUP_VERSION: &str = "group.version";
 /// The feature that enables streams groups (KIP-1071).
 pub const STREAMS_VERSION: &str = "streams.version";
+/// The feature that enables share groups (KIP-932), and at level 2 their dead-letter topics (KIP-1191).
+pub const SHARE_VERSION: &str = "share.version";
 
 /// A feature that the simulated nodes support.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,13 +38,14 @@ const fn feature(name: &'static str, min: i16, max: i16, initial: i16) -> Featur
 /// Every feature that has a level in the metadata, `metadata.version` first, with the initial levels of a
 /// Kafka 4.4 cluster. Sources: Kafka's `MetadataVersion` (7 is 3.3-IV3, 33 is 4.4-IV2), `Feature`.
 ///
-/// Differs from Kafka: `share.version` does not exist.
-pub const FEATURES: [Feature; 5] = [
+/// Differs from Kafka: `share.version` is off unless the cluster is formatted with it, which `serve` does.
+pub const FEATURES: [Feature; 6] = [
     feature(METADATA_VERSION, 7, 33, 33),
     feature("transaction.version", 0, 2, 2),
     feature(GROUP_VERSION, 0, 1, 1),
     feature(ELIGIBLE_LEADER_REPLICAS, 0, 1, 1),
     feature(STREAMS_VERSION, 0, 1, 1),
+    feature(SHARE_VERSION, 0, 2, 0),
 ];
 
 /// The feature that enables voter set changes (KIP-853). Its level is stored in Raft control records, not in

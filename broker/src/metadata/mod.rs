@@ -38,7 +38,7 @@ pub use committed::{CommittedBatch, MetadataLog, NotLeader};
 pub use delta::MetadataDelta;
 pub use features::{
     ELIGIBLE_LEADER_REPLICAS, FEATURES, Feature, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION,
-    STREAMS_VERSION, find_feature,
+    SHARE_VERSION, STREAMS_VERSION, find_feature,
 };
 pub use frame::RecordError;
 pub use image::{MetadataImage, TopicImage};

@@ -11,6 +11,7 @@ use crate::metadata::{
 use crate::records::Reader;
 use crate::release::Release;
 use crate::rpc::ReplyTo;
+use crate::share::SHARE_STATE_TOPIC;
 use crate::transaction::TRANSACTION_STATE_TOPIC;
 use crate::wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use crate::wire::messages::describe_cluster_response::DescribeClusterBroker;
@@ -177,7 +178,7 @@ pub(super) fn missing_topic_error(name: &str) -> ErrorCode {
 }
 
 pub(super) fn is_internal(topic: &str) -> bool {
-    [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC].contains(&topic)
+    [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, SHARE_STATE_TOPIC].contains(&topic)
 }
 
 fn topic_by_id(id: TopicId, image: &MetadataImage) -> MetadataResponseTopic {

@@ -8,6 +8,7 @@ use crate::ids::NodeId;
 use crate::io::Listener;
 use crate::metadata::MetadataImage;
 use crate::rpc::{Call, Caller, Outbox};
+use crate::share::{ACCEPTS_DEAD_LETTERS, SHARE_STATE_TOPIC};
 use crate::transaction::TRANSACTION_STATE_TOPIC;
 use crate::wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use crate::wire::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
@@ -90,6 +91,19 @@ impl AutoTopicCreator {
         self.send_request(topics.collect(), controller, config, out);
     }
 
+    /// Requests the creation of the share group state topic or, by any other name, of a dead-letter topic.
+    pub fn create_for_share_groups(
+        &mut self,
+        name: &str,
+        controller: Option<NodeId>,
+        config: &BrokerConfig,
+        out: &mut Outbox,
+    ) {
+        let mut topic = topic(&TopicName(text(name)), config);
+        topic.configs.extend((name != SHARE_STATE_TOPIC).then(|| value(ACCEPTS_DEAD_LETTERS, true)));
+        self.send_request(vec![topic], controller, config, out);
+    }
+
     fn send_request(
         &mut self,
         mut topics: Vec<CreatableTopic>,
@@ -136,6 +150,15 @@ fn topic(name: &TopicName, config: &BrokerConfig) -> CreatableTopic {
             configs.push(value("min.insync.replicas", config.transaction_topic_min_isr));
             configs.push(value("unclean.leader.election.enable", "false"));
             (config.transaction_topic_partitions, config.transaction_topic_replication_factor, configs)
+        }
+        SHARE_STATE_TOPIC => {
+            let configs = vec![
+                value("cleanup.policy", "delete"),
+                value("retention.ms", -1),
+                value("segment.bytes", config.share_topic_segment_bytes),
+                value("min.insync.replicas", config.share_topic_min_isr),
+            ];
+            (config.share_topic_partitions, config.share_topic_replication_factor, configs)
         }
         _ => (config.num_partitions, config.default_replication_factor, Vec::new()),
     };

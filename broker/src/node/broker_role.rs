@@ -22,6 +22,7 @@ use crate::quota::ClientQuotaManager;
 use crate::release::Release;
 use crate::replica::{ReplicaManager, Scope};
 use crate::rpc::{Caller, Outbox};
+use crate::share::{ShareCoordinator, SharePartitionManager};
 use crate::time::{Duration, Instant, earliest};
 use crate::trace::{Load, Observation};
 use crate::transaction::{TRANSACTION_STATE_TOPIC, TransactionCoordinator};
@@ -39,6 +40,9 @@ pub(super) struct BrokerRole {
     pub loads: CoordinatorLoads,
     pub groups: GroupCoordinator,
     pub transactions: TransactionCoordinator,
+    pub share_coordinator: ShareCoordinator,
+    /// The leader's part of share groups, from the first request for it on.
+    pub shares: Option<Box<SharePartitionManager>>,
     pub verifications: Verifications,
     pub topics: AutoTopicCreator,
     pub metadata_cache: MetadataResponseCache,
@@ -87,6 +91,8 @@ impl BrokerRole {
             replica,
             groups: GroupCoordinator::new(config, rng.next_u64(), now),
             transactions: TransactionCoordinator::new(config, now),
+            share_coordinator: ShareCoordinator::new(config),
+            shares: None,
             verifications: Verifications::new(&config.broker),
             topics: AutoTopicCreator::default(),
             metadata_cache: MetadataResponseCache::default(),
@@ -164,12 +170,26 @@ impl BrokerRole {
             Caller::Forward => self.forwarder.handle_result(id, result, out),
             Caller::TransactionVerifications => self.on_verification_result(id, result, now, disk, out),
             Caller::TransactionMarkers => self.transactions.handle_result(id, from, result, now),
+            Caller::ShareState | Caller::DeadLetters => {
+                self.with_shares(now, disk, out, |shares, context| {
+                    shares.handle_result(caller, id, result, context)
+                })
+            }
+            Caller::ShareGroupState => self
+                .with_groups(now, disk, out, |groups, scope| groups.handle_share_result(id, result, scope)),
             Caller::Raft | Caller::Lifecycle | Caller::ControllerChannel => {}
         }
         self.poll(now, out);
     }
 
-    pub fn connection_closed(&mut self, connection: ConnectionId) {
+    pub fn connection_closed(
+        &mut self,
+        connection: ConnectionId,
+        now: Instant,
+        disk: &dyn Disk,
+        out: &mut Outbox,
+    ) {
+        self.with_shares(now, disk, out, |shares, context| shares.connection_closed(connection, context));
         self.replica.connection_closed(connection);
         self.producer_ids.connection_closed(connection);
         self.verifications.connection_closed(connection);
@@ -184,6 +204,7 @@ impl BrokerRole {
         }
         self.handle_group_timers(now, disk, out);
         self.handle_transaction_timers(now, disk, out);
+        self.handle_share_timers(now, disk, out);
         self.retry_verifications(now, disk, out);
     }
 
@@ -196,6 +217,8 @@ impl BrokerRole {
         let own = earliest(self.producer_ids.next_deadline(), self.loads.next_deadline());
         let own = earliest(own, self.verifications.next_deadline());
         let coordinators = earliest(self.groups.next_deadline(), self.transactions.next_deadline());
+        let shares = self.shares.as_ref().and_then(|shares| shares.next_deadline());
+        let own = earliest(own, earliest(shares, self.share_coordinator.next_deadline()));
         earliest(own, earliest(self.replica_deadline(), coordinators))
     }
 }

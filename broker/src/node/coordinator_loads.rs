@@ -12,6 +12,7 @@ use crate::replica::CoordinatorUpdate;
 use crate::rpc::Outbox;
 use crate::time::Instant;
 use crate::trace::{Load, Observation};
+use crate::transaction::TRANSACTION_STATE_TOPIC;
 
 /// The name of an internal topic and the number of a partition.
 type Key = (&'static str, i32);
@@ -52,8 +53,11 @@ impl CoordinatorLoads {
 
     fn start(&mut self, update: CoordinatorUpdate, now: Instant, out: &mut Outbox) {
         let Some(data) = self.data.filter(|_| update.bytes > 0) else { return };
-        let declared =
-            if update.topic == OFFSETS_TOPIC { data.offsets_partition } else { data.transactions_partition };
+        let declared = match update.topic {
+            OFFSETS_TOPIC => data.offsets_partition,
+            TRANSACTION_STATE_TOPIC => data.transactions_partition,
+            _ => 0,
+        };
         let (key, bytes) = ((update.topic, update.partition), update.bytes + declared);
         let Some(time) = DataVolumes::read_time(bytes, data.load_rate) else { return };
         let earlier = self.loading.values().filter(|(_, other)| other.topic == update.topic);

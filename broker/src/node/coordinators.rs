@@ -1,4 +1,4 @@
-//! Connects a broker's group and transaction coordinators to their internal topics.
+//! Connects a broker's group, transaction and share coordinators to their internal topics.
 
 use bytes::Bytes;
 
@@ -10,6 +10,7 @@ use crate::io::{Disk, Expiry};
 use crate::metadata::MetadataImage;
 use crate::replica::{PartitionKey, ReplicaManager, Scope};
 use crate::rpc::Outbox;
+use crate::share::SHARE_STATE_TOPIC;
 use crate::time::Instant;
 use crate::wire::ErrorCode;
 
@@ -65,11 +66,16 @@ impl BrokerRole {
                 if self.loads.update(update, now, out) {
                     match update.topic {
                         OFFSETS_TOPIC => self.groups.mark_loading(partition),
+                        SHARE_STATE_TOPIC => self.share_coordinator.mark_loading(partition),
                         _ => self.transactions.mark_loading(partition),
                     }
                 } else if update.topic == OFFSETS_TOPIC {
                     self.with_groups(now, disk, out, |groups, scope| {
                         groups.update_leadership(partition, leadership, scope)
+                    });
+                } else if update.topic == SHARE_STATE_TOPIC {
+                    self.with_share_coordinator(now, disk, out, |all, scope| {
+                        all.update_leadership(partition, leadership, scope)
                     });
                 } else {
                     self.with_transactions(now, disk, out, |all, scope| {

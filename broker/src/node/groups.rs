@@ -6,6 +6,7 @@ use crate::group::{CoordinatorContext, GroupCoordinator, OFFSETS_TOPIC};
 use crate::io::Disk;
 use crate::metadata::MetadataDelta;
 use crate::rpc::Outbox;
+use crate::share::ShareCoordinator;
 use crate::time::Instant;
 
 impl BrokerRole {
@@ -22,7 +23,7 @@ impl BrokerRole {
         call(&mut self.groups, &mut CoordinatorContext { log: &mut log, image, now, out, access: None });
     }
 
-    /// Notifies the group coordinator of created and deleted topics. Committed offsets of deleted topics are
+    /// Notifies the coordinators of created and deleted topics. Offsets and share state of deleted topics are
     /// dropped, and new topics may match subscriptions.
     pub(super) fn topics_changed(
         &mut self,
@@ -32,6 +33,9 @@ impl BrokerRole {
         out: &mut Outbox,
     ) {
         let deleted: Vec<_> = delta.deleted_topics.iter().map(|(_, name)| name.clone()).collect();
+        if !deleted.is_empty() {
+            self.with_share_coordinator(now, disk, out, ShareCoordinator::topics_deleted);
+        }
         if !deleted.is_empty() || self.groups.topic_count() != self.image.topics.len() {
             self.with_groups(now, disk, out, |groups, scope| groups.topics_changed(&deleted, scope));
         }

@@ -24,7 +24,7 @@
 //! | `find_coordinator.rs` | FindCoordinator |
 //! | `coordinators.rs` | connects the coordinators to their internal topics |
 //! | `verification.rs` | verifies transactional writes with the coordinator (KIP-890) |
-//! | `groups.rs`, `transactions.rs` | pass requests to the coordinators |
+//! | `groups.rs`, `transactions.rs`, `shares.rs` | pass requests to the coordinators, and to the share-partitions |
 //! | `describe_configs.rs` | DescribeConfigs, ListConfigResources |
 //! | `describe_client_quotas.rs` | DescribeClientQuotas |
 //! | `api.rs` | ApiVersions, Metadata, DescribeCluster |
@@ -58,6 +58,7 @@ mod route;
 mod screen;
 mod security;
 mod server;
+mod shares;
 mod slow_appends;
 mod throttle;
 mod transactions;

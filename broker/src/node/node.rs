@@ -234,7 +234,7 @@ impl Node {
         } else if self.server.closed(connection)
             && let Some(broker) = &mut self.broker
         {
-            broker.connection_closed(connection);
+            broker.connection_closed(connection, now, disk, &mut self.outbox);
         }
     }
 
@@ -284,6 +284,7 @@ impl Node {
         loop {
             if let Some(broker) = &mut self.broker {
                 broker.update_coordinators(now, disk, &mut self.outbox);
+                broker.update_shares(now, disk, &mut self.outbox);
             }
             let was_quiet = self.outbox.list.is_empty();
             if !was_quiet {
@@ -324,7 +325,7 @@ impl Node {
             Outgoing::Disconnect { to } => {
                 self.server.disconnect(to.connection, out);
                 if let Some(broker) = &mut self.broker {
-                    broker.connection_closed(to.connection);
+                    broker.connection_closed(to.connection, now, disk, &mut self.outbox);
                 }
             }
             Outgoing::Call(call) => {
@@ -334,6 +335,16 @@ impl Node {
                 }
             }
             Outgoing::CloseChannel { caller, to } => self.channels.abandon(caller, to, out),
+            Outgoing::CreateShareTopic { name } => {
+                if let Some(broker) = &mut self.broker {
+                    broker.topics.create_for_share_groups(
+                        &name,
+                        broker.controller,
+                        &self.config.broker,
+                        &mut self.outbox,
+                    );
+                }
+            }
             Outgoing::LogDirFailed { log_dir, reason } => {
                 if let Some(broker) = &mut self.broker {
                     broker.with_replica(now, disk, &mut self.outbox, |replica, scope| {

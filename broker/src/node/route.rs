@@ -14,6 +14,7 @@ use crate::io::Disk;
 use crate::rpc::{Outgoing, ReplyTo};
 use crate::security::acl::ResourceKind;
 use crate::security::{Access, refusal};
+use crate::share::SharePartitionManager;
 use crate::time::Instant;
 use crate::wire::messages::TopicName;
 use crate::wire::{self, ApiKey, Component, ErrorCode, Request, Response, StrBytes};
@@ -71,6 +72,11 @@ impl Node {
                 broker.handle_transaction_request(to, request, now, disk, out);
                 broker.poll(now, out);
             }
+            (Some(Component::ShareCoordinator), Some(broker)) => {
+                broker.with_share_coordinator(now, disk, out, |coordinator, scope| {
+                    coordinator.handle(to, &request, scope)
+                })
+            }
             (Some(Component::Relay), Some(broker)) => {
                 broker.forwarder.forward(to, request, broker.controller, out);
             }
@@ -95,6 +101,15 @@ impl Node {
                 let client = self.server.client_id(to.connection);
                 broker.with_replica(now, disk, out, |replica, scope| {
                     replica.fetch(to, client, *request, scope)
+                });
+            }
+            Request::ShareFetch(_) | Request::ShareAcknowledge(_) => {
+                broker
+                    .shares
+                    .get_or_insert_with(|| Box::new(SharePartitionManager::new(&self.config.broker)));
+                broker.replica.report_changes();
+                broker.with_shares(now, disk, out, |shares, context| {
+                    shares.handle(to, &request, access.as_ref(), context)
                 });
             }
             Request::ListOffsets(request) => broker
@@ -129,7 +144,7 @@ impl Node {
                 });
             }
             Request::FindCoordinator(request) => {
-                if let Some(topic) = missing_topic(&request, &broker.image) {
+                if let Some(topic) = missing_topic(&request, to.api_version, &broker.image) {
                     let name = TopicName(StrBytes::from_static_str(topic));
                     broker.topics.create(&[name], broker.controller, &self.config.broker, out);
                 }

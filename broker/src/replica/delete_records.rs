@@ -168,7 +168,7 @@ fn set_result(response: &mut DeleteRecordsResponse, at: (usize, usize), low: Res
     }
 }
 
-fn delete_below(
+pub(super) fn delete_below(
     partitions: &mut Partitions,
     id: Option<TopicId>,
     partition: i32,

@@ -1,4 +1,4 @@
-//! Tracks the internal topics (`__consumer_offsets`, `__transaction_state`) so that their coordinators are
+//! Tracks the internal topics (`__consumer_offsets`, `__transaction_state`, `__share_group_state`) so that their coordinators are
 //! notified of every change.
 
 use crate::collections::{VecMap, VecSet};
@@ -7,6 +7,7 @@ use crate::ids::{LeaderEpoch, Offset, TopicId};
 use crate::metadata::MetadataImage;
 use crate::replica::PartitionKey;
 use crate::replica::partitions::Partitions;
+use crate::share::SHARE_STATE_TOPIC;
 use crate::transaction::TRANSACTION_STATE_TOPIC;
 
 /// The internal topics, and their partitions with pending change notifications.
@@ -20,7 +21,7 @@ pub(super) struct InternalTopics {
 impl InternalTopics {
     /// Learns the ids of the internal topics. In ZooKeeper mode their partitions can have roles before that.
     pub(super) fn update_topic_ids(&mut self, image: &MetadataImage, partitions: &Partitions) {
-        for name in [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC] {
+        for name in [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, SHARE_STATE_TOPIC] {
             if let Some(id) = image.topic_id(name)
                 && self.names.insert(id, name).is_none()
             {

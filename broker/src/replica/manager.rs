@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use crate::collections::VecSet;
 use crate::config::NodeConfig;
 use crate::defects::Defect;
 use crate::idle::IdleTimers;
@@ -14,7 +15,7 @@ use crate::replica::alter_partition::AlterPartitionManager;
 use crate::replica::apply::Reconciler;
 use crate::replica::cleaner::LogCleaner;
 use crate::replica::delayed_produce::DelayedProduces;
-use crate::replica::delete_records::DelayedDeletes;
+use crate::replica::delete_records::{DelayedDeletes, delete_below};
 use crate::replica::fetch::FollowerProgress;
 use crate::replica::flushing::FlushManager;
 use crate::replica::follower::ReplicaFetcherManager;
@@ -78,6 +79,8 @@ pub struct ReplicaManager {
     produces: DelayedProduces,
     deletes: DelayedDeletes,
     internal: InternalTopics,
+    /// The partitions whose high watermark or role has changed, once [`ReplicaManager::report_changes`] was called.
+    changed: Option<VecSet<PartitionKey>>,
     timers: TimerQueue<Timer>,
     flushing: FlushManager,
     cleaner: LogCleaner,
@@ -124,6 +127,7 @@ impl ReplicaManager {
             produces: DelayedProduces::default(),
             deletes: DelayedDeletes::default(),
             internal: InternalTopics::default(),
+            changed: None,
             timers,
             flushing: FlushManager::default(),
             cleaner: LogCleaner::default(),
@@ -363,6 +367,26 @@ impl ReplicaManager {
         self.internal.next_coordinator_update(&self.partitions)
     }
 
+    /// Starts to collect the partitions for [`ReplicaManager::next_changed_partition`].
+    pub fn report_changes(&mut self) {
+        self.changed.get_or_insert_default();
+    }
+
+    /// Returns the next partition whose high watermark or role has changed.
+    pub fn next_changed_partition(&mut self) -> Option<PartitionKey> {
+        self.changed.as_mut()?.pop_first()
+    }
+
+    /// Deletes the records below an offset of a coordinator's partition, if this broker leads it.
+    pub fn prune(&mut self, topic: &str, partition: i32, offset: Offset, scope: &mut Scope<'_>) {
+        if let Ok((key, _)) =
+            delete_below(&mut self.partitions, scope.image.topic_id(topic), partition, offset, scope)
+        {
+            self.partitions.push_event(key, PartitionEvent::LogStart);
+            self.process_events(scope);
+        }
+    }
+
     /// Appends a coordinator's batch with acks=all semantics and returns the offset after it. The batch is
     /// committed when the high watermark reaches that offset.
     ///
@@ -524,6 +548,9 @@ impl ReplicaManager {
             | Caller::ControllerChannel
             | Caller::Lifecycle
             | Caller::Forward
+            | Caller::ShareState
+            | Caller::ShareGroupState
+            | Caller::DeadLetters
             | Caller::TransactionMarkers
             | Caller::TransactionVerifications => {}
         }
@@ -616,6 +643,11 @@ impl ReplicaManager {
     fn process_events(&mut self, scope: &mut Scope<'_>) {
         for (key, event) in self.partitions.take_events() {
             self.internal.mark_changed(&key);
+            if let (Some(changed), PartitionEvent::HighWatermark | PartitionEvent::Changed) =
+                (&mut self.changed, &event)
+            {
+                changed.insert(key);
+            }
             match event {
                 PartitionEvent::Appended => {
                     self.reads.on_offset_advanced(&mut self.partitions, &key, WatchedOffset::LogEnd, scope)

@@ -53,18 +53,34 @@ pub fn permissions(api: ApiKey) -> &'static [Permission] {
             needs![AlterConfigs on Topic, AlterConfigs on Group, AlterConfigs on Cluster]
         }
 
-        FindCoordinator => needs![Describe on Group, Describe on TransactionalId],
+        // The last is for share coordinators.
+        FindCoordinator => needs![Describe on Group, Describe on TransactionalId, ClusterAction on Cluster],
         JoinGroup | SyncGroup | Heartbeat | LeaveGroup => needs![Read on Group],
         // The internal topics of a streams group are created only with the permission of CreateTopics.
-        ConsumerGroupHeartbeat | StreamsGroupHeartbeat => needs![Read on Group, Describe on Topic],
-        OffsetCommit => needs![Read on Group, Read on Topic],
-        OffsetFetch | ConsumerGroupDescribe | StreamsGroupDescribe => {
+        ConsumerGroupHeartbeat | StreamsGroupHeartbeat | ShareGroupHeartbeat => {
+            needs![Read on Group, Describe on Topic]
+        }
+        OffsetCommit | ShareFetch | ShareAcknowledge | AlterShareGroupOffsets => {
+            needs![Read on Group, Read on Topic]
+        }
+        OffsetFetch
+        | ConsumerGroupDescribe
+        | StreamsGroupDescribe
+        | ShareGroupDescribe
+        | DescribeShareGroupOffsets => {
             needs![Describe on Group, Describe on Topic]
         }
-        OffsetDelete => needs![Delete on Group, Read on Topic],
+        OffsetDelete | DeleteShareGroupOffsets => needs![Delete on Group, Read on Topic],
         ListGroups => needs![Describe on Group or Describe on Cluster],
         DescribeGroups => needs![Describe on Group],
         DeleteGroups => needs![Delete on Group],
+        InitializeShareGroupState
+        | ReadShareGroupState
+        | WriteShareGroupState
+        | DeleteShareGroupState
+        | ReadShareGroupStateSummary => {
+            needs![ClusterAction on Cluster]
+        }
 
         // A transactional producer needs the first. Others need the second, or Write on some topic (KIP-679).
         InitProducerId => needs![Write on TransactionalId, IdempotentWrite on Cluster],

@@ -3,9 +3,10 @@
 
 use super::acl::ResourceKind;
 use crate::controller::not_controller::rejection;
+use crate::share::refuse_state_request;
 use crate::wire::messages::*;
 use crate::wire::streams::{DescribedGroup, StreamsGroupDescribeResponse, StreamsGroupHeartbeatResponse};
-use crate::wire::{ErrorCode, Request, Response, error_response};
+use crate::wire::{ErrorCode, Request, Response, error_response, share};
 
 /// The first OffsetFetch version with an error code for the group.
 const GROUP_ERROR_VERSION: i16 = 2;
@@ -51,6 +52,7 @@ pub(crate) fn refusal(request: &Request, version: i16, error: ErrorCode) -> Opti
         _ => {
             let own = || of_topics(request, code).or_else(|| of_coordinators(request, code));
             return (own().or_else(|| of_cluster(request, code)))
+                .or_else(|| of_share_groups(request, error))
                 .or_else(|| rejection(version, request, error))
                 .or_else(|| error_response(request, error));
         }
@@ -144,6 +146,38 @@ fn of_coordinators(request: &Request, code: i16) -> Option<Response> {
         }
         Request::WriteTxnMarkers(r) => markers(r, code).into(),
         _ => return None,
+    })
+}
+
+fn of_share_groups(request: &Request, error: ErrorCode) -> Option<Response> {
+    let (error_code, throttle_time_ms) = (error.code(), 0);
+    Some(match request {
+        Request::ShareGroupHeartbeat(_) => {
+            share::ShareGroupHeartbeatResponse { error_code, ..Default::default() }.into()
+        }
+        Request::ShareFetch(_) => share::ShareFetchResponse { error_code, ..Default::default() }.into(),
+        Request::ShareAcknowledge(_) => {
+            share::ShareAcknowledgeResponse { error_code, ..Default::default() }.into()
+        }
+        Request::AlterShareGroupOffsets(_) => {
+            share::AlterShareGroupOffsetsResponse { error_code, ..Default::default() }.into()
+        }
+        Request::DeleteShareGroupOffsets(_) => {
+            share::DeleteShareGroupOffsetsResponse { error_code, ..Default::default() }.into()
+        }
+        Request::ShareGroupDescribe(r) => {
+            let groups = each(&r.group_ids, |id| share::DescribedGroup::failed(id.clone(), error_code));
+            share::ShareGroupDescribeResponse { throttle_time_ms, groups }.into()
+        }
+        Request::DescribeShareGroupOffsets(r) => {
+            let groups = each(&r.groups, |(id, _)| share::GroupOffsets {
+                group_id: id.clone(),
+                topics: Vec::new(),
+                error_code,
+            });
+            share::DescribeShareGroupOffsetsResponse { throttle_time_ms, groups }.into()
+        }
+        _ => return refuse_state_request(request, error),
     })
 }
 

@@ -12,6 +12,8 @@ use crate::wire::{self, NO_ERROR, Request, Response};
 const BROKERS_ADD_VERSION: i16 = 4;
 /// The first FindCoordinator version with several keys.
 const MANY_KEYS_VERSION: i16 = 4;
+/// The FindCoordinator key type of a share-partition.
+const SHARE_COORDINATOR: i8 = 2;
 /// The first OffsetFetch version with several groups.
 const MANY_GROUPS_VERSION: i16 = 8;
 
@@ -81,6 +83,10 @@ pub(crate) fn take_denied(
         (Request::DeleteGroups(r), ResourceKind::Group) => take!(r.groups_names, |id| is_named(id)),
         (Request::ConsumerGroupDescribe(r), ResourceKind::Group) => take!(r.group_ids, |id| is_named(id)),
         (Request::StreamsGroupDescribe(r), ResourceKind::Group) => take!(r.group_ids, |id| is_named(id)),
+        (Request::ShareGroupDescribe(r), ResourceKind::Group) => take!(r.group_ids, |id| is_named(id)),
+        (Request::DescribeShareGroupOffsets(r), ResourceKind::Group) => {
+            take!(r.groups, |(id, _)| is_named(id))
+        }
         (Request::DescribeTransactions(r), ResourceKind::TransactionalId) => {
             take!(r.transactional_ids, |id| is_named(id))
         }
@@ -99,6 +105,11 @@ fn concerns_whole(request: &Request, version: i16, kind: ResourceKind) -> Vec<&s
         (Request::LeaveGroup(r), Group) => &r.group_id,
         (Request::ConsumerGroupHeartbeat(r), Group) => &r.group_id,
         (Request::StreamsGroupHeartbeat(r), Group) => &r.group_id,
+        (Request::ShareGroupHeartbeat(r), Group) => &r.group_id,
+        (Request::ShareFetch(r), Group) => return Vec::from_iter(r.group_id.as_deref()),
+        (Request::ShareAcknowledge(r), Group) => return Vec::from_iter(r.group_id.as_deref()),
+        (Request::AlterShareGroupOffsets(r), Group) => &r.group_id,
+        (Request::DeleteShareGroupOffsets(r), Group) => &r.group_id,
         (Request::OffsetCommit(r), Group) => &r.group_id,
         (Request::OffsetFetch(r), Group) if version < MANY_GROUPS_VERSION => &r.group_id,
         (Request::OffsetDelete(r), Group) => &r.group_id,
@@ -124,6 +135,9 @@ fn concerns_whole(request: &Request, version: i16, kind: ResourceKind) -> Vec<&s
         (Request::ConsumerGroupHeartbeat(r), Topic) => {
             return r.subscribed_topic_names.iter().flatten().map(|name| name.as_str()).collect();
         }
+        (Request::ShareGroupHeartbeat(r), Topic) => {
+            return r.subscribed_topic_names.iter().flatten().map(|name| &**name).collect();
+        }
         (Request::StreamsGroupHeartbeat(r), Topic) => {
             return r
                 .topology
@@ -142,6 +156,7 @@ fn concerns_whole(request: &Request, version: i16, kind: ResourceKind) -> Vec<&s
 fn needs_cluster(request: &Request, version: i16) -> bool {
     match request {
         Request::Fetch(r) => r.replica_id.0 >= 0 || r.replica_state.replica_id.0 >= 0,
+        Request::FindCoordinator(r) => r.key_type == SHARE_COORDINATOR,
         Request::InitProducerId(r) => r.transactional_id.is_none(),
         Request::AddPartitionsToTxn(_) => version >= BROKERS_ADD_VERSION,
         Request::DescribeConfigs(_) | Request::AlterConfigs(_) | Request::IncrementalAlterConfigs(_) => false,
@@ -246,7 +261,8 @@ pub(crate) fn add_refusal(response: &mut Response, refusal: Response) {
         CreatePartitions.results, DeleteTopics.responses, DescribeConfigs.results, AlterConfigs.responses,
         IncrementalAlterConfigs.responses, FindCoordinator.coordinators, OffsetCommit.topics,
         TxnOffsetCommit.topics, DescribeGroups.groups, DeleteGroups.results, ConsumerGroupDescribe.groups,
-        StreamsGroupDescribe.groups, DescribeTransactions.transaction_states
+        StreamsGroupDescribe.groups, ShareGroupDescribe.groups, DescribeShareGroupOffsets.groups,
+        DescribeTransactions.transaction_states
     }
 }
 

@@ -10,6 +10,7 @@ use crate::wire::messages::metadata_response::MetadataResponseTopic;
 use crate::wire::messages::{
     CreateTopicsResponse, DeleteTopicsResponse, MetadataRequest, MetadataResponse, TopicName,
 };
+use crate::wire::share::DescribedGroup as ShareGroup;
 use crate::wire::streams::DescribedGroup as StreamsGroup;
 use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response, StrBytes};
 
@@ -54,6 +55,7 @@ impl Access {
             Response::StreamsGroupDescribe(r) => {
                 r.groups.iter_mut().for_each(|one| self.restrict_streams(one))
             }
+            Response::ShareGroupDescribe(r) => r.groups.iter_mut().for_each(|one| self.restrict_shares(one)),
             Response::CreateTopics(r) => self.restrict_created(r),
             _ => {}
         }
@@ -96,6 +98,15 @@ impl Access {
             });
         if !is_visible {
             *group = refused_streams_group(group.group_id.clone(), Topic.denied().code());
+        }
+    }
+
+    fn restrict_shares(&self, group: &mut ShareGroup) {
+        self.restrict_operations(&mut group.authorized_operations, Group, &group.group_id);
+        let is_visible = (group.members.iter().flat_map(|member| &member.assignment.topics))
+            .all(|topic| self.permits(ApiKey::ShareGroupDescribe, Topic, &topic.topic_name));
+        if !is_visible {
+            *group = ShareGroup::failed(group.group_id.clone(), Topic.denied().code());
         }
     }
 

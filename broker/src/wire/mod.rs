@@ -11,6 +11,7 @@
 //! | [`error_response()`] | the response that rejects a whole request |
 //! | `versioned.rs` | embedded messages: the consumer protocol's subscriptions and assignments |
 //! | [`streams`] | the messages of streams groups, which that crate lacks |
+//! | [`share`] | the messages of share groups, of which it lacks the newest versions |
 //! | [`control`] | the controller's requests in ZooKeeper mode, which that crate lacks too |
 //! | `newer.rs`, `topic_ids.rs` | the versions of Kafka 4.4 that that crate lacks |
 //! | `body.rs` | a common interface for encoding and decoding all messages |
@@ -28,6 +29,7 @@ mod error_response;
 mod frame;
 mod newer;
 mod operations;
+pub mod share;
 pub mod streams;
 mod topic_ids;
 mod versioned;
@@ -55,6 +57,16 @@ use control::{
 };
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::Encodable;
+use share::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest,
+    DeleteShareGroupOffsetsResponse, DeleteShareGroupStateRequest, DeleteShareGroupStateResponse,
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, InitializeShareGroupStateRequest,
+    InitializeShareGroupStateResponse, ReadShareGroupStateRequest, ReadShareGroupStateResponse,
+    ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse, ShareAcknowledgeRequest,
+    ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse, ShareGroupDescribeRequest,
+    ShareGroupDescribeResponse, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
+    WriteShareGroupStateRequest, WriteShareGroupStateResponse,
+};
 use streams::{
     StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse,
@@ -75,7 +87,8 @@ pub fn versions(api_key: ApiKey) -> (i16, i16) {
     (min, newer::newer_version(api_key).map_or(max, |newer| newer.version))
 }
 
-/// Returns the version of an API that simulated clients and brokers send: the highest one of Kafka 4.1.
+/// Returns the version of an API that simulated clients and brokers send: the highest one of Kafka 4.1, or of 4.4
+/// for share groups.
 pub fn sent_version(api_key: ApiKey) -> i16 {
     match api_key {
         ApiKey::StreamsGroupHeartbeat | ApiKey::StreamsGroupDescribe => 0,
@@ -92,6 +105,8 @@ pub enum Component {
     Groups,
     /// The transaction coordinator.
     Transactions,
+    /// The share coordinator.
+    ShareCoordinator,
     /// The active controller, to which the broker forwards the request.
     Relay,
     /// The metadata quorum.
@@ -185,7 +200,7 @@ macro_rules! apis {
 }
 
 apis! {
-    Produce: ProduceRequest => ProduceResponse, [Client => Broker];
+    Produce: ProduceRequest => ProduceResponse, [Client => Broker, Replication => Broker];
     Fetch: FetchRequest => FetchResponse, [Client => Broker, Replication => Broker, Controller => Quorum];
     ListOffsets: ListOffsetsRequest => ListOffsetsResponse, [Client => Broker, Replication => Broker];
     Metadata: MetadataRequest => MetadataResponse, [Client => Broker];
@@ -234,6 +249,18 @@ apis! {
     ConsumerGroupDescribe: ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse, [Client => Groups];
     StreamsGroupHeartbeat: StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse, [Client => Groups];
     StreamsGroupDescribe: StreamsGroupDescribeRequest => StreamsGroupDescribeResponse, [Client => Groups];
+    ShareGroupHeartbeat: ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse, [Client => Groups];
+    ShareGroupDescribe: ShareGroupDescribeRequest => ShareGroupDescribeResponse, [Client => Groups];
+    DescribeShareGroupOffsets: DescribeShareGroupOffsetsRequest => DescribeShareGroupOffsetsResponse, [Client => Groups];
+    AlterShareGroupOffsets: AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse, [Client => Groups];
+    DeleteShareGroupOffsets: DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse, [Client => Groups];
+    ShareFetch: ShareFetchRequest => ShareFetchResponse, [Client => Broker];
+    ShareAcknowledge: ShareAcknowledgeRequest => ShareAcknowledgeResponse, [Client => Broker];
+    InitializeShareGroupState: InitializeShareGroupStateRequest => InitializeShareGroupStateResponse, [Client => ShareCoordinator, Replication => ShareCoordinator];
+    ReadShareGroupState: ReadShareGroupStateRequest => ReadShareGroupStateResponse, [Client => ShareCoordinator, Replication => ShareCoordinator];
+    WriteShareGroupState: WriteShareGroupStateRequest => WriteShareGroupStateResponse, [Client => ShareCoordinator, Replication => ShareCoordinator];
+    DeleteShareGroupState: DeleteShareGroupStateRequest => DeleteShareGroupStateResponse, [Client => ShareCoordinator, Replication => ShareCoordinator];
+    ReadShareGroupStateSummary: ReadShareGroupStateSummaryRequest => ReadShareGroupStateSummaryResponse, [Client => ShareCoordinator, Replication => ShareCoordinator];
     TxnOffsetCommit: TxnOffsetCommitRequest => TxnOffsetCommitResponse, [Client => Broker];
     AddPartitionsToTxn: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse, [Client => Transactions, Replication => Transactions];
     AddOffsetsToTxn: AddOffsetsToTxnRequest => AddOffsetsToTxnResponse, [Client => Transactions];

@@ -11,6 +11,7 @@
 //! | `replica_model.rs`, run by `replica_cluster/` | randomized replication among three brokers |
 //! | `raft_model/` | randomized tests of the metadata quorum |
 //! | `storage/` | compaction, retention and timestamps, compared with Kafka 4.4.0 (`tests/storage/`) |
+//! | `share/` | share groups, compared with Kafka 4.4.0 (`tests/share/`) and under failures |
 //! | `log_model.rs` | a partition log compared with a list of batches |
 //! | `record_bytes/` | the encoding of the nodes' internal records |
 //!
@@ -27,4 +28,5 @@ mod replica_cluster;
 mod replica_model;
 mod replica_scripts;
 mod replica_world;
+mod share;
 mod storage;

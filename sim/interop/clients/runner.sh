@@ -4,11 +4,11 @@ clients=("$@")
 
 install_client() {
   case $1 in
-    confluent-kafka | confluent-zookeeper | kafka-python | aiokafka) [ -n "${python:-}" ] || use_python ;;
+    confluent-kafka | confluent-zookeeper | confluent-share | kafka-python | aiokafka) [ -n "${python:-}" ] || use_python ;;
     kafkajs | platformatic) [ -n "${scripts:-}" ] || use_node clients/node ;;
     kcat) require_package kcat kcat -V ;;
     java-3.9) use_jars zookeeper ;;
-    java-4.4) use_jars kafka ;;
+    java-4.4 | java-share) use_jars kafka ;;
     *) echo "unknown client $1; the clients are: ${all[*]}" >&2 && exit 64 ;;
   esac
 }
@@ -18,11 +18,13 @@ run_client() { # CLIENT [ARGUMENT...]
   case $1 in
     confluent-kafka) command=("$python" "$interop/clients/python/confluent.py") ;;
     confluent-zookeeper) command=("$python" "$interop/clients/python/confluent_zookeeper.py") ;;
+    confluent-share) command=("$python" "$interop/clients/python/confluent_share.py") ;;
     kafka-python) command=("$python" "$interop/clients/python/kafka_python.py") ;;
     aiokafka) command=("$python" "$interop/clients/python/aio.py") ;;
     kcat) command=("$interop/clients/kcat.sh") ;;
     java-3.9) command=("${java[@]}" -cp "$work/jars/zookeeper/*" "$interop/clients/java/Clients.java") ;;
     java-4.4) command=("${java[@]}" -cp "$work/jars/kafka/*" "$interop/clients/java/Clients.java") ;;
+    java-share) command=("${java[@]}" -cp "$work/jars/kafka/*" "$interop/clients/java/ShareWorkers.java") ;;
     kafkajs | platformatic)
       command=("$scripts"/node_modules/node-linux-*/bin/node "$scripts/$1.mjs")
       [ -x "${command[0]}" ] || command[0]=node

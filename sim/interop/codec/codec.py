@@ -29,6 +29,10 @@ NO_SCHEMA = {
     "AddRaftVoter", "RemoveRaftVoter", "UnregisterBroker",
     # KIP-848, KIP-1071: it speaks the classic group protocol only.
     "ConsumerGroupHeartbeat", "ConsumerGroupDescribe", "StreamsGroupHeartbeat", "StreamsGroupDescribe",
+    # KIP-932: it has no share consumer.
+    "ShareGroupHeartbeat", "ShareGroupDescribe", "ShareFetch", "ShareAcknowledge", "DescribeShareGroupOffsets",
+    "AlterShareGroupOffsets", "DeleteShareGroupOffsets", "InitializeShareGroupState", "ReadShareGroupState",
+    "WriteShareGroupState", "DeleteShareGroupState", "ReadShareGroupStateSummary",
 }
 """APIs of ours that kafka-python has no schema for."""
 

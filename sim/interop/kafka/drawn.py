@@ -4,6 +4,7 @@ import uuid
 
 from draw import Drawer
 from records import batch
+from share import SHARE
 from steps import LONG_MS, create, id_of, until_applied, until_led, until_transaction, writing
 
 LENGTH = 60
@@ -247,4 +248,4 @@ def quotas_and_security(pair, random):
             until_applied(pair)
 
 
-DRAWN = [fresh_log, log_after_a_failover, transaction, classic_group, consumer_group, streams_group, topics, configs, quotas_and_security]
+DRAWN = [fresh_log, log_after_a_failover, transaction, classic_group, consumer_group, streams_group, topics, configs, quotas_and_security, *SHARE]

@@ -65,15 +65,17 @@ def main():
     parser.add_argument("--kafkasim", help=argparse.SUPPRESS)
     parser.add_argument("--exchanges", type=int, default=4_000, help="how many answers are compared")
     parser.add_argument("--seed", type=int, default=0, help="of the first conversation that is drawn")
+    parser.add_argument("--only", default="", metavar="PREFIX", help="of the names of the drawn conversations; skips the scripted ones and the tools")
     asked = parser.parse_args()
+    drawn = [one for one in DRAWN if one.__name__.startswith(asked.only)]
     with clusters.kafka(asked.jars) as real, clusters.ours(asked.kafkasim) as ours:
         pair = connect(asked.jars, (real, ours))
         steps.prepare(pair)
-        of_tools = tools.compare(pair, asked.jars)
+        of_tools = [] if asked.only else tools.compare(pair, asked.jars)
         began = time.monotonic()
-        complaints = [hold(pair, conversation, 0) for conversation in SCRIPTED]
+        complaints = [hold(pair, conversation, 0) for conversation in SCRIPTED if not asked.only]
         for seed in itertools.takewhile(lambda _: pair.asked.total() < asked.exchanges, itertools.count(asked.seed)):
-            complaints.append(hold(pair, DRAWN[seed % len(DRAWN)], seed))
+            complaints.append(hold(pair, drawn[seed % len(drawn)], seed))
         rate = pair.asked.total() / (time.monotonic() - began)
     print(f"{pair.asked.total()} exchanges in {len(pair.asked)} APIs, {rate:.0f} a second")
     print(f"{len(complaints)} conversations, {pair.conversations - len(complaints) - 1} repetitions; fields that differ as {TABLE.name} says:")

@@ -159,7 +159,7 @@ def _matches(text, patterns):
 
 def _general(value, name):
     """Without identities, times and wording."""
-    if name in ("error_message", "status_detail") or name == "aborted_transactions" and not value:
+    if name in ("error_message", "acknowledge_error_message", "status_detail") or name == "aborted_transactions" and not value:
         return None
     if name in OWN:
         return value not in (None, "", -1, uuid.UUID(int=0)) and (name, value) != ("session_id", 0)

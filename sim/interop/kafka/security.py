@@ -82,7 +82,7 @@ def sample(pair, api, version, ids):
         "Metadata": dict(topic_id=uuid.UUID(int=0)),
         "InitProducerId": dict(transactionalId=None, producerId=-1) if version % 2 == 0 else dict(producerId=-1, transaction_timeout_ms=0),
         "Produce": dict(records=transactional(0)) if version == 11 else {},
-        "FindCoordinator": dict(key_type=version % 2),
+        "FindCoordinator": dict(key_type=2 if version == 6 else version % 2),
         "OffsetFetch": dict(member_id=None, member_epoch=-1),
         "ConsumerGroupHeartbeat": dict(topic_partitions=None),
         "StreamsGroupHeartbeat": dict.fromkeys(["active_tasks", "standby_tasks", "warmup_tasks", "user_endpoint", "client_tags", "task_offsets", "task_end_offsets"]),
@@ -123,8 +123,7 @@ def prepare(pair):
     """Creates the topics, offsets, transactional ids and ACLs, and returns the ids of the topics."""
     pair.wait("Metadata", 12, lambda answer: answer["brokers"], topics=[])
     ids = {name: steps.create(pair, name) for name in NAMES}
-    for key_type in (0, 1):
-        pair.wait("FindCoordinator", 3, lambda answer: answer["error_code"] == 0, key="any", key_type=key_type)
+    steps.until_coordinators(pair)
     pair.wait("OffsetFetch", 7, lambda answer: answer["error_code"] == 0, group_id="any", topics=None)
     pair.wait("InitProducerId", 4, lambda answer: answer["error_code"] == 0, transactional_id="first", transaction_timeout_ms=steps.LONG_MS)
     for name in NAMES:

@@ -53,6 +53,13 @@ def until_transaction(pair, name, is_there):
     pair.wait("DescribeTransactions", 0, lambda answer: is_there(answer["transaction_states"][0]["transaction_state"]), transactional_ids=[name])
 
 
+def until_coordinators(pair):
+    for key_type in (0, 1):
+        pair.wait("FindCoordinator", 3, lambda answer: answer["error_code"] == 0, key="any", key_type=key_type)
+    share_key = dict(key_type=2, coordinator_keys=["any:AAAAAAAAAAAAAAAAAAAAAQ:0"])
+    pair.wait("FindCoordinator", 6, lambda answer: answer["coordinators"][0]["error_code"] == 0, **share_key)
+
+
 def prepare(pair):
     """Broker 1 leads some topics and leaves the cluster; then broker 0 becomes the coordinator of everything."""
     pair.wait("Metadata", 12, lambda answer: len(answer["brokers"]) == 2, topics=[])
@@ -68,7 +75,6 @@ def prepare(pair):
     create(pair, "leaderless", replicas=(1,))
     pair.ask("UnregisterBroker", 0, broker_id=1)
     until_applied(pair)
-    for key_type in (0, 1):
-        pair.wait("FindCoordinator", 3, lambda answer: answer["error_code"] == 0, key="any", key_type=key_type)
+    until_coordinators(pair)
     pair.wait("OffsetFetch", 7, lambda answer: answer["error_code"] == 0, group_id="any", topics=None)
     pair.wait("InitProducerId", 4, lambda answer: answer["error_code"] == 0, transactional_id="c0-first", transaction_timeout_ms=LONG_MS)

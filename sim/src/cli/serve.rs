@@ -216,7 +216,7 @@ fn default_scenario(set: &[String]) -> Result<Parsed, Failure> {
 
 /// Returns the overrides for `--brokers`. Auto-created topics cannot have more replicas than there are
 /// brokers.
-fn broker_count_overrides(brokers: u32) -> [String; 5] {
+fn broker_count_overrides(brokers: u32) -> [String; 7] {
     let replicas = brokers.min(3);
     [
         format!("cluster.brokers={brokers}"),
@@ -224,6 +224,8 @@ fn broker_count_overrides(brokers: u32) -> [String; 5] {
         format!("broker.config.offsets.topic.replication.factor={replicas}"),
         format!("broker.config.transaction.state.log.replication.factor={replicas}"),
         format!("broker.config.transaction.state.log.min.isr={}", replicas.min(2)),
+        format!("broker.config.share.coordinator.state.topic.replication.factor={replicas}"),
+        format!("broker.config.share.coordinator.state.topic.min.isr={}", replicas.min(2)),
     ]
 }
 

@@ -47,8 +47,10 @@ pub fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), Error
     let mut names = subtopologies()
         .flat_map(|subtopology| subtopology.sources().chain(&subtopology.repartition_sink_topics))
         .chain(changelogs().map(|topic| &topic.name));
-    let is_internal =
-        |name: &str| [OFFSETS_TOPIC, crate::transaction::TRANSACTION_STATE_TOPIC].contains(&name);
+    let is_internal = |name: &str| {
+        [OFFSETS_TOPIC, crate::transaction::TRANSACTION_STATE_TOPIC, crate::share::SHARE_STATE_TOPIC]
+            .contains(&name)
+    };
     if names.any(|name| is_internal(name) || topic_name_error(name).is_some()) {
         return Err(ErrorCode::StreamsInvalidTopology);
     }

@@ -80,6 +80,9 @@ pub struct LifecycleManager {
     /// Whether the broker is in ZooKeeper mode (KIP-866). Its state is then reported by its own lifecycle.
     is_migrating: bool,
     endpoints: Vec<Endpoint>,
+    /// The features to register. One that is off by default counts only if the cluster was formatted with it, so that
+    /// adding it has not changed the runs of other scenarios.
+    features: Vec<&'static crate::metadata::Feature>,
     rack: Option<StrBytes>,
     heartbeat_interval: Duration,
     request_timeout: Duration,
@@ -125,6 +128,10 @@ impl LifecycleManager {
             incarnation_id,
             is_migrating: config.is_migrating(),
             endpoints: config.broker_endpoints(),
+            features: FEATURES
+                .iter()
+                .filter(|one| one.initial > 0 || config.features.contains_key(one.name))
+                .collect(),
             rack: config.rack.clone().map(StrBytes::from_string),
             heartbeat_interval: config.broker.heartbeat_interval,
             request_timeout: config.broker.session_timeout / 2,
@@ -337,7 +344,7 @@ impl LifecycleManager {
             .with_incarnation_id(self.incarnation_id)
             .with_listeners(self.endpoints.iter().map(listener).collect())
             .with_features(
-                FEATURES
+                self.features
                     .iter()
                     .map(|feature| {
                         Feature::default()

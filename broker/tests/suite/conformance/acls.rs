@@ -87,6 +87,13 @@ fn kafkas_error(api: ApiKey, version: i16) -> Option<ErrorCode> {
         | DeleteGroups
         | ConsumerGroupHeartbeat
         | ConsumerGroupDescribe
+        | ShareGroupHeartbeat
+        | ShareGroupDescribe
+        | ShareFetch
+        | ShareAcknowledge
+        | DescribeShareGroupOffsets
+        | AlterShareGroupOffsets
+        | DeleteShareGroupOffsets
         | StreamsGroupHeartbeat
         | StreamsGroupDescribe => Group.denied(),
         AddPartitionsToTxn if version < 4 => TransactionalId.denied(),

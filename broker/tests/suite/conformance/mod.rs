@@ -8,6 +8,7 @@
 //! | `invalid_requests.rs` | invalid admin requests get Kafka's error and have no effect |
 //! | `quotas.rs` | clients over their quota are throttled and lose nothing (QUO-1) |
 //! | `groups.rs` | consumer groups and their offsets in every version |
+//! | `share.rs` | the sample requests of share groups |
 //! | `transactions.rs` | a transaction in every version |
 //! | `sasl.rs`, `acls.rs` | every API refuses unauthenticated and unauthorized clients |
 //! | `bad_batches.rs` | every kind of invalid produced batch, and its error |
@@ -26,7 +27,8 @@ mod invalid_requests;
 mod mutations;
 mod quotas;
 mod records_deleted;
-mod samples;
+pub mod samples;
 mod sasl;
+mod share;
 mod transactions;
 mod versions;

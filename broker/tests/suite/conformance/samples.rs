@@ -202,6 +202,18 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
             ConsumerGroupDescribe,
             StreamsGroupHeartbeat,
             StreamsGroupDescribe,
+            ShareGroupHeartbeat,
+            ShareGroupDescribe,
+            ShareFetch,
+            ShareAcknowledge,
+            DescribeShareGroupOffsets,
+            AlterShareGroupOffsets,
+            DeleteShareGroupOffsets,
+            InitializeShareGroupState,
+            ReadShareGroupState,
+            WriteShareGroupState,
+            DeleteShareGroupState,
+            ReadShareGroupStateSummary,
             AddPartitionsToTxn,
             AddOffsetsToTxn,
             EndTxn,
@@ -224,7 +236,20 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
             FindCoordinator,
         ],
         Listener::Replication => {
-            vec![Fetch, ListOffsets, OffsetForLeaderEpoch, AddPartitionsToTxn, WriteTxnMarkers, ApiVersions]
+            vec![
+                Produce,
+                Fetch,
+                ListOffsets,
+                OffsetForLeaderEpoch,
+                AddPartitionsToTxn,
+                WriteTxnMarkers,
+                ApiVersions,
+                InitializeShareGroupState,
+                ReadShareGroupState,
+                WriteShareGroupState,
+                DeleteShareGroupState,
+                ReadShareGroupStateSummary,
+            ]
         }
         Listener::ZooKeeper | Listener::ZooKeeperPeer => Vec::new(),
         Listener::Controller => vec![
@@ -323,6 +348,18 @@ pub fn sample(fixture: &Fixture, listener: Listener, api_key: ApiKey, version: i
         | ApiKey::ListTransactions => {
             fixture.in_version(super::transactions::sample(api_key, version), version)
         }
+        ApiKey::ShareGroupHeartbeat
+        | ApiKey::ShareGroupDescribe
+        | ApiKey::ShareFetch
+        | ApiKey::ShareAcknowledge
+        | ApiKey::DescribeShareGroupOffsets
+        | ApiKey::AlterShareGroupOffsets
+        | ApiKey::DeleteShareGroupOffsets
+        | ApiKey::InitializeShareGroupState
+        | ApiKey::ReadShareGroupState
+        | ApiKey::WriteShareGroupState
+        | ApiKey::DeleteShareGroupState
+        | ApiKey::ReadShareGroupStateSummary => super::share::sample(api_key, fixture.topic_id),
         ApiKey::AssignReplicasToDirs => AssignReplicasToDirsRequest::default()
             .with_broker_id(BrokerId(1))
             .with_broker_epoch(STALE_BROKER_EPOCH)

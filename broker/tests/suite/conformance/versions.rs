@@ -74,6 +74,18 @@ pub fn error_of(response: &Response) -> i16 {
         Response::ConsumerGroupDescribe(r) => r.groups[0].error_code,
         Response::StreamsGroupHeartbeat(r) => r.error_code,
         Response::StreamsGroupDescribe(r) => r.groups[0].error_code,
+        Response::ShareGroupHeartbeat(r) => r.error_code,
+        Response::ShareGroupDescribe(r) => r.groups[0].error_code,
+        Response::ShareFetch(r) => r.error_code,
+        Response::ShareAcknowledge(r) => r.error_code,
+        Response::DescribeShareGroupOffsets(r) => r.groups[0].error_code,
+        Response::AlterShareGroupOffsets(r) => r.error_code,
+        Response::DeleteShareGroupOffsets(r) => r.error_code,
+        Response::InitializeShareGroupState(r) => r.results[0].1[0].error_code,
+        Response::ReadShareGroupState(r) => r.results[0].1[0].error_code,
+        Response::WriteShareGroupState(r) => r.results[0].1[0].error_code,
+        Response::DeleteShareGroupState(r) => r.results[0].1[0].error_code,
+        Response::ReadShareGroupStateSummary(r) => r.results[0].1[0].error_code,
         Response::AddPartitionsToTxn(r) if r.error_code != 0 => r.error_code,
         Response::AddPartitionsToTxn(r) => {
             let by_leader = r.results_by_transaction.first().map(|result| &result.topic_results);
@@ -111,6 +123,7 @@ fn expected(listener: Listener, api_key: ApiKey, version: i16) -> Option<ErrorCo
         ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls => Some(ErrorCode::SecurityDisabled),
         ApiKey::AlterUserScramCredentials => Some(ErrorCode::UnacceptableCredential),
         ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => Some(ErrorCode::IllegalSaslState),
+        ApiKey::ShareAcknowledge => Some(ErrorCode::InvalidShareSessionEpoch),
         ApiKey::CreatePartitions => Some(ErrorCode::InvalidPartitions),
         ApiKey::UnregisterBroker => Some(ErrorCode::BrokerIdNotRegistered),
         ApiKey::AlterPartitionReassignments => Some(ErrorCode::NoReassignmentInProgress),
@@ -144,6 +157,16 @@ fn expected(listener: Listener, api_key: ApiKey, version: i16) -> Option<ErrorCo
         | ApiKey::ConsumerGroupDescribe
         | ApiKey::StreamsGroupHeartbeat
         | ApiKey::StreamsGroupDescribe
+        | ApiKey::ShareGroupHeartbeat
+        | ApiKey::ShareGroupDescribe
+        | ApiKey::DescribeShareGroupOffsets
+        | ApiKey::AlterShareGroupOffsets
+        | ApiKey::DeleteShareGroupOffsets
+        | ApiKey::InitializeShareGroupState
+        | ApiKey::ReadShareGroupState
+        | ApiKey::WriteShareGroupState
+        | ApiKey::DeleteShareGroupState
+        | ApiKey::ReadShareGroupStateSummary
         | ApiKey::AddPartitionsToTxn
         | ApiKey::AddOffsetsToTxn
         | ApiKey::TxnOffsetCommit

@@ -8,6 +8,7 @@ use kafkasim_broker::config::{BrokerConfig, NodeConfig, SecurityConfig};
 use kafkasim_broker::ids::{METADATA_TOPIC, NodeId, TopicId};
 use kafkasim_broker::io::{Address, ConnectionId, Disk, Effect, Effects, ExitReason, Input, Listener, Peer};
 use kafkasim_broker::log::{BatchBuilder, batches, list_partitions};
+use kafkasim_broker::metadata::SHARE_VERSION;
 use kafkasim_broker::node::Node;
 use kafkasim_broker::testing::quorum_config;
 use kafkasim_broker::time::{Duration, Instant};
@@ -104,6 +105,7 @@ impl Cluster {
             is_broker: true,
             broker: self.settings.clone(),
             security: self.security.clone(),
+            features: [(SHARE_VERSION.to_owned(), 2)].into_iter().collect(),
             ..quorum_config(id, &self.voters)
         };
         self.machines.insert(id, Machine::new(config));
@@ -326,6 +328,14 @@ impl Cluster {
         let host = self.machines[&node].config.host.clone();
         self.connect((CLIENT, connection), &Address::new(host, listener.port()), external);
         connection
+    }
+
+    /// Closes a client connection.
+    pub fn close(&mut self, connection: ConnectionId) {
+        if let Some(other) = self.peers.remove(&(CLIENT, connection)) {
+            self.peers.remove(&other);
+            self.post(other.0, LATENCY * 3, Input::ConnectionClosed { connection: other.1 });
+        }
     }
 
     /// Sends arbitrary bytes over a client connection.

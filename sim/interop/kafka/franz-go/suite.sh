@@ -1,5 +1,5 @@
-# Runs the tests of franz-go, at the version in go.mod, against `kafkasim serve`. The tests of share
-# groups and SASL skip themselves. Arguments go to `go test`, for example `-v -run TestTxnEtl`.
+# Runs the tests of franz-go, at the version in go.mod, against `kafkasim serve`. The tests of SASL
+# skip themselves. Arguments go to `go test`, for example `-v -run TestTxnEtl`.
 require Go go version
 use_kafkasim
 here=$interop/kafka/franz-go

@@ -1,0 +1,114 @@
+//! The `simple` assignor of share groups (`SimpleAssignor`).
+//!
+//! Each partition gets the same number of members, the least with which every member has a partition. Members keep their
+//! partitions as far as the balance allows.
+//!
+//! Differs from Kafka: where several assignments are equally balanced, Kafka chooses by the order of a hash table.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use crate::collections::{VecMap, VecSet};
+use crate::group::consumer::Assignment;
+use crate::ids::TopicId;
+
+type Targets = VecMap<Arc<str>, Assignment>;
+
+/// Computes the target assignment of each member. If the subscriptions differ, each topic is balanced on its own.
+pub(super) fn assign(
+    subscriptions: &VecMap<Arc<str>, VecSet<TopicId>>,
+    partitions: &Assignment,
+    current: &Targets,
+) -> Targets {
+    let mut targets: Targets =
+        subscriptions.keys().map(|member| (member.clone(), Assignment::new())).collect();
+    let is_homogeneous =
+        subscriptions.values().zip(subscriptions.values().skip(1)).all(|(one, next)| one == next);
+    let partitions = Vec::from_iter(partitions.iter().copied());
+    for pool in partitions.chunk_by(|one, next| is_homogeneous || one.0 == next.0) {
+        let members = Vec::from_iter(
+            subscriptions.iter().filter(|(_, topics)| topics.contains(&pool[0].0)).map(|(id, _)| id),
+        );
+        let owned = |member: usize, partition: usize| {
+            current.get(members[member]).is_some_and(|all| all.contains(&pool[partition]))
+        };
+        for (partition, holders) in pool.iter().zip(share(members.len(), pool.len(), owned)) {
+            holders.into_iter().for_each(|member| {
+                _ = targets.entry(members[member].clone()).or_default().insert(*partition)
+            });
+        }
+    }
+    targets
+}
+
+/// Returns the indexes of the members of each partition.
+fn share(members: usize, partitions: usize, is_owned: impl Fn(usize, usize) -> bool) -> Vec<Vec<usize>> {
+    let sharing = members.div_ceil(partitions);
+    let boundary = |member: usize| (member * sharing * partitions).div_ceil(members);
+    let mut room =
+        Vec::from_iter((0..members).map(|member| (boundary(member + 1) - boundary(member)) as i64));
+    let mut holders = vec![Vec::new(); partitions];
+    for (partition, holders) in holders.iter_mut().enumerate() {
+        for (member, room) in room.iter_mut().enumerate() {
+            if holders.len() < sharing && *room > 0 && is_owned(member, partition) {
+                holders.push(member);
+                *room -= 1;
+            }
+        }
+    }
+    for holders in &mut holders {
+        while holders.len() < sharing
+            && let Some(member) =
+                (0..members).filter(|one| !holders.contains(one)).min_by_key(|one| Reverse(room[*one]))
+        {
+            holders.push(member);
+            room[member] -= 1;
+        }
+    }
+    holders
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_member_has_a_partition_and_every_partition_equally_many_members() {
+        for partitions in 1..8 {
+            let mut before: Vec<Vec<usize>> = vec![Vec::new(); partitions];
+            for members in (1..12).chain((1..11).rev()) {
+                let after =
+                    share(members, partitions, |member, partition| before[partition].contains(&member));
+                assert!(
+                    after.iter().all(|holders| holders.len() == members.div_ceil(partitions)),
+                    "{after:?}"
+                );
+                assert!(
+                    (0..members).all(|member| after.iter().any(|holders| holders.contains(&member))),
+                    "{after:?}"
+                );
+                before = after;
+            }
+        }
+    }
+
+    #[test]
+    fn members_keep_their_partitions_when_another_one_joins() {
+        let after = share(3, 6, |member, partition| partition % 2 == member);
+        assert_eq!(after, [[0], [1], [0], [1], [2], [2]]);
+    }
+
+    #[test]
+    fn a_member_gets_only_the_topics_to_which_it_subscribes() {
+        let (a, b) = (TopicId::from_u128(1), TopicId::from_u128(2));
+        let subscriptions =
+            [("x".into(), [a].into_iter().collect()), ("y".into(), [a, b].into_iter().collect())];
+        let targets = assign(
+            &subscriptions.into_iter().collect(),
+            &[(a, 0), (b, 0)].into_iter().collect(),
+            &Targets::new(),
+        );
+        let lists = targets.values().map(|target| Vec::from_iter(target.iter().copied()));
+        assert_eq!(Vec::from_iter(lists), [vec![(a, 0)], vec![(a, 0), (b, 0)]]);
+    }
+}

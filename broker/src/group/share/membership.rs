@@ -1,0 +1,265 @@
+//! Handles ShareGroupHeartbeat and ShareGroupDescribe.
+
+use std::sync::Arc;
+
+use super::group::{ShareGroup, ShareMember, with_names};
+use super::operations::Purpose;
+use super::record::{ShareRecord, ShareSubscription};
+use crate::group::consumer::{JOIN_EPOCH, LEAVE_EPOCH, TargetEpoch};
+use crate::group::context::{CoordinatorContext, client_error, group_duration_config};
+use crate::group::groups::{Groups, PendingOperation};
+use crate::group::members::Members;
+use crate::group::record::GroupRecord;
+use crate::metadata::MetadataImage;
+use crate::rpc::ReplyTo;
+use crate::share::{ShareKey, StateOperation, check_enabled};
+use crate::wire::share::*;
+use crate::wire::{ErrorCode, Operations, Response};
+
+/// The name of the only assignor.
+const ASSIGNOR: &str = "simple";
+
+impl Groups {
+    /// Returns a share group's latest state, including uncommitted records.
+    pub fn share_group(&self, coordinator_partition: i32, id: &str) -> Option<&ShareGroup> {
+        self.runtime.shard(coordinator_partition).ok()?.written.shares.get(id)
+    }
+
+    /// Returns whether the id belongs to a group of another type. Such a group, even an empty one, never becomes a share
+    /// group.
+    pub(super) fn is_other_group(&self, coordinator_partition: i32, id: &str) -> bool {
+        self.classic.contains_key(id)
+            || self.consumer_group(coordinator_partition, id).is_some()
+            || self.streams_group(coordinator_partition, id).is_some()
+    }
+
+    /// Appends the records that `decide` returns for a share group's latest state, or for a new group. Fails if the append
+    /// does, and the group is then unchanged.
+    pub(super) fn update_share(
+        &mut self,
+        (coordinator_partition, id): (i32, &Arc<str>),
+        context: &mut CoordinatorContext<'_>,
+        decide: impl FnOnce(&ShareGroup) -> Vec<ShareRecord>,
+    ) -> Result<(), ErrorCode> {
+        let records = decide(self.share_group(coordinator_partition, id).unwrap_or(&ShareGroup::initial()));
+        if records.is_empty() {
+            return Ok(());
+        }
+        let records = records.into_iter().map(|record| GroupRecord::Share { group: id.clone(), record });
+        self.append(coordinator_partition, records.collect(), context)
+    }
+}
+
+fn heartbeat_failed(_: Response, error: ErrorCode) -> Response {
+    ShareGroupHeartbeatResponse { error_code: error.code(), ..Default::default() }.into()
+}
+
+/// Validates the request's fields. Fails with INVALID_REQUEST if it is malformed.
+fn check_request(request: &ShareGroupHeartbeatRequest) -> Result<(), ErrorCode> {
+    let texts = [Some(&request.group_id), Some(&request.member_id), request.rack_id.as_ref()];
+    let is_valid = match request.member_epoch {
+        JOIN_EPOCH => request.subscribed_topic_names.as_ref().is_some_and(|topics| !topics.is_empty()),
+        epoch => epoch >= LEAVE_EPOCH,
+    };
+    let has_texts = texts.into_iter().flatten().all(|text| !text.trim().is_empty());
+    (is_valid && has_texts).then_some(()).ok_or(ErrorCode::InvalidRequest)
+}
+
+/// Handles ShareGroupHeartbeat, with which a member joins, renews its session, or leaves. `client` is its `client.id`.
+pub(in crate::group) fn heartbeat(
+    groups: &mut Groups,
+    members: &mut Members,
+    to: ReplyTo,
+    request: &ShareGroupHeartbeatRequest,
+    client: &str,
+    context: &mut CoordinatorContext<'_>,
+) {
+    let (id, member) = (&request.group_id, &request.member_id);
+    let result = check_enabled(context.image).and_then(|()| {
+        check_request(request)?;
+        let partition = groups.coordinator_partition(id, context.image)?;
+        let known = admit(groups, partition, request)?;
+        if request.member_epoch == LEAVE_EPOCH {
+            remove_member(groups, members, (partition, id), member, context)?;
+            let member_id = Some(member.clone());
+            return Ok((
+                partition,
+                ShareGroupHeartbeatResponse { member_id, member_epoch: LEAVE_EPOCH, ..Default::default() },
+            ));
+        }
+        let updated = update_member(groups, partition, request, (known, client), context);
+        members.schedule_share_timeout(groups, id, member, context);
+        Ok((partition, updated?))
+    });
+    match result {
+        Ok((partition, response)) => {
+            let operation =
+                PendingOperation::Client { to, response: response.into(), on_error: heartbeat_failed };
+            groups.write(partition, Vec::new(), operation, context);
+        }
+        Err(error) => {
+            let error_code = client_error(error).code();
+            context.out.reply(to, ShareGroupHeartbeatResponse { error_code, ..Default::default() })
+        }
+    }
+}
+
+/// Returns the member that sent a heartbeat, or `None` for one that may join. Fails with GROUP_ID_NOT_FOUND,
+/// GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH.
+fn admit(
+    groups: &Groups,
+    partition: i32,
+    request: &ShareGroupHeartbeatRequest,
+) -> Result<Option<ShareMember>, ErrorCode> {
+    let (epoch, id) = (request.member_epoch, &request.group_id);
+    let Some(group) = groups.share_group(partition, id) else {
+        let may_create = epoch == JOIN_EPOCH && !groups.is_other_group(partition, id);
+        return may_create.then_some(None).ok_or(ErrorCode::GroupIdNotFound);
+    };
+    match group.members.get(&request.member_id) {
+        Some(known)
+            if [JOIN_EPOCH, LEAVE_EPOCH, known.current.epoch, known.current.previous_epoch]
+                .contains(&epoch) =>
+        {
+            Ok(Some(known.clone()))
+        }
+        Some(_) => Err(ErrorCode::FencedMemberEpoch),
+        None if epoch != JOIN_EPOCH => Err(ErrorCode::UnknownMemberId),
+        None if group.members.len() >= groups.config.group_share_max_size as usize => {
+            Err(ErrorCode::GroupMaxSizeReached)
+        }
+        None => Ok(None),
+    }
+}
+
+/// Stores a member's subscription, brings the group's epoch and assignment up to date, and builds the response.
+fn update_member(
+    groups: &mut Groups,
+    partition: i32,
+    request: &ShareGroupHeartbeatRequest,
+    (known, client): (Option<ShareMember>, &str),
+    context: &mut CoordinatorContext<'_>,
+) -> Result<ShareGroupHeartbeatResponse, ErrorCode> {
+    let (id, member, image, now) = (&request.group_id, &request.member_id, context.image, context.now);
+    let (at, before) = ((partition, id), known.unwrap_or_default());
+    let subscription = ShareSubscription {
+        rack_id: request.rack_id.clone().or(before.subscription.rack_id.clone()),
+        client_id: client.into(),
+        topics: request
+            .subscribed_topic_names
+            .as_ref()
+            .map_or(before.subscription.topics.clone(), |all| all.iter().cloned().collect()),
+    };
+    let has_other_topics = subscription.topics != before.subscription.topics;
+    let changed = (subscription != before.subscription)
+        .then(|| ShareRecord::Member { member: member.clone(), value: Some(subscription) });
+    groups.update_share(at, context, |_| Vec::from_iter(changed))?;
+    groups.update_share(at, context, |group| {
+        Vec::from_iter((has_other_topics || group.is_outdated(image)).then(|| group.next_epoch(image)))
+    })?;
+    let duration = |name, default| group_duration_config(id, name, image).unwrap_or(default);
+    let interval = duration("share.assignment.interval.ms", groups.config.group_share_assignment_interval);
+    groups.update_share(at, context, |group| group.assign(interval, image, now))?;
+    groups.update_share(at, context, |group| Vec::from_iter(group.reconcile(member, image)))?;
+    initialize_new_partitions(groups, at, context)?;
+    let group = groups.share_group(partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
+    let current = &group.members.get(member).ok_or(ErrorCode::UnknownMemberId)?.current;
+    let sends_assignment =
+        request.subscribed_topic_names.is_some() || current.partitions != before.current.partitions;
+    let interval = duration("share.heartbeat.interval.ms", groups.config.group_share_heartbeat_interval);
+    Ok(ShareGroupHeartbeatResponse {
+        member_id: Some(member.clone()),
+        member_epoch: current.epoch,
+        heartbeat_interval_ms: interval.as_millis() as i32,
+        assignment: sends_assignment.then(|| Assignment { partitions: current.partitions.clone() }),
+        ..Default::default()
+    })
+}
+
+/// Starts the initialization of the subscribed partitions that have no state. A partition that was added to a topic with
+/// state begins at offset 0, whatever `share.auto.offset.reset` says (KAFKA-20742).
+fn initialize_new_partitions(
+    groups: &mut Groups,
+    (partition, id): (i32, &Arc<str>),
+    context: &mut CoordinatorContext<'_>,
+) -> Result<(), ErrorCode> {
+    let (Some(group), image) = (groups.share_group(partition, id), context.image) else { return Ok(()) };
+    let subscribed = group.subscribed_partitions(image);
+    let missing = subscribed
+        .difference(&group.known.initialized)
+        .map(|(topic, number)| ShareKey::new(id, *topic, *number));
+    let calls = missing.filter(|key| !groups.share_operations.is_changing(key)).map(|key| {
+        let has_state = group.known.initialized.iter().any(|(topic, _)| *topic == key.partition.0);
+        (
+            key,
+            StateOperation::Initialize {
+                state_epoch: group.epoch.epoch,
+                start_offset: if has_state { 0 } else { -1 },
+            },
+        )
+    });
+    let calls = Vec::from_iter(calls);
+    if calls.is_empty() {
+        return Ok(());
+    }
+    groups.change_share_state((partition, id), Purpose::Initialize, calls, context)
+}
+
+/// Removes a member and starts a new group epoch. Its records stay locked. Fails if an append does.
+pub(in crate::group) fn remove_member(
+    groups: &mut Groups,
+    members: &mut Members,
+    at: (i32, &Arc<str>),
+    member: &Arc<str>,
+    context: &mut CoordinatorContext<'_>,
+) -> Result<(), ErrorCode> {
+    let image = context.image;
+    groups.update_share(at, context, |group| {
+        let (mut records, mut after) = (ShareGroup::remove(member), group.clone());
+        records.iter().for_each(|record| after.replay(record));
+        records.push(after.next_epoch(image));
+        // An empty group has nothing to assign.
+        let value = Some(TargetEpoch { epoch: after.epoch.epoch + 1, timestamp_ms: 0 });
+        records.extend(after.members.is_empty().then_some(ShareRecord::TargetEpoch { value }));
+        records
+    })?;
+    members.cancel_timeouts(at.1, member);
+    Ok(())
+}
+
+/// Handles ShareGroupDescribe from committed state. Per-group errors: NOT_COORDINATOR, GROUP_ID_NOT_FOUND.
+pub(in crate::group) fn describe(
+    groups: &Groups,
+    request: &ShareGroupDescribeRequest,
+    image: &MetadataImage,
+) -> ShareGroupDescribeResponse {
+    let describe = |id: &Arc<str>| -> Result<DescribedGroup, ErrorCode> {
+        check_enabled(image)?;
+        let shard = groups.runtime.shard(groups.coordinator_partition(id, image)?)?;
+        let group = shard.committed.shares.get(id).ok_or(ErrorCode::GroupIdNotFound)?;
+        let members =
+            group.members.iter().map(|(id, ShareMember { subscription, current })| DescribedMember {
+                member_id: id.clone(),
+                rack_id: subscription.rack_id.clone(),
+                member_epoch: current.epoch,
+                client_id: subscription.client_id.clone(),
+                subscribed_topic_names: subscription.topics.clone(),
+                assignment: DescribedAssignment { topics: with_names(&current.partitions, image) },
+            });
+        Ok(DescribedGroup {
+            error_code: 0,
+            group_id: id.clone(),
+            group_state: group.state().into(),
+            group_epoch: group.epoch.epoch,
+            assignment_epoch: group.target_epoch.epoch,
+            assignor_name: ASSIGNOR.into(),
+            members: members.collect(),
+            authorized_operations: Operations::Group.authorized(request.include_authorized_operations),
+        })
+    };
+    let described = request
+        .group_ids
+        .iter()
+        .map(|id| describe(id).unwrap_or_else(|error| DescribedGroup::failed(id.clone(), error.code())));
+    ShareGroupDescribeResponse { throttle_time_ms: 0, groups: described.collect() }
+}

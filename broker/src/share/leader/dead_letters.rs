@@ -1,0 +1,127 @@
+//! Builds the dead letters of records that were rejected or have reached the delivery limit (KIP-1191).
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::LeaderContext;
+use super::fetch::read_while;
+use super::window::{Discarded, Span};
+use crate::config::{BrokerConfig, TopicConfig};
+use crate::ids::Offset;
+use crate::log::{Batch, BatchBuilder, HEADER_BYTES};
+use crate::share::{ACCEPTS_DEAD_LETTERS, ShareGroupConfig, ShareKey};
+
+/// An upper bound of the bytes that a record needs besides its key, its value and the texts of its headers.
+const RECORD_OVERHEAD: usize = 64;
+
+/// The key and the value of a record.
+type Content = (Option<Vec<u8>>, Option<Vec<u8>>);
+
+/// The topic to which a group's dead letters go.
+pub(super) struct Destination {
+    pub topic: Arc<str>,
+    max_bytes: usize,
+}
+
+impl Destination {
+    /// Returns a group's destination, or `None` if its dead letters are dropped: the name lacks the required prefix, the
+    /// topic does not accept them, or it is missing and may not be created.
+    pub fn of(
+        config: &ShareGroupConfig,
+        broker: &BrokerConfig,
+        context: &LeaderContext<'_>,
+    ) -> Option<Destination> {
+        let (topic, broker) =
+            (config.dead_letter_topic.clone()?, broker.with_overrides([context.image.broker_config(None)]));
+        let configs = context.image.topic_config(&topic);
+        let accepts = match context.image.topic_id(&topic) {
+            Some(_) => configs
+                .get(ACCEPTS_DEAD_LETTERS)
+                .is_some_and(|value| value.trim().eq_ignore_ascii_case("true")),
+            None => broker.dead_letter_auto_create,
+        };
+        let max_bytes =
+            usize::try_from(TopicConfig::resolve(&broker, configs).ok()?.max_message_bytes).ok()?;
+        (accepts && topic.starts_with(&broker.dead_letter_prefix)).then_some(Destination { topic, max_bytes })
+    }
+
+    /// Builds the dead letters of some records. Returns batches that fit the topic, unless one record alone does not, each
+    /// with the offsets that it covers.
+    pub fn batches(
+        &self,
+        key: &ShareKey,
+        discarded: &Discarded,
+        config: &ShareGroupConfig,
+        context: &LeaderContext<'_>,
+    ) -> Vec<(Span, Bytes)> {
+        let span = Span::from(&discarded.records);
+        let source = if config.copies_dead_letters { read_source(key, span, context) } else { Vec::new() };
+        let mut contents = source.iter().flat_map(|batch| self.contents(batch, span)).peekable();
+        let (mut batches, mut batch, mut first, mut bytes) =
+            (Vec::new(), BatchBuilder::new(), span.first, HEADER_BYTES);
+        for offset in span.first..=span.last {
+            let (record_key, value) =
+                contents.next_if(|(own, _)| *own == offset).map(|(_, content)| content).unwrap_or_default();
+            let headers = headers(key, offset, discarded, context);
+            let texts = headers.iter().map(|(name, value)| name.len() + value.len());
+            let size =
+                RECORD_OVERHEAD + texts.chain(record_key.iter().chain(&value).map(Vec::len)).sum::<usize>();
+            if bytes + size > self.max_bytes && !batch.is_empty() {
+                let full = std::mem::replace(&mut batch, BatchBuilder::new());
+                batches.push((Span::new(first, offset - 1), full.build()));
+                (first, bytes) = (offset, HEADER_BYTES);
+            }
+            let headers =
+                Vec::from_iter(headers.iter().map(|(name, value)| (name.as_bytes(), Some(value.as_bytes()))));
+            batch.push(context.now.as_unix_ms(), record_key.as_deref(), value.as_deref(), &headers);
+            bytes += size;
+        }
+        batches.push((Span::new(first, span.last), batch.build()));
+        batches
+    }
+
+    /// Returns the keys and values of a batch's records within a span. A compressed batch gives none if it exceeds the
+    /// topic's size limit when decompressed.
+    fn contents(&self, batch: &Batch, span: Span) -> Vec<(Offset, Content)> {
+        let copy = |bytes: Option<&[u8]>| bytes.map(<[u8]>::to_vec);
+        let mut all =
+            batch.map_records(|one| (one.offset, (copy(one.key), copy(one.value)))).unwrap_or_default();
+        let bytes: usize =
+            all.iter().flat_map(|(_, (key, value))| key.iter().chain(value)).map(Vec::len).sum();
+        let is_copied =
+            !batch.header.is_control() && (batch.header.compression() == 0 || bytes <= self.max_bytes);
+        all.retain(|(offset, _)| is_copied && (span.first..=span.last).contains(offset));
+        all
+    }
+}
+
+/// Reads the batches with the records of a span, as far as they are still in the log.
+fn read_source(key: &ShareKey, span: Span, context: &LeaderContext<'_>) -> Vec<Batch> {
+    let Ok(leader) = context.leader(&key.partition) else { return Vec::new() };
+    let range = (span.first.max(leader.log.log_start_offset()), leader.log.high_watermark());
+    read_while(&leader.log, range, context.disk, |_, next| next.header.base_offset <= span.last)
+        .unwrap_or_default()
+}
+
+/// Returns the headers of a dead letter. Those of the record are never copied.
+fn headers(
+    key: &ShareKey,
+    offset: Offset,
+    discarded: &Discarded,
+    context: &LeaderContext<'_>,
+) -> [(&'static str, String); 6] {
+    let topic = context.image.topic(&key.partition.0).map(|topic| topic.name.to_string());
+    let message = match discarded.is_rejected {
+        false => "Offset delivery count exceeded the threshold.",
+        true => "Offset rejected by client.",
+    };
+    [
+        ("__dlq.errors.topic", topic.unwrap_or_default()),
+        ("__dlq.errors.partition", key.partition.1.to_string()),
+        ("__dlq.errors.offset", offset.to_string()),
+        ("__dlq.errors.group", key.group.to_string()),
+        ("__dlq.errors.delivery.count", discarded.records.delivery_count.to_string()),
+        ("__dlq.errors.message", message.to_owned()),
+    ]
+}

@@ -1,0 +1,180 @@
+//! Reads the log for a ShareFetch request and acquires its records (`DelayedShareFetch`).
+
+use bytes::Bytes;
+
+use super::LeaderContext;
+use super::acquire::{Acquisition, count};
+use super::partitions::SharePartitions;
+use super::request::{FetchLimits, PendingRequest};
+use super::window::{Lock, Span, Window};
+use crate::ids::Offset;
+use crate::io::Disk;
+use crate::log::{Batch, BatchHeader, LogError, PartitionLog, batches};
+use crate::replica::PartitionKey;
+use crate::share::{ShareGroupConfig, ShareKey};
+use crate::wire::share::AcquiredRecords;
+
+/// The size of one read. A request's byte limit is usually far more than its records need.
+const READ_BYTES: usize = 64 << 10;
+
+/// The batches that were read from an offset of a partition.
+struct Read {
+    key: PartitionKey,
+    offset: Offset,
+    batches: Result<Vec<Batch>, LogError>,
+    /// The bytes that count for `min_bytes`: those of the batches, and of the next one if there is any.
+    available: usize,
+}
+
+fn span(header: &BatchHeader) -> Span {
+    Span::new(header.base_offset, header.last_offset())
+}
+
+/// Reads the batches from `from` that end below `until`, while `wants` accepts the next one after those read so far.
+pub(super) fn read_while(
+    log: &PartitionLog,
+    (mut from, until): (Offset, Offset),
+    disk: &dyn Disk,
+    mut wants: impl FnMut(&[Batch], &Batch) -> bool,
+) -> Result<Vec<Batch>, LogError> {
+    let mut read = Vec::new();
+    loop {
+        let before = read.len();
+        for batch in batches(log.read(from, until, READ_BYTES, true, disk)?).map_while(Result::ok) {
+            if !wants(&read, &batch) {
+                return Ok(read);
+            }
+            from = batch.header.next_offset();
+            read.push(batch);
+        }
+        if read.len() == before {
+            return Ok(read);
+        }
+    }
+}
+
+/// Reads as much as a request can acquire, or needs for its `min_bytes`, and returns the available bytes too. With
+/// `at_least_one`, the first batch may exceed `max_bytes` (KIP-74).
+fn read(
+    log: &PartitionLog,
+    range: (Offset, Offset),
+    window_end: Offset,
+    (limits, at_least_one): (FetchLimits, bool),
+    disk: &dyn Disk,
+) -> (Result<Vec<Batch>, LogError>, usize) {
+    let mut bytes = 0;
+    let batches = read_while(log, range, disk, |before, next| {
+        let has_enough = before.first().is_some_and(|first| {
+            bytes >= limits.min_bytes
+                && next.header.base_offset - window_end.max(first.header.base_offset) >= limits.max_records
+        });
+        bytes += next.bytes.len();
+        !has_enough && bytes <= limits.max_bytes || at_least_one && before.is_empty()
+    });
+    (batches, bytes)
+}
+
+/// Reads the partitions of a request in which records can be acquired. Those that this broker does not lead get an error.
+fn read_all(
+    request: &mut PendingRequest,
+    partitions: &mut SharePartitions,
+    config: &ShareGroupConfig,
+    context: &mut LeaderContext<'_>,
+) -> Vec<Read> {
+    let Some((limits, keys)) = request.fetch.clone() else { return Vec::new() };
+    let mut positions = Vec::new();
+    for key in keys {
+        match partitions.get_or_load(&ShareKey::new(&request.member.group, key.0, key.1), context) {
+            Ok(window) => positions
+                .extend(window.and_then(|window| Some((key, window.fetch_offset(config)?, window.end())))),
+            Err(error) => request.fail_fetch(key, error),
+        }
+    }
+    let limits = FetchLimits { max_bytes: limits.max_bytes / positions.len().max(1), ..limits };
+    let mut at_least_one = true;
+    let reads = positions.into_iter().filter_map(|(key, offset, window_end)| {
+        let log = &context.leader(&key).ok()?.log;
+        let until = if config.is_read_committed { log.last_stable_offset() } else { log.high_watermark() };
+        let (batches, available) =
+            read(log, (offset, until), window_end, (limits, at_least_one), context.disk);
+        at_least_one &= available == 0;
+        Some(Read { key, offset, batches, available })
+    });
+    reads.collect()
+}
+
+/// Ends the fetch of a request if there are enough bytes, nothing is left to wait for, or its time is up.
+pub(super) fn try_fetch(
+    request: &mut PendingRequest,
+    partitions: &mut SharePartitions,
+    context: &mut LeaderContext<'_>,
+) {
+    let config = partitions.config(&request.member.group, context.image);
+    let reads = read_all(request, partitions, &config, context);
+    let Some((limits, keys)) = &request.fetch else { return };
+    let bytes: usize = reads.iter().map(|read| read.available).sum();
+    let has_enough =
+        !reads.is_empty() && bytes >= limits.min_bytes || reads.iter().any(|read| read.batches.is_err());
+    if !has_enough && !keys.is_empty() && context.now < limits.deadline {
+        return;
+    }
+    let mut acquisition = Acquisition {
+        lock: Lock { member: request.member.id.clone(), expires_at: context.now + config.lock_duration },
+        max_records: limits.max_records,
+        batch_size: limits.batch_size,
+        is_record_limit: limits.is_record_limit,
+        config: &config,
+    };
+    (request.fetch, request.read) = (None, reads.iter().map(|read| read.key).collect());
+    for Read { key, offset, batches, .. } in reads {
+        let Ok(leader) = context.leader(&key) else { continue };
+        partitions.with_window(&ShareKey::new(&request.member.group, key.0, key.1), |window| match batches {
+            Ok(batches) => {
+                let acquired = acquire(window, offset, &batches, &acquisition, &leader.log);
+                acquisition.max_records -= count(&acquired);
+                if !acquired.is_empty() {
+                    let result = request.result(key);
+                    (result.records, result.acquired_records) = (records_of(&acquired, &batches), acquired);
+                }
+            }
+            // The member sees no error. Beyond the log end, after an unclean election, nothing changes.
+            Err(LogError::OutOfRange { start, .. }) => window.on_log_start(start),
+            Err(error) => request.fail_fetch(key, error.code()),
+        });
+    }
+}
+
+fn acquire(
+    window: &mut Window,
+    offset: Offset,
+    batches: &[Batch],
+    acquisition: &Acquisition<'_>,
+    log: &PartitionLog,
+) -> Vec<AcquiredRecords> {
+    let spans = Vec::from_iter(batches.iter().map(|batch| span(&batch.header)));
+    let mut acquired = window.acquire(offset, &spans, acquisition);
+    if let Some(last) = spans.last().filter(|_| acquisition.config.is_read_committed) {
+        let transactions = log.transactions().aborted(spans[0].first, last.last + 1);
+        let is_aborted = |header: &&BatchHeader| {
+            let mut own = transactions.iter().filter(|one| one.producer_id == header.producer_id);
+            !header.is_control()
+                && own.any(|one| (one.first_offset..=one.last_offset).contains(&header.base_offset))
+        };
+        let aborted = Vec::from_iter(batches.iter().map(|batch| &batch.header).filter(is_aborted).map(span));
+        acquired = window.archive_aborted(acquired, &aborted);
+    }
+    // No acknowledgement will follow to move the start offset past what was archived.
+    if acquired.is_empty() && !batches.is_empty() {
+        window.advance();
+    }
+    acquired
+}
+
+/// Returns the batches from the one with the first acquired record to the one with the last.
+fn records_of(acquired: &[AcquiredRecords], batches: &[Batch]) -> Bytes {
+    let (first, last) = (acquired[0].first_offset, acquired[acquired.len() - 1].last_offset);
+    let sent = batches
+        .iter()
+        .filter(|batch| batch.header.last_offset() >= first && batch.header.base_offset <= last);
+    Vec::from_iter(sent.map(|batch| &batch.bytes[..])).concat().into()
+}
