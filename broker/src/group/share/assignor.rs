@@ -45,24 +45,24 @@ pub(super) fn assign(
 fn share(members: usize, partitions: usize, is_owned: impl Fn(usize, usize) -> bool) -> Vec<Vec<usize>> {
     let sharing = members.div_ceil(partitions);
     let boundary = |member: usize| (member * sharing * partitions).div_ceil(members);
-    let mut room =
+    let mut capacity =
         Vec::from_iter((0..members).map(|member| (boundary(member + 1) - boundary(member)) as i64));
     let mut holders = vec![Vec::new(); partitions];
     for (partition, holders) in holders.iter_mut().enumerate() {
-        for (member, room) in room.iter_mut().enumerate() {
-            if holders.len() < sharing && *room > 0 && is_owned(member, partition) {
+        for (member, capacity) in capacity.iter_mut().enumerate() {
+            if holders.len() < sharing && *capacity > 0 && is_owned(member, partition) {
                 holders.push(member);
-                *room -= 1;
+                *capacity -= 1;
             }
         }
     }
     for holders in &mut holders {
         while holders.len() < sharing
             && let Some(member) =
-                (0..members).filter(|one| !holders.contains(one)).min_by_key(|one| Reverse(room[*one]))
+                (0..members).filter(|one| !holders.contains(one)).min_by_key(|one| Reverse(capacity[*one]))
         {
             holders.push(member);
-            room[member] -= 1;
+            capacity[member] -= 1;
         }
     }
     holders

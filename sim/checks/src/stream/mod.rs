@@ -58,7 +58,7 @@ pub struct StreamSpec {
     pub is_exactly_once: bool,
     /// `probing.rebalance.interval.ms`.
     pub probing_interval: Duration,
-    /// Whether `statestore.cache.max.bytes` has room for a row.
+    /// Whether `statestore.cache.max.bytes` is large enough for a row.
     pub has_cache: bool,
 }
 
