@@ -39,6 +39,8 @@ pub(super) fn logs(
                     true => committed,
                     false => view.last_stable_offset(&partition, Some(host)).unwrap_or(0),
                 };
+                // A log that is mostly deleted or compacted must not reserve much.
+                whole.iter_mut().for_each(|all| all.reserve(readable.clamp(0, 1 << 18) as usize));
                 let keep = |batch: &Batch| {
                     if let Some(all) = &mut whole {
                         let records =

@@ -261,3 +261,10 @@ fn a_standby_that_responds_with_uncommitted_rows_is_reported() {
     let text = text.replace("[stream.config]", "[stream.config]\nstatestore.cache.max.bytes = 0");
     assert_caught(&text, "W06", "pull-query-results");
 }
+
+#[test]
+fn a_slow_record_does_not_explain_skipped_records() {
+    let text = shipped("thread-stalls-on-a-record")
+        .replace("[stream.config]", "[stream.config]\nmax.poll.records = 2");
+    assert_caught(&text, "C05", "group-reads-all");
+}

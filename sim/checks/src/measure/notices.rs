@@ -254,8 +254,9 @@ fn misaligned_join(name: &str, spec: &StreamSpec, model: &Model) -> Option<Found
 /// queries that otherwise give one result for each record are counted.
 fn unmatched_records(name: &str, spec: &StreamSpec, end: &EndOfRun, model: &Model) -> Option<Notice> {
     let script = &spec.topology.script;
-    let count =
-        |topic| partitions(spec, topic, end).map(|one| committed_records(name, one, end, model).len()).sum();
+    let count = |topic| {
+        partitions(spec, topic, end).map(|one| committed_records(name, one, end, model).count()).sum()
+    };
     let reads_all = model.config().groups[name].skipping_reset_policy.is_none()
         && model.offset_moves().iter().all(|moved| *moved.request.group != *name);
     script.queries.iter().filter(|_| end.settled && reads_all).find_map(|query| {

@@ -103,7 +103,7 @@ fn records_in_open_windows(name: &str, spec: &StreamSpec, end: &EndOfRun, model:
             let position = Position { partition: partition.partition, offset };
             Entry { record, position, is_from_application, follows_task_start: false }
         };
-        committed_records(name, partition, end, model).into_iter().map(entry).collect()
+        committed_records(name, partition, end, model).map(entry).collect()
     };
     let logs: Vec<Vec<Vec<Entry>>> = (0..spec.topology.topics.len())
         .map(|topic| partitions(spec, topic, end).map(entries).collect())

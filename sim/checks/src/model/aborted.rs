@@ -61,14 +61,14 @@ impl LogModel {
     }
 
     fn written_between(&self, from: Offset, to: Offset, is_read_committed: bool) -> u64 {
-        let ranges = if is_read_committed { self.aborted_ranges(from, to) } else { Vec::new() };
-        let aborted = ranges.into_iter().map(|(begin, end)| (end.min(to) - begin.max(from)).max(0) as u64);
-        self.committed.count_data_records(from, to) - aborted.sum::<u64>()
+        let aborted = if is_read_committed { self.aborted_between(from, to) } else { 0 };
+        self.committed.count_data_records(from, to) - aborted
     }
 
     /// Returns how many committed records in `[from, to)` belong to aborted transactions.
     pub fn aborted_between(&self, from: Offset, to: Offset) -> u64 {
-        self.written_between(from, to, false) - self.written_between(from, to, true)
+        let ranges = self.aborted_ranges(from, to).into_iter();
+        ranges.map(|(begin, end)| (end.min(to) - begin.max(from)).max(0) as u64).sum()
     }
 
     /// Returns the first offset and the end of each committed batch of an aborted transaction that overlaps

@@ -96,23 +96,25 @@ pub(super) fn partitions<'a>(
 
 /// Returns the records that application `name` would read from a partition at the end of the run, each with
 /// its offset and whether the application wrote it itself.
-pub(super) fn committed_records(
+pub(super) fn committed_records<'a>(
     name: &str,
     partition: &TopicPartition,
-    end: &EndOfRun,
-    model: &Model,
-) -> Vec<(Offset, bool, Record)> {
+    end: &'a EndOfRun,
+    model: &'a Model,
+) -> impl Iterator<Item = (Offset, bool, Record)> + use<'a> {
     let (config, log) = (model.config(), model.log_of(partition).map(|log| model.log(log)));
     let (topology, group) = (&config.streams[name].topology, &config.groups[name]);
-    let Some((log, topic)) = log.zip(topology.find(&partition.topic)) else { return Vec::new() };
-    let records = end.contents.get(partition).into_iter().flatten().filter_map(|(offset, value, raw)| {
-        let is_aborted = group.is_read_committed && log.aborted_between(*offset, offset + 1) > 0;
-        let is_own = value
-            .and_then(|value| config.producer_of(value))
-            .is_some_and(|one| group.members.contains(&one.host));
-        Some((*offset, is_own, topology.topics[topic].codec.decode(raw).filter(|_| !is_aborted)?))
-    });
-    records.collect()
+    let source = log.zip(topology.find(&partition.topic));
+    end.contents.get(partition).map_or(&[][..], Vec::as_slice).iter().filter_map(
+        move |(offset, value, raw)| {
+            let (log, topic) = source?;
+            let is_aborted = group.is_read_committed && log.aborted_between(*offset, offset + 1) > 0;
+            let is_own = value
+                .and_then(|value| config.producer_of(value))
+                .is_some_and(|one| group.members.contains(&one.host));
+            Some((*offset, is_own, topology.topics[topic].codec.decode(raw).filter(|_| !is_aborted)?))
+        },
+    )
 }
 
 /// Why a store is not compared with its changelog outside of [`known_offsets`].

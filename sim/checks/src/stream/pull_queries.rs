@@ -111,7 +111,7 @@ fn compare(
     };
     let (log, script) = (model.log(index), &spec.topology.script);
     let known = super::known_offsets(changelog, log, end, model);
-    let records = committed_records(name, changelog, end, model).into_iter();
+    let records = committed_records(name, changelog, end, model);
     let history = StoreHistory::new(records.map(|(offset, _, record)| (offset, record)));
     let mut results = BTreeMap::new();
     for (event, ServedQuery { query, offset, rows, .. }) in

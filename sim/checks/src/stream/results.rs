@@ -42,7 +42,12 @@ struct AppProgress {
 
 impl AppProgress {
     fn observe(&mut self, name: &str, host: HostId, data: &HistoryEvent, model: &Model) {
-        let start = |log: &LogModel| if log.is_deleted { Offset::MAX } else { log.start };
+        let start = |log: &LogModel| match log.is_deleted {
+            // A global table is read before the application joins its group.
+            _ if model.config().streams[name].is_global(&log.id.partition.topic) => 0,
+            true => Offset::MAX,
+            false => log.start,
+        };
         self.initial_log_start
             .get_or_insert_with(|| model.all_logs().map(|(index, log)| (index, start(log))).collect());
         match data {
@@ -118,7 +123,6 @@ impl AppProgress {
         // The first segment may still hold records that were deleted.
         let (start, mut next) = (model.log_of(partition).map_or(0, |log| model.log(log).start), 0);
         let entries = committed_records(name, partition, end, model)
-            .into_iter()
             .filter(|(offset, ..)| {
                 *offset >= start && !skipped.get(partition).is_some_and(|all| all.contains(*offset))
             })
@@ -131,7 +135,9 @@ impl AppProgress {
                 let position = Position { partition: partition.partition, offset };
                 Entry { record, position, is_from_application: is_own, follows_task_start: is_first }
             });
-        entries.collect()
+        let mut all = Vec::with_capacity(end.contents.get(partition).map_or(0, Vec::len));
+        all.extend(entries);
+        all
     }
 
     /// Reports the input that an application has not committed and the output that cannot be read. Returns

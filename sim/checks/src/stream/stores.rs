@@ -22,15 +22,15 @@ pub struct StoresMatch<const STANDBY: bool>(VecMap<(String, TopicPartition), Vec
 type Report = (Offset, u64, TraceEvent);
 
 /// Returns the committed records of a partition with their offsets, in the form that they have in a store.
-fn store_rows(
+fn store_rows<'a>(
     name: &str,
     partition: &TopicPartition,
-    end: &EndOfRun,
-    model: &Model,
+    end: &'a EndOfRun,
+    model: &'a Model,
 ) -> impl Iterator<Item = (Offset, Record)> {
     let topology = &model.config().streams[name].topology;
     let global = topology.find(&partition.topic).and_then(|topic| topology.script.relations.get(topic));
-    committed_records(name, partition, end, model).into_iter().filter_map(move |(offset, _, record)| {
+    committed_records(name, partition, end, model).filter_map(move |(offset, _, record)| {
         let Some(table) = global else { return Some((offset, record)) };
         let row = table.schema.widen(record, Position { partition: partition.partition, offset });
         (!row.key.value.is_null()).then_some((offset, row))

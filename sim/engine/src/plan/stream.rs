@@ -392,9 +392,9 @@ pub fn random_json_value(
     let mut one = |field: &Field| match field {
         Field::OneOf(all) => random_index(all.len(), rng).map(|n| all[n].clone()).unwrap_or_default(),
         Field::Number(range) => sample_value(range, rng).into(),
-        Field::Timestamp => timestamp_ms.into(),
+        Field::Timestamp => serde_json::Value::from(timestamp_ms),
     };
-    let object: BTreeMap<&String, serde_json::Value> =
-        btree_map(fields.iter().map(|(name, field)| (name, one(field))));
-    serde_json::to_vec(&object).unwrap_or_default()
+    let mut json = serde_json::Serializer::new(Vec::with_capacity(64));
+    let object = fields.iter().map(|(name, field)| (name, one(field)));
+    serde::Serializer::collect_map(&mut json, object).map(|()| json.into_inner()).unwrap_or_default()
 }

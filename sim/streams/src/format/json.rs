@@ -114,11 +114,20 @@ pub(super) fn read_object(text: &str, columns: &[Column]) -> Option<Value> {
     let Some(members) = members(text) else { return (text.trim() == "null").then_some(Value::Null) };
     let field = |column: &Column| {
         let exact = members.iter().rfind(|(name, _)| *name == column.name);
-        let is_match = |name: &str| name.chars().flat_map(char::to_uppercase).eq(column.name.chars());
+        let is_match = |name: &str| match name.is_ascii() {
+            true => name.bytes().map(|byte| byte.to_ascii_uppercase()).eq(column.name.bytes()),
+            false => name.chars().flat_map(char::to_uppercase).eq(column.name.chars()),
+        };
         let found = exact.or_else(|| members.iter().rfind(|(name, _)| is_match(name)));
         found.map_or(Some(Value::Null), |(_, text)| read(text, &column.kind))
     };
-    columns.iter().map(field).collect::<Option<_>>().map(Value::Row)
+    // Collecting into an `Option` would allocate twice.
+    let mut is_valid = true;
+    let row = Value::row(columns.iter().map(field).map(|one| {
+        is_valid &= one.is_some();
+        one.unwrap_or_default()
+    }));
+    is_valid.then_some(row)
 }
 
 /// Joins the JSON of elements to an array.

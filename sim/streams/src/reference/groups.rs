@@ -18,7 +18,7 @@ pub(super) struct Groups<'a> {
     grouping: &'a Grouping,
     pub rows: BTreeMap<Key, Vec<Value>>,
     /// The timestamps of the records of each key.
-    pub timestamps: BTreeMap<Key, BTreeSet<Millis>>,
+    pub timestamps: BTreeMap<Key, Vec<Millis>>,
     /// The number of records that were late for a window.
     pub late: i64,
     /// The number of records that are in at least one open window.
@@ -62,8 +62,10 @@ impl<'a> Groups<'a> {
     /// Adds the records of one partition. Each item tells whether a task started reading there, and holds the
     /// record if it passed `WHERE`.
     pub fn add(&mut self, partition: impl Iterator<Item = (bool, Option<Record>)>) {
-        let counts_nulls =
-            matches!(self.grouping.windows, Some(Windows::Hopping { .. } | Windows::Session { .. }));
+        let Some(windows) = self.grouping.windows else {
+            return self.add_unwindowed(partition.filter_map(|(_, record)| record));
+        };
+        let counts_nulls = matches!(windows, Windows::Hopping { .. } | Windows::Session { .. });
         let (mut by_key, mut time, mut time_of_task) = (BTreeMap::<Key, Vec<Arrival>>::new(), -1, -1);
         let mut stream_times = BTreeSet::new();
         for (is_first, record) in partition {
@@ -83,15 +85,14 @@ impl<'a> Groups<'a> {
             }
         }
         for (key, arrivals) in by_key {
-            let times: BTreeSet<Millis> = arrivals.iter().map(|one| one.at).collect();
-            self.timestamps.entry(key.clone()).or_default().extend(&times);
-            match self.grouping.windows {
-                None => self.rows.entry(key).or_default().extend(arrivals.into_iter().map(|one| one.row)),
-                Some(Windows::Hopping { size, advance }) => arrivals
+            let times = || arrivals.iter().map(|one| one.at);
+            self.timestamps.entry(key.clone()).or_default().extend(times());
+            match windows {
+                Windows::Hopping { size, advance } => arrivals
                     .iter()
                     .for_each(|one| self.add_to_hopping_windows(&key, one, (size, advance), &stream_times)),
-                Some(Windows::Sliding { size }) => {
-                    let starts = times.iter().flat_map(|at| [(at - size).max(0), at + 1]);
+                Windows::Sliding { size } => {
+                    let starts = times().flat_map(|at| [(at - size).max(0), at + 1]);
                     self.add_to_windows(
                         &key,
                         &arrivals,
@@ -99,13 +100,24 @@ impl<'a> Groups<'a> {
                         time,
                     );
                 }
-                Some(Windows::Session { gap }) => {
-                    let times = Vec::from_iter(times);
+                Windows::Session { gap } => {
+                    let times = Vec::from_iter(BTreeSet::from_iter(times()));
                     let sessions =
                         times.chunk_by(|one, next| next - one <= gap).map(|run| (run[0], run[run.len() - 1]));
                     self.add_to_windows(&key, &arrivals, sessions.collect(), time - gap);
                 }
             }
+        }
+    }
+
+    fn add_unwindowed(&mut self, records: impl Iterator<Item = Record>) {
+        let mut by_key = BTreeMap::<Key, (Vec<Value>, Vec<Millis>)>::new();
+        for Record { key, value, timestamp, .. } in records.filter(|one| !one.value.is_null()) {
+            by_key.entry(key).or_default().extend([(value, timestamp)]);
+        }
+        for (key, (rows, timestamps)) in by_key {
+            self.timestamps.entry(key.clone()).or_default().extend(timestamps);
+            self.rows.entry(key).or_default().extend(rows);
         }
     }
 

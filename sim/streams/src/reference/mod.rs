@@ -305,19 +305,24 @@ impl Comparer<'_> {
         }
         self.found.in_open_windows += groups.in_open_windows;
         let stored = table(records(&logs[store]));
-        let passed: Vec<Record> = records(&logs[input]).filter(|_| from.is_table).collect();
+        let passed: Vec<Record> = if from.is_table { records(&logs[input]).collect() } else { Vec::new() };
         let expected =
             table(groups.results(&stored, &passed, from.is_table).filter_map(|row| self.result(query, row)));
         let mut timestamps = std::mem::take(&mut groups.timestamps);
-        for Entry { record, .. } in
-            [store, query.into].into_iter().flat_map(|topic| logs[topic].iter().flatten())
-        {
-            timestamps.entry(record.key.clone()).or_default().insert(record.timestamp);
-        }
+        // These are read only if a row differs.
+        let mut written =
+            [store, query.into].into_iter().flat_map(|topic| logs[topic].iter().flatten()).fuse();
         self.table(query, expected, |key, is_missing| {
+            for Entry { record, .. } in &mut written {
+                timestamps.entry(record.key.clone()).or_default().push(record.timestamp);
+            }
             let counted = stored.get(key).and_then(|row| row.field(0).int()).unwrap_or(0);
             let surplus = counted - groups.rows.get(key).map_or(0, Vec::len) as i64;
-            RowDetails { surplus, cause: groups.cause(key, is_missing), timestamps: timestamps.remove(key) }
+            RowDetails {
+                surplus,
+                cause: groups.cause(key, is_missing),
+                timestamps: timestamps.remove(key).map(BTreeSet::from_iter),
+            }
         });
         if groups.late > 0 {
             let (what, cause) = (

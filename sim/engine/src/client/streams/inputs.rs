@@ -24,7 +24,8 @@ pub(super) fn decode_polled(polled: Vec<Polled>, events: &[HistoryEvent]) -> Vec
         if let HistoryEvent::Polled { records, .. } = event { Some(records) } else { None }
     });
     let delivery = |(polled, delivered): (Polled, &Vec<_>)| {
-        let (mut offsets, mut records) = (delivered.iter().map(|(offset, _)| *offset).peekable(), Vec::new());
+        let mut offsets = delivered.iter().map(|(offset, _)| *offset).peekable();
+        let mut records = Vec::with_capacity(delivered.len());
         let all = batches(polled.batches)
             .map_while(Result::ok)
             .skip_while(|one| one.header.next_offset() <= polled.first);
