@@ -2,6 +2,7 @@
 
 mod backoffs;
 mod migration;
+mod phases;
 mod processing;
 mod removed_leaders;
 mod requests;
@@ -16,7 +17,7 @@ mod unfinished;
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use reports::model::{Operations, UnfiredReason};
-use scenarios::model::{Condition, FaultAction, Heal, Operation, PhaseEnd, PhaseKind};
+use scenarios::model::{FaultAction, Heal, Operation, PhaseEnd, PhaseKind};
 
 pub use self::requests::FaultStatus;
 use super::active_faults::ActiveFaults;
@@ -322,153 +323,6 @@ impl Director {
     }
 
     // ---- phases ----
-
-    fn current(&self) -> Option<&PlannedPhase> {
-        self.plan.phases.get(self.phases.len().checked_sub(1)?)
-    }
-
-    fn enter_phase(&mut self, index: usize, view: &ClusterView, now: Instant, control: &mut dyn Control) {
-        if let Some(last) = self.phases.last_mut() {
-            last.end = Some(now);
-        }
-        let Some(phase) = self.plan.phases.get(index).cloned() else {
-            self.end_run(control);
-            return;
-        };
-        let record =
-            PhaseRecord { name: phase.name.clone(), kind: phase.kind, start: now, end: None, is_met: true };
-        self.phases.push(record);
-        self.pending_events.push(WorldEvent::PhaseStarted { name: phase.name.clone() });
-        if phase.kind == PhaseKind::Settle {
-            control.keep_idle_connections();
-        }
-        if phase.kind == PhaseKind::Run && self.first_run.is_none() {
-            self.first_run = Some(now);
-            self.start_clients(control);
-        }
-        for (fault, watch) in self.plan.faults.iter().zip(&mut self.triggers) {
-            let is_open = match &fault.scope {
-                FaultScope::Run | FaultScope::AfterStart => phase.kind == PhaseKind::Run,
-                FaultScope::Phase(name) => *name == phase.name,
-            };
-            if is_open {
-                watch.arm(fault, now, self.first_run.unwrap_or(now));
-            } else {
-                watch.disarm();
-            }
-        }
-        if phase.kind == PhaseKind::Settle {
-            self.note_cut_work(view, now);
-            self.begin_settle(phase.heal.as_ref(), view, control);
-        } else if let Some(what) = &phase.heal {
-            self.cancel(what, now, control);
-            heal::undo(what, &self.plan, view, &mut self.active_faults, control);
-        }
-        self.record_healed(now);
-    }
-
-    fn start_clients(&self, control: &mut dyn Control) {
-        for host in self.plan.clients().into_iter().filter(|host| !self.plan.standby.contains(host)) {
-            control.start(host);
-        }
-    }
-
-    fn end_phase_if_over(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
-        let (Some(phase), Some(record)) = (self.current().cloned(), self.phases.last().cloned()) else {
-            return;
-        };
-        if phase.kind == PhaseKind::Settle {
-            self.is_delivering = self.plan.producers.iter().any(|one| view.is_delivering(one.host));
-            self.wait_for_backoffs(view, record.start, now);
-            self.wait_for_aborts(view, record.start, control);
-            self.wait_for_metadata_refresh(view, record.start, now);
-        }
-        let passed = now.saturating_since(record.start);
-        let is_past = |micros: u64| passed >= Duration::from_micros(micros);
-        let healthy = Condition::And(vec![Condition::Drained, Condition::AllIsrFull]);
-        let events = &self.current_events;
-        let context = ConditionContext { plan: &self.plan, view, bindings: &self.bindings, events, now };
-        let met = |condition| context.holds(condition);
-        let (is_over, is_met) = match &phase.end {
-            PhaseEnd::For { length } if phase.kind == PhaseKind::Settle => {
-                let is_over = is_past(length.0);
-                (is_over, is_over && met(&healthy) && !self.is_operator_busy())
-            }
-            PhaseEnd::For { length } => (is_past(length.0), true),
-            PhaseEnd::Until { condition, within } => {
-                let is_late = match phase.kind {
-                    PhaseKind::Settle => now >= self.settle_deadline(record.start),
-                    _ => within.is_some_and(|within| is_past(within.0)),
-                };
-                let is_stable = match phase.kind {
-                    PhaseKind::Start => self.plan.served.is_none() || view.is_ready_for_clients(&self.plan),
-                    PhaseKind::Run => true,
-                    PhaseKind::Settle => self.is_stable(view, record.start, now),
-                };
-                let is_met = is_stable && met(condition);
-                (is_met || is_late, is_met)
-            }
-            PhaseEnd::AfterFaults { quiet, at_most } => {
-                let quiet_since = self.faults_over_since(record.start);
-                let is_quiet = quiet_since.is_some_and(|at| now >= at + Duration::from_micros(quiet.0));
-                let is_over = is_quiet || now.as_micros() >= at_most.0;
-                self.awaits_producers_until = self.sending_deadline(view).filter(|at| is_over && now < *at);
-                (is_over && self.awaits_producers_until.is_none(), true)
-            }
-        };
-        let is_settle = phase.kind == PhaseKind::Settle;
-        // A blocked client that keeps retrying can have a write in flight at any instant.
-        let is_last_second = || now + Duration::from_secs(1) >= self.settle_deadline(record.start);
-        if is_settle
-            && (is_over || view.has_blocked_clients() && is_last_second())
-            && self.is_healthy_except_blocked(view)
-        {
-            self.healthy_at = Some(now);
-        }
-        if !is_over {
-            return;
-        }
-        let was_healthy = self.healthy_at.is_some_and(|at| now - at <= Duration::from_secs(1));
-        (self.is_settled, self.is_unsettled_by_cause) =
-            (is_settle && is_met, is_settle && !is_met && was_healthy);
-        self.ended_while_progressing = is_settle && view.data_work.is_loading();
-        if let Some(record) = self.phases.last_mut() {
-            record.is_met = is_met || self.is_unsettled_by_cause;
-        }
-        self.enter_phase(self.phases.len(), view, now, control);
-    }
-
-    /// Returns whether the cluster is healthy, apart from clients that are blocked for permitted reasons.
-    fn is_healthy_except_blocked(&self, view: &ClusterView) -> bool {
-        let is_busy = self.is_operator_busy()
-            && !view.has_partition_without_eligible_leader()
-            && !view.has_stuck_partition()
-            && !view.has_node_out_of_service();
-        view.drained_except_blocked() && view.all_isr_full() && !is_busy
-    }
-
-    /// Returns when the last scripted fault ended, or the phase start if that is later; `None` while one is
-    /// pending.
-    fn faults_over_since(&self, phase_start: Instant) -> Option<Instant> {
-        let faults = self.plan.faults.iter().enumerate();
-        let mut scripted = faults.filter(|(_, fault)| !fault.is_chaos);
-        let is_held = |index| {
-            self.expiries.iter().any(|(_, fault, _)| *fault == index)
-                || self.rolling.iter().any(|rolling| rolling.fault == index)
-                || self.migration.is_pending(index)
-        };
-        let is_over =
-            |index: usize| self.triggers[index].is_over && !self.pending_operations.contains(&index);
-        let all_over = scripted.all(|(index, _)| is_over(index) && !is_held(index));
-        all_over.then(|| self.last_resolved.map_or(phase_start, |at| at.max(phase_start)))
-    }
-
-    fn end_run(&mut self, control: &mut dyn Control) {
-        self.is_ended = true;
-        control.end_run();
-    }
-
-    // ---- faults ----
 
     /// Injects the first due fault, in plan order. Returns `false` if none had an effect.
     fn inject_next(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) -> bool {
