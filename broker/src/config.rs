@@ -605,6 +605,8 @@ settings! {
         index_bytes: i32 = int("segment.index.bytes", "10485760", "bytes", ConfigKind::Int { min: 4, max: i32::MAX }),
         /// Bytes of log between two index entries.
         index_interval_bytes: i32 = int("index.interval.bytes", "4096", "bytes", INT),
+        /// Whether share groups may write dead letters to the topic (KIP-1191).
+        accepts_dead_letters: bool = flag("errors.deadletterqueue.group.enable", "false", "none", ConfigKind::Bool),
         /// Replicas that are throttled as leaders: PARTITION:BROKER pairs, or * for all.
         leader_throttled_replicas: ThrottledReplicas = throttled_replicas("leader.replication.throttled.replicas", "", "none", ConfigKind::List),
         /// Replicas that are throttled as followers: PARTITION:BROKER pairs, or * for all.
@@ -725,6 +727,7 @@ impl TopicConfig {
             delete_retention_ms: broker.delete_retention_ms,
             index_bytes: broker.index_bytes,
             index_interval_bytes: broker.index_interval_bytes,
+            accepts_dead_letters: false,
             leader_throttled_replicas: ThrottledReplicas::Listed(Vec::new()),
             follower_throttled_replicas: ThrottledReplicas::Listed(Vec::new()),
             given: BTreeMap::new(),

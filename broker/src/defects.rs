@@ -184,6 +184,18 @@ defects! {
         "an instance starts its stream threads before its global tables are restored (KIP-99)";
     RestoringStoreQueried = "W10", "restoring-store-queried",
         "an instance responds to pull queries from a store that it is still restoring, as if it were current (KIP-535)";
+    ShareReadEpochNotStored = "Q01", "share-read-epoch-not-stored",
+        "the share coordinator does not store the epoch of a leader that reads the state, so the old leader is not fenced (KAFKA-17796)";
+    AcquiredDuringRelease = "Q02", "acquired-during-release",
+        "a record can be acquired while its release is still being written (KAFKA-18084)";
+    StoredGapsSkipped = "Q03", "stored-gaps-skipped",
+        "after a load, the records between the stored batches of a share-partition are never delivered (KAFKA-18494)";
+    StartPassesUnwrittenState = "Q04", "start-passes-unwritten-state",
+        "the start offset of a share-partition passes records whose acknowledgement is still being written (KAFKA-19436)";
+    ExpiryDuringWrite = "Q05", "expiry-during-write",
+        "a lock expires while its acknowledgement is being written, so an accepted record is available again (KAFKA-19476)";
+    AddedPartitionReset = "Q06", "added-partition-reset",
+        "share.auto.offset.reset applies to a partition that was added to a subscribed topic (KAFKA-20742)";
     UnfencedControllerWrites = "Z01", "unfenced-controller-writes",
         "the ZooKeeper controller's writes do not check the controller epoch (KAFKA-6082)";
     BouncedBrokerUnnoticed = "Z02", "bounced-broker-unnoticed",

@@ -563,4 +563,8 @@ pub enum Observation {
     /// The simulator has skipped steady state until now. It reports this for the active controller, in place of the
     /// no-op records that would have shown that the quorum works.
     SteadyStateSkipped { duration_us: u64 },
+
+    // ---- share groups ----
+    /// An event of a share-partition (KIP-932).
+    Share(Box<crate::share::ShareEvent>),
 }

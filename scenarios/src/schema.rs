@@ -18,7 +18,9 @@ impl Language {
         for (name, definition) in self.shared() {
             definitions.insert(name.to_owned(), definition);
         }
-        for section in Section::ALL.into_iter().chain([Section::Transform, Section::Stream]) {
+        for section in
+            Section::ALL.into_iter().chain([Section::Transform, Section::Stream, Section::ShareGroup])
+        {
             definitions.insert(config_name(section), configs(self.configs.of(section)));
         }
         let mut schema = match root {

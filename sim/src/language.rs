@@ -12,7 +12,7 @@ use broker::release::Release;
 use broker::wire::ApiKey;
 use reports::model::{Anomaly, CauseKind};
 use scenarios::catalogue::{ConfigKind, ConfigSpec, Configs, Effect, Section};
-use scenarios::model::{ConfigMap, Coordination, Message, Span, Stream};
+use scenarios::model::{ConfigMap, Coordination, Message, ShareGroup, Span, Stream};
 use scenarios::{CheckName, ConfigRule, DefectName, Diagnostic, Language, Partitions, SqlReader};
 use streams::sql::{SqlError, compile};
 use streams::topology::Topology;
@@ -21,7 +21,7 @@ use crate::checks::{CHECKS, Coverage};
 use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
 use crate::history::{error_codes, error_name};
 use crate::nemesis::{POINTS, TRANSITION_POINTS};
-use engine::config::MAX_IDLE;
+use engine::config::{MAX_IDLE, ShareModes};
 
 /// The reason why a generated or edited scenario does not yield a valid plan.
 #[derive(Debug, thiserror::Error)]
@@ -74,6 +74,7 @@ fn language(has_external_clients: bool) -> Language {
                 (Section::Producer, Effect::Modelled, ProducerConfig::ROWS),
                 (Section::Consumer, Effect::Modelled, ConsumerConfig::ROWS),
                 (Section::Stream, Effect::Modelled, StreamsConfig::ROWS),
+                (Section::ShareGroup, Effect::Modelled, ShareModes::ROWS),
             ]
             .into_iter()
             .flat_map(|(section, effect, rows)| {
@@ -82,7 +83,8 @@ fn language(has_external_clients: bool) -> Language {
                     move |row: &ConfigRow| if row.name == MAX_IDLE { Effect::Modelled } else { effect };
                 rows.iter().map(move |row| (section, config(row, section, effect(row))))
             })
-            .chain(documented()),
+            .chain(documented())
+            .chain(share_group_configs()),
         ),
     }
 }
@@ -187,19 +189,20 @@ fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<D
 /// cluster's config files can be used unchanged.
 fn documented() -> impl Iterator<Item = (Section, ConfigSpec)> {
     Section::ALL.into_iter().flat_map(|section| {
-        ConfigDef::all(section.name()).map(move |known| {
-            let (name, default, about) = (known.name, known.default, "As Kafka documents it.");
-            let row = ConfigRow {
-                name,
-                default,
-                about,
-                unit: "none",
-                kind: known.kind(),
-                is_for_controllers: false,
-            };
-            (section, config(&row, section, Effect::NoEffect))
-        })
+        ConfigDef::all(section.name()).map(move |known| as_documented(known, section, Effect::NoEffect))
     })
+}
+
+/// Returns the group configs of share groups.
+fn share_group_configs() -> impl Iterator<Item = (Section, ConfigSpec)> {
+    let own = ConfigDef::all("group").filter(|known| ShareGroup::is_group_config(known.name));
+    own.map(|known| as_documented(known, Section::ShareGroup, Effect::Modelled))
+}
+
+fn as_documented(known: &ConfigDef, section: Section, effect: Effect) -> (Section, ConfigSpec) {
+    let (name, default, about) = (known.name, known.default, "As Kafka documents it.");
+    let row = ConfigRow { name, default, about, unit: "none", kind: known.kind(), is_for_controllers: false };
+    (section, config(&row, section, effect))
 }
 
 fn config(row: &ConfigRow, section: Section, effect: Effect) -> ConfigSpec {

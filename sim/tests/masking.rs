@@ -52,6 +52,8 @@ enum Needs {
     ThreeControllers,
     /// A replicated topic in ZooKeeper mode.
     ZooKeeper,
+    /// A topic in a scenario that has a share group.
+    ShareGroup,
 }
 
 const PRELUDES: &[Prelude] = {
@@ -89,6 +91,8 @@ const PRELUDES: &[Prelude] = {
         of("offsets-reset", 5, &[OffsetsReset], Needs::Coordinator),
         of("resent-write", 25, &[ResentWrite], Needs::ZooKeeper),
         of("partial-metadata", 18, &[PartialMetadata], Needs::ZooKeeper),
+        of("share-start-reset", 20, &[ShareStartReset], Needs::ShareGroup),
+        of("share-discards", 10, &[DeliveryLimit, DeadLetterDropped], Needs::ShareGroup),
     ]
 };
 
@@ -150,7 +154,10 @@ impl Prelude {
             }
             Needs::PartitionedTopic => topics.filter(|topic| topic.partitions >= 2).collect(),
             Needs::Coordinator => {
-                topics.find(replicated).filter(|_| !plan.members.is_empty()).into_iter().collect()
+                topics.find(replicated).filter(|_| plan.has_group_members()).into_iter().collect()
+            }
+            Needs::ShareGroup => {
+                topics.next().filter(|_| !plan.share_groups.is_empty()).into_iter().collect()
             }
             Needs::ThreeControllers => topics.next().filter(|_| controllers >= 3).into_iter().collect(),
         }
@@ -172,7 +179,7 @@ impl Part<'_> {
             .replace("CLEANUP_POLICY", config("cleanup.policy", "delete"))
             .replace("RETENTION_MS", config("retention.ms", "604800000"));
         let mut fragment: Table = text.parse().unwrap_or_else(|error| panic!("{}: {error}", prelude.name));
-        let clients = ["producer", "consumer", "transform", "group"]
+        let clients = ["producer", "consumer", "transform", "group", "share_group"]
             .map(|key| list(&mut fragment, key).clone())
             .concat();
         let starts = clients.iter().filter_map(|client| client.get("name").or(client.get("id"))?.as_str());
@@ -491,6 +498,21 @@ fn every_prelude_has_its_effect() {
         [CommittedSuffixLost, WeakAck, Retention, DeletedByRequest, ClientSetting, SendFailed, Repartitioned]
     {
         assert!(has_explained(cause), "{cause} explained nothing");
+    }
+}
+
+#[test]
+fn the_preludes_of_share_groups_have_their_effect() {
+    let cases = cases_of("museum/Q02-acquired-during-release.toml", false);
+    let own = PRELUDES.iter().filter(|prelude| prelude.needs == Needs::ShareGroup);
+    for Prelude { name, causes, .. } in own {
+        let case = cases.iter().find(|case| case.title.contains(name)).expect("the prelude applies");
+        let plan = Plan { defects: Vec::new(), ..case.plan(1) };
+        let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
+        assert_eq!(violations(&outcome), [""; 0], "{name}");
+        let explained =
+            Vec::from_iter(outcome.check_results.findings.iter().flat_map(|one| one.causes.iter()));
+        assert!(causes.iter().all(|cause| explained.contains(&cause)), "{name}: {explained:?}");
     }
 }
 

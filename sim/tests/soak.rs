@@ -32,6 +32,11 @@ fn random_queries_give_the_results_of_their_plain_evaluation() {
     soak(&[Kind::Queries], 12);
 }
 
+#[test]
+fn random_plans_with_share_groups_show_only_permitted_anomalies() {
+    soak(&[Kind::Shares], 12);
+}
+
 /// Both plans lose records after the takeover, where a KRaft cluster would be told to enable the feature.
 #[test]
 fn a_migrating_cluster_is_not_told_to_enable_eligible_leader_replicas() {

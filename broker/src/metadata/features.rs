@@ -38,7 +38,8 @@ const fn feature(name: &'static str, min: i16, max: i16, initial: i16) -> Featur
 /// Every feature that has a level in the metadata, `metadata.version` first, with the initial levels of a
 /// Kafka 4.4 cluster. Sources: Kafka's `MetadataVersion` (7 is 3.3-IV3, 33 is 4.4-IV2), `Feature`.
 ///
-/// Differs from Kafka: `share.version` is off unless the cluster is formatted with it, which `serve` does.
+/// Differs from Kafka: `share.version` is off unless the cluster is formatted with it, as it is for `serve` and for
+/// scenarios with share groups.
 pub const FEATURES: [Feature; 6] = [
     feature(METADATA_VERSION, 7, 33, 33),
     feature("transaction.version", 0, 2, 2),

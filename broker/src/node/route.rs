@@ -104,9 +104,7 @@ impl Node {
                 });
             }
             Request::ShareFetch(_) | Request::ShareAcknowledge(_) => {
-                broker
-                    .shares
-                    .get_or_insert_with(|| Box::new(SharePartitionManager::new(&self.config.broker)));
+                broker.shares.get_or_insert_with(|| Box::new(SharePartitionManager::new(&self.config)));
                 broker.replica.report_changes();
                 broker.with_shares(now, disk, out, |shares, context| {
                     shares.handle(to, &request, access.as_ref(), context)

@@ -1,6 +1,7 @@
 //! Responses that reject a whole request with one error code (`AbstractRequest.getErrorResponse`).
 
 use super::messages::*;
+use super::share;
 use super::{ApiKey, ErrorCode, Request, Response};
 
 /// The APIs for which [`error_response`] builds a response: those that producers and consumers use.
@@ -22,6 +23,9 @@ pub const REJECTABLE: &[ApiKey] = &[
     ApiKey::AddOffsetsToTxn,
     ApiKey::TxnOffsetCommit,
     ApiKey::EndTxn,
+    ApiKey::ShareGroupHeartbeat,
+    ApiKey::ShareFetch,
+    ApiKey::ShareAcknowledge,
 ];
 
 /// Returns the response that gives `error` for every partition, group or key of a request.
@@ -33,6 +37,13 @@ pub fn error_response(request: &Request, error: ErrorCode) -> Option<Response> {
     Some(match request {
         Request::Produce(request) if request.acks != 0 => produce(request, code).into(),
         Request::Fetch(request) => fetch(request, error)?.into(),
+        Request::ShareGroupHeartbeat(_) => {
+            share::ShareGroupHeartbeatResponse { error_code: code, ..Default::default() }.into()
+        }
+        Request::ShareFetch(_) => share::ShareFetchResponse { error_code: code, ..Default::default() }.into(),
+        Request::ShareAcknowledge(_) => {
+            share::ShareAcknowledgeResponse { error_code: code, ..Default::default() }.into()
+        }
         Request::ListOffsets(request) => list_offsets(request, code).into(),
         Request::OffsetForLeaderEpoch(request) => epoch_end_offsets(request, code).into(),
         Request::FindCoordinator(request) => find_coordinator(request, code).into(),

@@ -63,7 +63,7 @@ pub mod acknowledge_type {
 }
 
 /// The state of a record in a share-partition, with Kafka's code.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RecordState {
     /// A member may acquire it.
     Available = 0,
@@ -339,7 +339,7 @@ record! {
 
 record! {
     /// A range of acquired offsets.
-    #[derive(Copy)]
+    #[derive(Copy, Hash)]
     pub struct AcquiredRecords {
         /// The first offset.
         first_offset: Offset,
@@ -414,7 +414,7 @@ record! {
 
 record! {
     /// The stored state of a range of offsets.
-    #[derive(Copy)]
+    #[derive(Copy, Hash)]
     pub struct StateBatch {
         /// The first offset.
         first_offset: Offset,

@@ -91,7 +91,12 @@ impl Report {
             ("rebalances", self.groups.values().map(|group| group.rebalances).sum::<u64>().to_string()),
             (
                 "records consumed more than once",
-                self.groups.values().map(|group| group.duplicates).sum::<u64>().to_string(),
+                self.groups
+                    .values()
+                    .map(|group| group.duplicates)
+                    .chain(self.share_groups.values().map(|group| group.redeliveries))
+                    .sum::<u64>()
+                    .to_string(),
             ),
             ("simulated time", seconds(self.time.end_us)),
         ];

@@ -32,6 +32,7 @@
 //! | `clients.rs` | [`Clients`], [`Group`], [`Coverage`], [`Config`] | client statistics and coverage |
 //! | `application.rs` | [`Stall`], [`DroppedRecords`], [`Truncation`] | stalls of groups, and records that are gone |
 //! | `delay.rs` | [`Delay`] | log recovery, loading, throttles and slow disks |
+//! | `share.rs` | [`ShareGroup`] | redeliveries, dead letters and waits in a share group |
 //! | `stream.rs` | [`Stream`] | task migrations and query results |
 //! | `consistency.rs` | [`Report::contradictions`] | consistency checks for a report |
 //! | `number.rs` | [`Seed`], [`Offset`] | integers that are strings in JSON |
@@ -59,6 +60,7 @@ mod number;
 mod operations;
 mod run;
 mod run_meta;
+mod share;
 mod stream;
 mod suite;
 mod sweep;
@@ -91,6 +93,7 @@ pub use number::{Offset, ParseNumberError, Seed};
 pub use operations::{MigrationMilestone, Operations, ProcessExit, RecreatedTopic, StuckOperation};
 pub use run::Report;
 pub use run_meta::{Host, RunMeta};
+pub use share::ShareGroup;
 pub use stream::{PullQueries, PullQueryOutage, QueryResult, Stream, TaskMigration};
 pub use suite::{FailureDetails, ItemKind, Shard, SuiteCounts, SuiteItem, SuiteReport, scenario_key};
 pub use sweep::{Axis, Cell, CellState, Distribution, Measure, Statistic, SweepReport, Unit};

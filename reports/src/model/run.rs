@@ -94,6 +94,9 @@ pub struct Report {
     pub elections: Elections,
     /// Consumer groups, by id.
     pub groups: BTreeMap<String, Group>,
+    /// Share groups, by id.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub share_groups: BTreeMap<String, super::ShareGroup>,
     /// Stream applications, by `application.id`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub streams: BTreeMap<String, super::Stream>,
@@ -153,6 +156,7 @@ impl Report {
             delays: Vec::new(),
             elections: Elections::default(),
             groups: BTreeMap::new(),
+            share_groups: BTreeMap::new(),
             streams: BTreeMap::new(),
             clients: Clients::default(),
             coverage: Coverage::default(),

@@ -107,6 +107,7 @@ pub(super) fn refused(name: &str, group: &Group) -> Option<String> {
 pub(super) fn consumed_again(report: &Report) -> u64 {
     let simulated =
         report.groups.values().filter(|group| !group.is_transactional).map(|group| group.duplicates);
+    let simulated = simulated.chain(report.share_groups.values().map(|group| group.processed_again));
     simulated.chain(report.external.groups.values().map(|group| group.processed_again)).sum()
 }
 

@@ -173,6 +173,9 @@ fn advice(exit: &ProcessExit, report: &Report) -> Option<String> {
             "an earlier process still held its group.instance.id: try a clean shutdown, or restarting after \
              group.streams.session.timeout.ms"
         }
+        "GROUP_ID_NOT_FOUND" if is_share_member(&exit.host, report) => {
+            "the group coordinator has lost the share group, and the Java client does not join again"
+        }
         "UNKNOWN_SERVER_ERROR" if exit.detail.is_some() => return None,
         error => error_advice(error)?,
     };
@@ -253,6 +256,12 @@ pub(super) fn list(items: &[&str]) -> String {
         [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
         _ => items.concat(),
     }
+}
+
+/// Returns whether a client is named after a share group, or the run has no other groups.
+fn is_share_member(client: &str, report: &Report) -> bool {
+    let is_named = |id: &String| client.rsplit_once('-').is_some_and(|(name, _)| name == id);
+    report.share_groups.keys().any(|id| is_named(id) || report.groups.is_empty())
 }
 
 /// Returns whether a client is an instance or a thread of a stream application, whose name is a prefix of its own.

@@ -4,7 +4,7 @@
 use super::outage::{self, MIN_REPORTED_US};
 use super::style::{Style, Tone, columns, counted, left, printable, right};
 use super::{application, details, guarantees, timeline, verdict, witness};
-use crate::model::{PullQueries, QueryResult, Report, Stream};
+use crate::model::{PullQueries, QueryResult, Report, ShareGroup, Stream};
 use crate::time::seconds;
 
 /// Renders a run report for the terminal. Empty sections are omitted.
@@ -82,10 +82,42 @@ pub(crate) fn client_lines(report: &Report) -> Vec<String> {
             .iter()
             .filter_map(|(name, stream)| Some(pull_queries(name, stream.pull_queries.as_ref()?))),
     );
+    lines.extend(report.share_groups.iter().map(|(id, group)| share_group(id, group)));
     lines.extend(application::latencies(report, application::HIGH_LATENCY_US..));
     let heartbeats = "; try writing a periodic heartbeat record to every input partition";
     lines.extend(application::open_windows(report).map(|text| text + heartbeats));
     lines
+}
+
+/// Describes what became of the records of a share group.
+fn share_group(id: &str, group: &ShareGroup) -> String {
+    let mut text = format!(
+        "share group {id}: {} accepted, {} redelivered, {} processed by two members at once, {}, {} dropped without a \
+         dead letter; the longest wait of a record was {}",
+        counted(group.accepted, "record"),
+        group.redeliveries,
+        group.processed_concurrently,
+        counted(group.dead_letters, "dead letter"),
+        group.dropped,
+        seconds(group.longest_wait_us),
+    );
+    if group.expired_locks > 0 {
+        text +=
+            &format!("; {} expired (share.record.lock.duration.ms)", counted(group.expired_locks, "lock"));
+    }
+    if group.failed_acknowledgements > 0 {
+        text += &format!("; {} failed", counted(group.failed_acknowledgements, "acknowledgement"));
+    }
+    if group.lag_at_end > 0 {
+        text += &format!("; {} left at the end", counted(group.lag_at_end, "record"));
+    }
+    if group.skipped_at_start > 0 {
+        text += &format!(
+            "; share.auto.offset.reset skipped {} from before the group's start",
+            counted(group.skipped_at_start, "record")
+        );
+    }
+    text
 }
 
 /// Describes the task migrations of a stream application: the longest unavailability and the state restored.

@@ -40,6 +40,8 @@ pub enum Section {
     Transform,
     /// `[stream.config]`: configs of consumers, producers and Kafka Streams.
     Stream,
+    /// `[share_group.config]`: configs of share consumers, and the group configs of share groups.
+    ShareGroup,
 }
 
 impl Section {
@@ -58,6 +60,7 @@ impl Section {
             Section::Consumer => "consumer",
             Section::Transform => "transform",
             Section::Stream => "stream",
+            Section::ShareGroup => "share_group",
         }
     }
 }
@@ -175,7 +178,10 @@ impl Configs {
         let mut stream = transform.clone();
         stream.extend(of(Section::Stream));
         transform.extend(of(Section::Transform));
+        let mut share_group = of(Section::Consumer);
+        share_group.extend(of(Section::ShareGroup));
         all.insert(Section::Controller, of(Section::Broker));
+        all.insert(Section::ShareGroup, share_group);
         all.insert(Section::Transform, transform);
         all.insert(Section::Stream, stream);
         Configs(

@@ -10,7 +10,7 @@ use crate::catalogue::Section;
 use crate::table::table;
 
 /// The maximum number of clients in one table.
-const CLIENTS_MAX: u32 = 10_000;
+pub(super) const CLIENTS_MAX: u32 = 10_000;
 
 table! {
     /// Producers. Producer i of a table named p is the client p-i.

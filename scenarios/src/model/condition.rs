@@ -127,7 +127,8 @@ pub enum Measure {
     Voters,
     /// `time()`: simulated time since the run began, a duration.
     Time,
-    /// `lag(billing)`: the number of offsets that a group has yet to commit, over all its partitions.
+    /// `lag(billing)`: the number of offsets that a group has yet to commit, or a share group's start offsets have
+    /// yet to pass, over all its partitions.
     Lag(String),
     /// `committed(billing, orders/0)`: the group's committed offset.
     Committed(String, PartitionRef),

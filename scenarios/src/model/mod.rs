@@ -10,6 +10,7 @@
 //! | `value.rs` | time, spans, probabilities, values sampled once per run, distributions sampled repeatedly |
 //! | `cluster.rs` | brokers, controllers, configs, topics, network, disk |
 //! | `client.rs` | producers, consumers, and applications that are both |
+//! | `share.rs` | share groups |
 //! | `application.rs` | applications whose code a Rust test supplies |
 //! | `target.rs` | the targets of a fault: `leader(orders/0)`, `brokers - $victim` |
 //! | `condition.rs` | conditions that a fault or phase waits for: `isr_size(orders/0) == 2` |
@@ -42,6 +43,7 @@ mod migration;
 mod operation;
 mod phase;
 mod restart;
+mod share;
 mod stream;
 mod target;
 mod value;
@@ -76,6 +78,7 @@ pub use migration::{DeletedZnode, MIGRATION_POINT_PREFIX, Migrate, MigrationPhas
 pub use operation::{AlterTarget, ElectionKind, Operation, Replicas, ResetTo};
 pub use phase::{Phase, PhaseEnd, PhaseKind};
 pub use restart::{Probe, RestartPolicy};
+pub use share::{OnPoison, ShareGroup, SharePoison};
 pub use stream::{ExceptionHandler, Field, PullQueries, Stream};
 pub use target::{PartitionIndex, PartitionRef, Target};
 pub use value::{Distribution, Micros, Milli, Ppm, Span, Value};
@@ -92,6 +95,7 @@ pub(crate) mod tables {
     pub(crate) use super::goal::{EXPECT, LEVELS, SWEEP, UNFIRED, VARIANT};
     pub(crate) use super::operation::{ADD_PARTITIONS, DELETE_RECORDS, MOVE_LOG, REFUSED, UPDATE_FEATURE};
     pub(crate) use super::restart::RESTART_POLICY;
+    pub(crate) use super::share::SHARE_GROUP;
     pub(crate) use super::stream::{STREAM, is_exactly_once};
 }
 
@@ -146,6 +150,9 @@ pub struct Scenario {
     pub consumers: Vec<Consumer>,
     /// `[[group]]`, in file order. Ids are unique among all clients.
     pub groups: Vec<Group>,
+    /// `[[share_group]]`, in file order. No other kind of group has one of their ids.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub share_groups: Vec<ShareGroup>,
     /// The transactional read-process-write applications (`[[transform]]`), in file order. Names are unique
     /// among all clients, and so are their groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -197,7 +204,7 @@ impl Scenario {
         self.topics.iter().find(|topic| topic.name == name)
     }
 
-    /// Returns the id of every group, including those of streams and transforms.
+    /// Returns the id of every group that commits offsets, including those of streams and transforms.
     pub fn group_ids(&self) -> impl Iterator<Item = &str> {
         let groups = self.groups.iter().map(|group| group.id.as_str());
         let groups = groups.chain(self.streams.iter().map(|stream| stream.name.as_str()));

@@ -45,6 +45,9 @@ pub enum Target {
     /// `coordinator(txn:copy-0)`: the broker that coordinates the transactions of this id; empty while there
     /// is none.
     TransactionCoordinator(String),
+    /// `coordinator(share:jobs:orders/0)`: the broker that stores the state of a share group in a partition; empty while
+    /// there is none.
+    ShareCoordinator(String, PartitionRef),
     /// `brokers` (also `broker`): all brokers.
     Brokers,
     /// `controllers` (also `controller`): all controllers, or in ZooKeeper mode without a migration all
@@ -97,6 +100,7 @@ impl Target {
             | Target::IsrFollower(p)
             | Target::NonIsr(p)
             | Target::Replica(p, _)
+            | Target::ShareCoordinator(_, p)
             | Target::PreferredLeader(p) => Some(p),
             _ => None,
         }
@@ -157,6 +161,7 @@ impl fmt::Display for Target {
             Target::ActiveController => write!(f, "active_controller"),
             Target::Coordinator(group) => write!(f, "coordinator(group:{group})"),
             Target::TransactionCoordinator(id) => write!(f, "coordinator(txn:{id})"),
+            Target::ShareCoordinator(id, partition) => write!(f, "coordinator(share:{id}:{partition})"),
             Target::Members(group) => write!(f, "members({group})"),
             Target::Brokers => write!(f, "brokers"),
             Target::Controllers => write!(f, "controllers"),

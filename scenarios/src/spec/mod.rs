@@ -24,7 +24,7 @@ use crate::catalogue::Section;
 use crate::model::FaultAction;
 use crate::model::tables::{
     APPLICATION, BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
-    RESTART_POLICY, STREAM, SWARM, SWEEP, TRANSFORM, VARIANT,
+    RESTART_POLICY, SHARE_GROUP, STREAM, SWARM, SWEEP, TRANSFORM, VARIANT,
 };
 use crate::syntax::tree::Node;
 use crate::walk::Walk;
@@ -248,6 +248,7 @@ pub(crate) static ROOT: TableSpec = TableSpec {
             "[]",
             "Applications that read and write in transactions.",
         ),
+        optional("share_group", Kind::Tables(&SHARE_GROUP.spec), "[]", "Share groups."),
         optional("stream", Kind::Tables(&STREAM.spec), "[]", "Kafka Streams applications."),
         optional("application", Kind::Tables(&APPLICATION.spec), "[]", "Your own Rust applications."),
         optional("phase", Kind::Tables(&PHASE), "start, run, settle", "Phases, in order."),

@@ -215,10 +215,10 @@ fn word(scanner: &mut Scanner<'_>) -> Parsed<Side> {
             if word == "caught" { Measure::Caught(fault) } else { Measure::AckedSince(fault) }
         }
         "voters" => Measure::Voters,
-        "lag" => Measure::Lag(group(scanner)?),
-        "group_size" => Measure::GroupSize(group(scanner)?),
+        "lag" => Measure::Lag(group(scanner, Reference::AnyGroup)?),
+        "group_size" => Measure::GroupSize(group(scanner, Reference::Group)?),
         "committed" => {
-            let group = group(scanner)?;
+            let group = group(scanner, Reference::Group)?;
             scanner.expect(",")?;
             Measure::Committed(group, scanner.partition()?)
         }
@@ -228,9 +228,9 @@ fn word(scanner: &mut Scanner<'_>) -> Parsed<Side> {
     Ok(Side::Operand(Operand::Measure(measure)))
 }
 
-fn group(scanner: &mut Scanner<'_>) -> Parsed<String> {
+fn group(scanner: &mut Scanner<'_>, kind: fn(String) -> Reference) -> Parsed<String> {
     let (id, range) = scanner.name("a group id")?;
-    scanner.add_reference(Reference::Group(id.to_owned()), range);
+    scanner.add_reference(kind(id.to_owned()), range);
     Ok(id.to_owned())
 }
 

@@ -28,7 +28,11 @@ pub(crate) enum Reference {
     Client(String),
     ClientId(String),
     Rack(String),
+    /// A group that commits offsets.
     Group(String),
+    ShareGroup(String),
+    /// A group of any kind.
+    AnyGroup(String),
     TransactionalId(String),
     Fault(String),
     Binding(String),

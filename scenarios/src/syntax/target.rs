@@ -144,7 +144,7 @@ fn call(scanner: &mut Scanner<'_>, word: &str) -> Parsed<Target> {
         "random" => random(scanner)?,
         "members" => {
             let (id, range) = scanner.name("a group id")?;
-            scanner.add_reference(Reference::Group(id.to_owned()), range);
+            scanner.add_reference(Reference::AnyGroup(id.to_owned()), range);
             Target::Members(id.to_owned())
         }
         _ => {
@@ -153,15 +153,25 @@ fn call(scanner: &mut Scanner<'_>, word: &str) -> Parsed<Target> {
             let (id, range) = scanner.name("a group or transactional id")?;
             match kind {
                 "group" => {
-                    scanner.add_reference(Reference::Group(id.to_owned()), range);
+                    scanner.add_reference(Reference::AnyGroup(id.to_owned()), range);
                     Target::Coordinator(id.to_owned())
+                }
+                "share" => {
+                    scanner.add_reference(Reference::ShareGroup(id.to_owned()), range.clone());
+                    if scanner.expect(":").is_err() {
+                        let message =
+                            format!("a share coordinator needs a partition, as in `share:{id}:orders/0`");
+                        return Err(scanner.error(range, message));
+                    }
+                    Target::ShareCoordinator(id.to_owned(), scanner.partition()?)
                 }
                 "txn" => {
                     scanner.add_reference(Reference::TransactionalId(id.to_owned()), range);
                     Target::TransactionCoordinator(id.to_owned())
                 }
                 _ => {
-                    return Err(scanner.error(kind_range, "a coordinator must start with `group:` or `txn:`"));
+                    return Err(scanner
+                        .error(kind_range, "a coordinator must start with `group:`, `share:` or `txn:`"));
                 }
             }
         }
@@ -196,6 +206,7 @@ mod tests {
             "active_controller",
             "coordinator(group:billing)",
             "coordinator(txn:copy-0)",
+            "coordinator(share:jobs:orders/0)",
             "random(2, members(billing))",
             "random(isr_follower(orders/0))",
             "random(2, brokers - leader(orders/0))",

@@ -3,10 +3,15 @@
 use super::Walk;
 use crate::catalogue::Section;
 use crate::diagnostic::Diagnostic;
-use crate::model::{FaultAction, Group, Scenario, Span};
+use crate::model::{FaultAction, Group, Scenario, ShareGroup, Span};
 
 pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
-    let names: Vec<&str> = scenario.groups.iter().map(Group::name).collect();
+    let names: Vec<&str> = scenario
+        .groups
+        .iter()
+        .map(Group::name)
+        .chain(scenario.share_groups.iter().map(ShareGroup::name))
+        .collect();
     for fault in &scenario.faults {
         let FaultAction::RollingRestart { replace_with, surge, .. } = &fault.action else { continue };
         match replace_with {

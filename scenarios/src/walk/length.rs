@@ -65,6 +65,8 @@ fn backlog_time(scenario: &Scenario, writing: Micros) -> Micros {
     });
     let quota = quotas.copied().filter(|rate| *rate > 0).min();
     let processing = scenario.groups.iter().filter_map(|group| group.processing_per_record).max();
+    let processing =
+        scenario.share_groups.iter().map(|group| group.processing_per_record).fold(processing, Option::max);
     let times = scenario.producers.iter().filter_map(|producer| {
         let records =
             (writing.0 / producer.rate.max()?.interval_us().max(1)).min(producer.records.unwrap_or(u64::MAX));

@@ -435,7 +435,9 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
         "acked_records" => !scenario.producers.is_empty(),
         "consumed_records" => {
             !scenario.producers.is_empty()
-                && (!scenario.consumers.is_empty() || scenario.group_ids().next().is_some())
+                && (!scenario.consumers.is_empty()
+                    || !scenario.share_groups.is_empty()
+                    || scenario.group_ids().next().is_some())
         }
         "failed_log_dirs"
         | "moved_logs"

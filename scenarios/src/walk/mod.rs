@@ -55,6 +55,7 @@ mod operation;
 mod params;
 mod phase;
 mod root;
+mod share;
 mod stream;
 mod values;
 

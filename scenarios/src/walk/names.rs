@@ -19,6 +19,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     unique_clients(walk, scenario);
     unique_groups(walk, scenario);
     super::deployment::check(walk, scenario);
+    super::share::check(walk, scenario);
     unique_transactional_ids(walk, scenario);
     references(walk, scenario);
     operations_on_groups(walk, scenario);
@@ -54,6 +55,7 @@ fn unique_clients(walk: &mut Walk<'_>, scenario: &Scenario) {
     let consumers = scenario.consumers.iter().map(|consumer| (consumer.name.as_str(), consumer.span));
     let mut seen: BTreeMap<&str, Span> = BTreeMap::new();
     let groups = scenario.groups.iter().map(|group| (group.name(), group.span));
+    let groups = groups.chain(scenario.share_groups.iter().map(|group| (group.name(), group.span)));
     let transforms = scenario.transforms.iter().map(|transform| (transform.name.as_str(), transform.span));
     let streams = scenario.streams.iter().flat_map(|stream| {
         let queries = stream.pull_queries.as_ref().map(|queries| queries.name.as_str());
@@ -112,6 +114,8 @@ fn unique_transactional_ids(walk: &mut Walk<'_>, scenario: &Scenario) {
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The internal topic that stores transaction state.
 const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
+/// The internal topic that stores the state of share groups.
+const SHARE_STATE_TOPIC: &str = "__share_group_state";
 
 pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let upper_bound = |count: &Value<u32>| count.max().unwrap_or(0);
@@ -136,6 +140,7 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let racks: Vec<&str> = cluster.racks.keys().chain(without_brokers).map(String::as_str).collect();
     let bindings: Vec<&str> = scenario.faults.iter().filter_map(|fault| fault.action.binding()).collect();
     let (clients, has_applications) = (client_names(scenario), !scenario.applications.is_empty());
+    let share_groups: Vec<&str> = scenario.share_groups.iter().map(|group| group.id.as_str()).collect();
     let mut seen = Vec::new();
     for (reference, span) in std::mem::take(&mut walk.references) {
         // A parameter or a random range can record the same reference twice.
@@ -149,10 +154,15 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             | Reference::Client(_)
             | Reference::ClientId(_)
             | Reference::Group(_)
+            | Reference::AnyGroup(_)
+            | Reference::ShareGroup(_)
             | Reference::TransactionalId(_)
                 if walk.language.has_external_clients => {}
             // The code of an application chooses its ids.
-            Reference::ClientId(_) | Reference::Group(_) | Reference::TransactionalId(_)
+            Reference::ClientId(_)
+            | Reference::Group(_)
+            | Reference::AnyGroup(_)
+            | Reference::TransactionalId(_)
                 if has_applications => {}
             Reference::Partition(partition)
                 if has_applications
@@ -163,6 +173,9 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             // Partitions of the internal topics can be referenced too.
             Reference::Partition(partition)
                 if partition.topic == OFFSETS_TOPIC && scenario.group_ids().next().is_some() => {}
+            Reference::Partition(partition)
+                if [OFFSETS_TOPIC, SHARE_STATE_TOPIC].contains(&&*partition.topic)
+                    && !share_groups.is_empty() => {}
             Reference::Partition(partition)
                 if partition.topic == TRANSACTION_STATE_TOPIC
                     && (transactional_ids(scenario).next().is_some()
@@ -206,8 +219,20 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
                 walk.unknown_word("scn::unknown_client", "client", name, &known, span);
             }
             Reference::ClientId(id) => check_client_id(walk, scenario, id, span),
-            Reference::Group(group) if !scenario.group_ids().any(|known| known == group) => {
-                let known: Vec<&str> = scenario.group_ids().collect();
+            Reference::AnyGroup(group) | Reference::ShareGroup(group) if share_groups.contains(&&**group) => {
+            }
+            Reference::ShareGroup(group) => {
+                walk.unknown_word("scn::unknown_group", "share group", group, &share_groups, span);
+            }
+            Reference::Group(group) if share_groups.contains(&&**group) => {
+                let message = format!("`{group}` is a share group, but this needs a consumer group");
+                let help = "a condition can use `lag` of a share group, and a fault its `members`";
+                walk.report(Diagnostic::error("scn::unknown_group", message).at(span, "").help(help));
+            }
+            Reference::Group(group) | Reference::AnyGroup(group)
+                if !scenario.group_ids().any(|known| known == group) =>
+            {
+                let known: Vec<&str> = scenario.group_ids().chain(share_groups.iter().copied()).collect();
                 walk.unknown_word("scn::unknown_group", "group", group, &known, span);
             }
             Reference::TransactionalId(id) if !has_transactional_id(scenario, id) => {
@@ -284,6 +309,7 @@ pub(super) fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
             scenario.consumers.iter().map(|consumer| (consumer.name.as_str(), upper_bound(&consumer.count))),
         )
         .chain(scenario.groups.iter().map(|group| (group.name(), upper_bound(&group.members))))
+        .chain(scenario.share_groups.iter().map(|group| (group.name(), upper_bound(&group.members))))
         .chain(scenario.applications.iter().map(|one| (one.name.as_str(), upper_bound(&one.instances))))
         .chain(scenario.streams.iter().map(|stream| (stream.name.as_str(), upper_bound(&stream.instances))))
         .chain(
@@ -306,6 +332,7 @@ fn check_client_id(walk: &mut Walk<'_>, scenario: &Scenario, id: &str, span: Spa
     let configs = (scenario.producers.iter().map(|one| (one.name.as_str(), &one.config)))
         .chain(scenario.consumers.iter().map(|one| (one.name.as_str(), &one.config)))
         .chain(scenario.groups.iter().map(|one| (one.name(), &one.config)))
+        .chain(scenario.share_groups.iter().map(|one| (one.name(), &one.config)))
         .chain(scenario.transforms.iter().map(|one| (one.name.as_str(), &one.config)));
     let given =
         BTreeMap::from_iter(configs.filter_map(|(table, config)| Some((table, config.get("client.id")?))));

@@ -4,7 +4,7 @@ use super::{Walk, coordination, length, lint, names, params};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{
     APPLICATION, BROKER, Broker, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK,
-    PRODUCER, RESTART_POLICY, SWARM, SWEEP, TRANSFORM, VARIANT,
+    PRODUCER, RESTART_POLICY, SHARE_GROUP, SWARM, SWEEP, TRANSFORM, VARIANT,
 };
 use crate::model::{Micros, Scenario, Swarm};
 use crate::spec;
@@ -76,6 +76,10 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         producers,
         consumers,
         groups,
+        share_groups: fields
+            .node("share_group")
+            .and_then(|node| walk.tables(node, &SHARE_GROUP))
+            .unwrap_or_default(),
         transforms,
         streams,
         applications: fields

@@ -137,6 +137,8 @@ pub enum Subject {
     Commits(Arc<str>, Option<TopicPartition>),
     /// Trace event numbers at which a coordinator reported the membership of this group.
     Membership(Arc<str>),
+    /// Trace event numbers at which the storing of this share group's state in a log began.
+    ShareState(usize, Arc<str>),
     /// The response that a client is receiving.
     /// It is affected as a whole, so [`Scope::range`] does not apply.
     Response(HostId),

@@ -17,6 +17,7 @@ const CHECK_MODULES: &[&str] = &[
     "producer",
     "quorum",
     "quota",
+    "share",
     "stream",
     "transaction",
     "zk_mode",

@@ -1,13 +1,16 @@
 //! The static configuration of a run that the checker needs in addition to the trace.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use broker::config::BrokerConfig;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::metadata::STREAMS_VERSION;
 use broker::time::Duration;
 use engine::history::{Acks, UNCOUNTED_ERRORS, Value, error_name};
-use engine::plan::{HostId, HostKind, KeyHash, MetadataQuorum, Misconfiguration, PlannedTransactions};
+use engine::plan::{
+    HostId, HostKind, KeyHash, MetadataQuorum, Misconfiguration, PlannedShareGroup, PlannedTransactions,
+};
 use engine::trace::TraceEvent;
 use scenarios::model::{AlterTarget, ConfigMap, Level, OnFailure};
 
@@ -359,6 +362,8 @@ pub struct CheckerConfig {
     pub groups: BTreeMap<String, GroupSpec>,
     /// The groups that are stream applications, by `group.id`.
     pub streams: BTreeMap<String, super::StreamSpec>,
+    /// The share groups whose members are all simulated, by `group.id`.
+    pub share_groups: BTreeMap<Arc<str>, PlannedShareGroup>,
     /// The topics that each `[[application]]` reads, by its name.
     pub application_inputs: BTreeMap<String, Vec<String>>,
     /// Faults that delete a topic: the topic, by fault id.
@@ -630,6 +635,7 @@ impl CheckerConfig {
     /// Returns whether any group subscribes to this topic.
     pub fn is_read_by_groups(&self, topic: &str) -> bool {
         self.groups.values().any(|group| group.subscribes_to(topic))
+            || self.share_groups.values().any(|group| group.subscribes_to(topic))
     }
 
     /// Returns the id of the group that has a member on this host.

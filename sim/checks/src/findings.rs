@@ -111,7 +111,7 @@ pub struct PermittedLoss {
     pub at: Instant,
     /// A description of the cause.
     pub reason: String,
-    /// The consumer group that caused the anomaly, or whose committed offsets are affected.
+    /// The consumer group that caused the anomaly or whose committed offsets are affected, or the share group concerned.
     pub group: Option<String>,
     /// What can be done about the anomaly.
     pub remedy: Remedy,

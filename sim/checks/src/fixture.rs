@@ -96,6 +96,7 @@ pub fn config() -> CheckerConfig {
     let topic = TopicSpec { unclean_elections: false, min_isr: 2, replication_factor: 3, partitions: 1 };
     CheckerConfig {
         streams: Default::default(),
+        share_groups: Default::default(),
         threads: Default::default(),
         pull_clients: Default::default(),
         hosts: vec![

@@ -46,6 +46,7 @@ kinds! {
     FETCH_SESSION = 22: "One side of a fetch session reported its partitions.",
     GROUP = 24: "A group coordinator reported an assignment, membership or offset change.",
     CLEANING = 25: "The log cleaner made progress.",
+    SHARE = 29: "A share-partition changed.",
     OTHER_NODE = 23: "Any other event of a node.",
     SENT = 32: "A record was passed to a producer's `send`.",
     ACKED = 33: "A batch was acknowledged.",
@@ -56,6 +57,7 @@ kinds! {
     TRANSACTION = 39: "An output record was derived from an input record, or a transaction began or ended.",
     STREAM = 40: "An instance of a stream application reported on its tasks.",
     THROTTLED = 41: "A broker checked a quota, or a client is throttled.",
+    SHARE_MEMBER = 42: "A member of a share group received or processed records.",
     OTHER_CLIENT = 37: "Any other event of a client, such as a consumer reaching the end of its input.",
     STARTED = 48: "A host started.",
     STOPPED = 49: "A host stopped.",
@@ -167,6 +169,7 @@ impl Interest {
             | Observation::OffsetCommitAccepted { .. }
             | Observation::OffsetForgotten { .. } => Interest::GROUP,
             Observation::QuotaChecked { .. } => Interest::THROTTLED,
+            Observation::Share(_) => Interest::SHARE,
             _ => Interest::OTHER_NODE,
         }
     }
@@ -194,6 +197,7 @@ impl Interest {
             | HistoryEvent::TransactionCheckpointed
             | HistoryEvent::TransactionEnded { .. } => Interest::TRANSACTION,
             HistoryEvent::Stream(_) => Interest::STREAM,
+            HistoryEvent::Share(_) => Interest::SHARE_MEMBER,
             _ => Interest::OTHER_CLIENT,
         }
     }

@@ -22,6 +22,7 @@
 //! | `quota.rs` | client quotas |
 //! | `consumer/` | the records and offsets that consumers receive |
 //! | `group/` | consumer groups and their offsets |
+//! | `share/` | share groups: locks, acknowledgements, delivery counts |
 //! | `transaction/` | transactions |
 //! | `stream/` | stream applications: results, stores, tasks |
 //! | `liveness/` | convergence after all faults heal, and time bounds on failover before that |
@@ -41,7 +42,7 @@
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations and permitted losses |
 //! | `remedy.rs`, `suggestion.rs` | [`Remedy`], [`Suggestion`]: advice as typed values |
-//! | `ranges.rs` | sets of offsets, stored as ranges |
+//! | `ranges.rs` | sets and maps of offsets, stored as ranges |
 //! | `measure/` | [`Measurements`]: failovers, ISR changes, availability, groups; [`Coverage`]: counters for `reach` |
 //! | `witness/` | [`explain`]: selects the few events that are needed to understand a finding |
 //! | `dense_map.rs` | a map from offsets to records, at eight bytes per entry |
@@ -110,6 +111,7 @@ mod quorum;
 mod quota;
 mod ranges;
 mod remedy;
+mod share;
 mod stream;
 mod suggestion;
 mod tolerated;

@@ -1,4 +1,6 @@
-//! Sets of offsets or record numbers, stored as ranges.
+//! Sets and maps of offsets or record numbers, stored as ranges.
+
+use std::ops::Range;
 
 use broker::collections::VecMap;
 
@@ -57,7 +59,7 @@ impl RangeSet {
     }
 
     /// Returns the members as ranges, in ascending order.
-    pub fn ranges(&self) -> impl Iterator<Item = std::ops::Range<i64>> {
+    pub fn ranges(&self) -> impl Iterator<Item = Range<i64>> {
         self.ranges.iter().map(|(start, end)| *start..*end)
     }
 
@@ -82,6 +84,55 @@ impl RangeSet {
     }
 }
 
+/// A map from integers to values, with one entry for each range that was set.
+#[derive(Debug, Clone)]
+pub struct RangeMap<T> {
+    /// Start to end (exclusive) and value. Ranges do not overlap.
+    ranges: VecMap<i64, (i64, T)>,
+}
+
+impl<T> Default for RangeMap<T> {
+    fn default() -> Self {
+        RangeMap { ranges: VecMap::new() }
+    }
+}
+
+impl<T: Clone> RangeMap<T> {
+    /// Splits a range into parts with one value each, or without any.
+    pub fn parts(&self, range: Range<i64>) -> Vec<(Range<i64>, Option<T>)> {
+        let first = self.ranges.range(..=range.start).next_back().map_or(range.start, |(start, _)| *start);
+        let (mut parts, mut next) = (Vec::new(), range.start);
+        for (&start, (end, value)) in self.ranges.range(first..).take_while(|(start, _)| **start < range.end)
+        {
+            let own = start.max(next)..range.end.min(*end);
+            parts.extend((next < own.start).then_some((next..own.start, None)));
+            next = next.max(own.end);
+            parts.extend((!own.is_empty()).then(|| (own, Some(value.clone()))));
+        }
+        parts.extend((next < range.end).then_some((next..range.end, None)));
+        parts
+    }
+
+    /// Sets or removes the value of every number in a range.
+    pub fn set(&mut self, range: Range<i64>, value: Option<T>) {
+        while !range.is_empty()
+            && let Some((&start, _)) =
+                self.ranges.range(..range.end).next_back().filter(|(_, (end, _))| *end > range.start)
+            && let Some((end, old)) = self.ranges.remove(&start)
+        {
+            self.ranges.extend((end > range.end).then(|| (range.end, (end, old.clone()))));
+            self.ranges.extend((start < range.start).then_some((start, (range.start, old))));
+        }
+        self.ranges
+            .extend(value.filter(|_| !range.is_empty()).map(|value| (range.start, (range.end, value))));
+    }
+
+    /// Changes each value, and removes it unless `keep` returns `true`.
+    pub fn retain(&mut self, mut keep: impl FnMut(Range<i64>, &mut T) -> bool) {
+        self.ranges.retain(|start, (end, value)| keep(*start..*end, value));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -89,6 +140,21 @@ mod tests {
     use super::*;
 
     proptest! {
+        #[test]
+        fn a_range_map_behaves_like_an_array(
+            changes in prop::collection::vec((0..20_i64, 0..20_i64, prop::option::of(0..3_u8)), 0..12),
+            from in 0..20_i64,
+            to in 0..20_i64,
+        ) {
+            let (mut map, mut all) = (RangeMap::default(), [None; 20]);
+            for (start, end, value) in changes {
+                map.set(start..end, value);
+                (start..end).for_each(|n| all[n as usize] = value);
+            }
+            let seen = map.parts(from..to).into_iter().flat_map(|(range, value)| range.map(move |n| (n, value)));
+            prop_assert_eq!(Vec::from_iter(seen), Vec::from_iter((from..to).map(|n| (n, all[n as usize]))));
+        }
+
         #[test]
         fn behaves_like_a_set(offsets in prop::collection::vec(0..40_i64, 0..80), from in 0..20_i64) {
             let (mut delivered, mut all) = (RangeSet::default(), [false; 40]);

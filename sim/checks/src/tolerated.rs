@@ -90,7 +90,9 @@ impl ExplainedAnomalies {
         }
         sort_by_key(&mut responsible, |one| one.event);
         let of_log = || anomaly.log.map(|log| model.log(log).id.partition.clone());
-        let owner_of_offsets = anomaly.group.as_deref().filter(|_| anomaly.is_about_stored_offset);
+        let is_owner =
+            |id: &&str| anomaly.is_about_stored_offset || model.config().share_groups.contains_key(*id);
+        let owner = anomaly.group.as_deref().filter(is_owner);
         self.merge_loss(PermittedLoss {
             anomaly: harm,
             cause: cause.clone(),
@@ -104,7 +106,7 @@ impl ExplainedAnomalies {
             event: event.event,
             at: event.at,
             reason: text.reason + &anomaly.detail,
-            group: cause.group().or(owner_of_offsets).map(str::to_owned),
+            group: cause.group().or(owner).map(str::to_owned),
             remedy: Remedy::Unknown,
             responsible,
         });

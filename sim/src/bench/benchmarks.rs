@@ -150,7 +150,15 @@ pub const BENCHMARKS: &[Benchmark] = &[
         definition: "CPU time of 20 seeds of the quickstart in ZooKeeper mode, in percent of the same seeds with KRaft; \
                      measured in turn",
         threshold: at_most(120),
-        value: zookeeper_mode,
+        value: || cpu_percent(&workloads::QUICKSTART_ZOOKEEPER, &workloads::QUICKSTART, 20),
+    },
+    Benchmark {
+        name: "share_group_ratio",
+        unit: "percent",
+        definition: "CPU time of 100,000 records that a share group of 3 members reads, in percent of the same with a consumer \
+                     group; 3 seeds, measured in turn",
+        threshold: at_most(200),
+        value: || cpu_percent(&workloads::SHARE_GROUP, &workloads::CONSUMER_GROUP, 3),
     },
     Benchmark {
         name: "history_json_cpu_ms",
@@ -322,13 +330,18 @@ fn check_overhead() -> Result<u64, BenchError> {
     Ok(cpu_us(&plan) * 100 / without)
 }
 
-fn zookeeper_mode() -> Result<u64, BenchError> {
-    let (mut kraft, mut zookeeper) = (0, 0);
-    for seed in 1..=20 {
-        kraft += cpu_us(&workloads::QUICKSTART.plan(seed)?);
-        zookeeper += cpu_us(&workloads::QUICKSTART_ZOOKEEPER.plan(seed)?);
+/// Returns the CPU time of some seeds of a scenario, in percent of that of a baseline.
+fn cpu_percent(
+    scenario: &workloads::BenchScenario,
+    baseline: &workloads::BenchScenario,
+    seeds: u64,
+) -> Result<u64, BenchError> {
+    let (mut baseline_us, mut own_us) = (0, 0);
+    for seed in 1..=seeds {
+        baseline_us += cpu_us(&baseline.plan(seed)?);
+        own_us += cpu_us(&scenario.plan(seed)?);
     }
-    Ok(zookeeper * 100 / kraft.max(1))
+    Ok(own_us * 100 / baseline_us.max(1))
 }
 
 fn small_cluster() -> Result<u64, BenchError> {

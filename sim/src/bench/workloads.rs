@@ -188,6 +188,40 @@ CREATE TABLE out AS SELECT shop, SUM(amount) AS total, COUNT(*) AS n FROM orders
     ..COPY
 };
 
+/// A scenario in which a consumer group of three members reads the orders topic.
+pub const CONSUMER_GROUP: BenchScenario = BenchScenario {
+    name: "consumer-group.toml",
+    text: orders!(
+        r#"
+[[group]]
+id      = "workers"
+members = 3
+topics  = ["orders"]
+config  = { group.protocol = "consumer", auto.offset.reset = "earliest" }
+"#
+    ),
+    ..COPY
+};
+
+/// The same with a share group. Its second heartbeat brings the assignment, so a short interval lets it start as early.
+pub const SHARE_GROUP: BenchScenario = BenchScenario {
+    name: "share-group.toml",
+    set: &[
+        ("broker.config.share.coordinator.state.topic.num.partitions", "1"),
+        ("broker.config.group.share.heartbeat.interval.ms", "500"),
+    ],
+    text: orders!(
+        r#"
+[[share_group]]
+id      = "workers"
+members = 3
+topics  = ["orders"]
+config  = { share.auto.offset.reset = "earliest" }
+"#
+    ),
+    ..COPY
+};
+
 /// A scenario with a hundred Produce requests and one leader crash.
 pub const FAILOVER: BenchScenario = BenchScenario {
     name: "failover.toml",

@@ -40,6 +40,8 @@ pub enum PlanKind {
     Migration,
     /// Random SQL queries with exactly-once under chaos, compared with their plain evaluation.
     Queries,
+    /// Safe and other configurations with a share group.
+    Shares,
 }
 
 /// The random scenarios of a soak test. Shards record them for their merge.
@@ -60,6 +62,7 @@ impl Parameters {
             Some(PlanKind::Zookeeper) => (Kind::ZooKeeper, n),
             Some(PlanKind::Migration) => (Kind::Migration, n),
             Some(PlanKind::Queries) => (Kind::Queries, n),
+            Some(PlanKind::Shares) => (Kind::Shares, n),
             None => ([Kind::Safe, Kind::Any][n % 2], n / 2),
         };
         Trial::run(kind, self.first.wrapping_add(offset as u64))

@@ -66,6 +66,8 @@ impl Resolver<'_> {
                 .collect(),
             // A real cluster does not tell its clients about ZooKeeper.
             Target::Zookeeper(_) | Target::Zookeepers | Target::ZookeeperLeader => Vec::new(),
+            // A scenario with share groups is refused.
+            Target::ShareCoordinator(..) => Vec::new(),
             Target::Brokers => brokers.clone(),
             Target::Controllers => voters.iter().copied().collect(),
             Target::Controller(k) => voters.iter().copied().skip(*k as usize).take(1).collect(),

@@ -11,6 +11,9 @@ pub fn unsupported_features(plan: &Plan) -> Vec<String> {
     if plan.members.iter().any(|member| member.stream.is_some()) {
         all.push("a [[stream]] needs a simulated cluster: leave it out".into());
     }
+    if !plan.share_groups.is_empty() {
+        all.push("a [[share_group]] needs a simulated cluster: leave it out".into());
+    }
     if plan.members.iter().any(|member| plan.standby.contains(&member.host)) {
         all.push(
             "group members that start later need a simulated cluster: remove them from the scenario".into(),

@@ -231,7 +231,7 @@ impl ActionSet {
         if plan.is_zookeeper_mode() {
             themes.extend([SESSIONS].repeat(6));
         }
-        if !plan.members.is_empty() {
+        if plan.has_group_members() {
             themes.extend([CLIENTS, REBALANCES].repeat(4));
         }
         if plan.members.iter().any(|member| member.number().is_some()) {

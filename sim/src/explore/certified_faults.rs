@@ -183,7 +183,9 @@ fn may_be_several(target: &Target) -> bool {
         Broker(_) | Controller(_) | Zookeeper(_) | Client(_) => false,
         ActiveController | ZookeeperLeader => false,
         Coordinator(_) | TransactionCoordinator(_) => false,
-        Leader(of) | PreferredLeader(of) | Replica(of, _) => of.partition == PartitionIndex::All,
+        Leader(of) | PreferredLeader(of) | Replica(of, _) | ShareCoordinator(_, of) => {
+            of.partition == PartitionIndex::All
+        }
         Random { count, .. } => *count > 1,
         _ => true,
     }
@@ -199,6 +201,9 @@ fn dropped_response(api: ApiKey) -> Step {
 fn dropped_member_responses(plan: &Plan) -> Vec<Step> {
     let mut apis: Vec<ApiKey> =
         plan.members.iter().flat_map(requests).filter(|api| *api != ApiKey::Produce).collect();
+    if !plan.share_groups.is_empty() {
+        apis.extend([ApiKey::ShareGroupHeartbeat, ApiKey::ShareFetch]);
+    }
     sort_by_key(&mut apis, |api| response(*api).api);
     apis.dedup();
     apis.into_iter().map(dropped_response).collect()

@@ -204,7 +204,7 @@ impl SearchStrategy for Enumeration {
         if self.script.begins(run_state, data) {
             (self.state.since, self.state.last_new_state) = (run_state.now, run_state.now);
         }
-        if run_state.is_operator_busy && run_state.plan.migrates() {
+        if run_state.is_operator_busy && run_state.plan.migrates() || run_state.view.awaits_share_fetch() {
             self.state.last_new_state = run_state.now;
         }
         if !self.state.is_over && !self.steps().is_empty() {

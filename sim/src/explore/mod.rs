@@ -372,7 +372,13 @@ impl Leaf {
             affected_records: harm,
             lost_internal_records: internal,
             unavailable_us: unavailable_us(&outcome),
-            stall_us: measured.groups.values().map(|group| group.longest_stall_us()).max().unwrap_or(0),
+            stall_us: measured
+                .groups
+                .values()
+                .map(|group| group.longest_stall_us())
+                .chain(measured.share_groups.values().map(|group| group.longest_wait_us))
+                .max()
+                .unwrap_or(0),
             dropped_records: measured.dropped_records.iter().map(|dropped| dropped.count).sum(),
             is_idle: outcome.unfired.iter().any(|fault| script::is_step(&fault.id)),
             fingerprint: outcome.fingerprint,

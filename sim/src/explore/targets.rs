@@ -102,8 +102,9 @@ impl TargetPicker<'_> {
             Role::Client => applications(plan),
             Role::Consumer => except(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
             Role::Member => {
-                let members = plan.members.iter().filter(|one| Some(one.group.as_str()) == self.group);
-                members.map(|one| one.host).filter(|host| !plan.threads.contains_key(host)).collect()
+                let is_member =
+                    |host: &HostId| plan.group_of(*host).is_some_and(|id| Some(id.as_str()) == self.group);
+                plan.clients().into_iter().filter(is_member).collect()
             }
             Role::Any => {
                 [brokers(plan), plan.quorum_members(), plan.migration_controllers(), applications(plan)]
@@ -124,11 +125,15 @@ impl TargetPicker<'_> {
         Some(host)
     }
 
-    /// Returns the hosts of the partition's leader, the active controller and the group coordinators.
+    /// Returns the hosts of the partition's leader, the active controller and the group and share coordinators.
     fn leaders_and_coordinators(&self) -> Vec<HostId> {
         let RunState { plan, view, .. } = self.run_state;
         let leader = self.partition.and_then(|partition| view.partition(partition)?.leader);
         let coordinators = plan.members.iter().map(|member| view.coordinator(&member.group));
+        let of_share_group = |id: &String| {
+            [view.coordinator(id), self.partition.and_then(|partition| view.share_coordinator(id, partition))]
+        };
+        let coordinators = coordinators.chain(plan.share_groups.keys().flat_map(of_share_group));
         let nodes = [leader, view.active_controller()].into_iter().chain(coordinators);
         nodes.filter_map(|node| view.host_of(node?)).collect()
     }
@@ -144,7 +149,8 @@ impl TargetPicker<'_> {
     /// Returns a filter for a request that a member of the group sends, or for its response.
     pub fn member_message(&mut self) -> Option<MessageFilter> {
         let (plan, host) = (self.run_state.plan, self.choose_host(&self.hosts(Role::Member))?);
-        let api = self.rng.pick(&requests(plan.members.iter().find(|one| one.host == host)?));
+        let member = plan.members.iter().find(|one| one.host == host);
+        let api = self.rng.pick(&member.map_or(SHARE_REQUESTS.to_vec(), requests));
         let (message, member) = (self.message_of(api), Some(host_target(plan, host)?));
         let (from, to) = if message.is_response { (None, member) } else { (member, None) };
         Some(MessageFilter { message, from, to, nth: None })
@@ -201,8 +207,16 @@ fn client_messages(plan: &Plan) -> Vec<Message> {
         name if name.contains("Group") || name.contains("Offset") => !plan.members.is_empty(),
         name => name.contains("Produce"),
     };
-    messages().into_iter().filter(is_sent).collect()
+    let of_shares =
+        SHARE_REQUESTS.into_iter().chain([ApiKey::ReadShareGroupState, ApiKey::WriteShareGroupState]);
+    let of_shares = of_shares.filter(|_| !plan.share_groups.is_empty());
+    let of_shares = of_shares.flat_map(|api| [request(api), Message { is_response: true, ..request(api) }]);
+    messages().into_iter().filter(is_sent).chain(of_shares).collect()
 }
+
+/// The APIs by which a member of a share group gets its assignment and its records, and acknowledges them.
+pub(super) const SHARE_REQUESTS: [ApiKey; 3] =
+    [ApiKey::ShareGroupHeartbeat, ApiKey::ShareFetch, ApiKey::ShareAcknowledge];
 
 /// Returns the APIs by which a group member gets its assignment and commits its progress.
 pub(super) fn requests(member: &PlannedMember) -> Vec<ApiKey> {

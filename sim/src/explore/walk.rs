@@ -206,7 +206,9 @@ impl SearchStrategy for Walk {
             let partitions =
                 run_state.plan.topics.iter().flat_map(|one| run_state.view.partitions_of(&one.name));
             self.partition = any(&partitions.collect::<Vec<_>>(), &mut rng);
-            self.group = any(&run_state.plan.members, &mut rng).map(|member| member.group);
+            let groups = run_state.plan.members.iter().map(|member| &member.group);
+            self.group =
+                any(&Vec::from_iter(groups.chain(run_state.plan.share_groups.keys())), &mut rng).cloned();
         }
         if self.next.is_none() {
             return;

@@ -11,7 +11,7 @@ use reports::page::{
 };
 use scenarios::model::NodeState;
 
-use crate::history::{HistoryEvent, InFlightRecords, Value};
+use crate::history::{HistoryEvent, InFlightRecords, ShareMemberEvent, Value};
 use crate::nemesis::ClusterView;
 use crate::plan::{HostId, HostKind, Plan, PlannedHost};
 use crate::report::{TraceLevel, TracePrinter};
@@ -242,7 +242,8 @@ impl Recorder {
                     acked.set(acked.last().max(base + count), || at);
                 }
             }
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records }
+            | HistoryEvent::Share(ShareMemberEvent::Polled { log: LogId { partition, .. }, records }) => {
                 let at = self.timeline.record(event.event, event.at.0);
                 self.machines[host.0 as usize].read.add(records.len() as i64, || at);
                 if let Some((last, _)) = records.last() {

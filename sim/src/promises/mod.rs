@@ -11,6 +11,7 @@
 //! | `settings.rs` | the effective settings of a topic, a producer, a group and the quorum |
 //! | `rules.rs` | the rules: failure modes, effect, setting responsible and source |
 //! | `storage.rs` | settings and rules for compaction, timestamps and disk space |
+//! | `shares.rs` | settings and rules for share groups |
 //! | `racks.rs` | rules for the placement of replicas and controllers in racks |
 //! | `recovery.rs` | rules for restart policies, replication throttles and checkpoints |
 //! | `idle.rs` | rules for idle connections that the network drops |
@@ -27,6 +28,7 @@ mod remedy;
 mod removal;
 mod rules;
 mod settings;
+mod shares;
 mod storage;
 mod zookeeper;
 
@@ -79,16 +81,14 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
         let settings: Vec<Group> = kinds.into_iter().map(|one| Group::of(plan, one)).collect();
         let transactions = member.transactional_id().is_some().then(|| Log::of_transactions(plan));
         let logs: Vec<Log> = std::iter::once(Log::of_offsets(plan)).chain(transactions).collect();
-        let subject = GuaranteeSubject::Group { id: member.group.to_string() };
-        let modes = FailureMode::ALL.into_iter().filter(|failure_mode| {
-            *failure_mode != FailureMode::ProducerRetry && !storage::FAILURE_MODES.contains(failure_mode)
-        });
-        all.extend(modes.map(|failure_mode| {
-            let of_logs = logs.iter().flat_map(|log| remedy::broken_rules(log, failure_mode));
-            let of_group =
-                settings.iter().flat_map(|group| rules::broken(rules::GROUPS, group, failure_mode));
-            promise(&subject, failure_mode, of_logs.chain(of_group).collect())
-        }));
+        all.extend(of_group(&member.group, &logs, rules::GROUPS, &settings));
+    }
+    for (id, group) in &plan.share_groups {
+        let logs = [
+            Log { records: "group memberships in __consumer_offsets", ..Log::of_offsets(plan) },
+            Log::of_share_state(plan),
+        ];
+        all.extend(of_group(id, &logs, &shares::rules(), &[shares::ShareGroup { plan, group }]));
     }
     let tables = match plan.quorum() {
         MetadataQuorum::KRaft => &[rules::QUORUM, racks::QUORUM, removal::QUORUM][..],
@@ -102,6 +102,25 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
     all.extend(racks::FAILURE_MODES.map(of_quorum));
     all.retain(|promise| !plan.racks.is_empty() || !racks::FAILURE_MODES.contains(&promise.failure_mode));
     all
+}
+
+/// Returns the guarantees of a group, from the internal topics that store it and the settings of its members.
+fn of_group<S: rules::Settings>(
+    id: &str,
+    logs: &[Log],
+    table: &[rules::Rule<S>],
+    settings: &[S],
+) -> Vec<Guarantee> {
+    let subject = GuaranteeSubject::Group { id: id.to_owned() };
+    let modes = FailureMode::ALL.into_iter().filter(|failure_mode| {
+        *failure_mode != FailureMode::ProducerRetry && !storage::FAILURE_MODES.contains(failure_mode)
+    });
+    let of_mode = |failure_mode| {
+        let of_logs = logs.iter().flat_map(|log| remedy::broken_rules(log, failure_mode));
+        let of_members = settings.iter().flat_map(|one| rules::broken(table, one, failure_mode));
+        promise(&subject, failure_mode, of_logs.chain(of_members).collect())
+    };
+    modes.map(of_mode).collect()
 }
 
 /// Returns the guarantees of a topic, listed separately for writers whose guarantees differ.

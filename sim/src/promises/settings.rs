@@ -179,6 +179,15 @@ impl Log {
         )
     }
 
+    /// Returns the settings of `__share_group_state`.
+    pub fn of_share_state(plan: &Plan) -> Log {
+        let broker = plan.first_broker_config();
+        let config =
+            ConfigMap::from([("min.insync.replicas".to_owned(), broker.share_topic_min_isr.to_string())]);
+        let (topic, replicas) = (broker::share::SHARE_STATE_TOPIC, broker.share_topic_replication_factor);
+        Log::internal(plan, topic, replicas, config, "acknowledgements in __share_group_state")
+    }
+
     fn internal(
         plan: &Plan,
         name: &'static str,
@@ -241,15 +250,6 @@ pub(super) struct Group {
 impl Group {
     /// Returns the settings of a group as one of its members has them.
     pub fn of(plan: &Plan, member: &PlannedMember) -> Group {
-        let outputs: Vec<&str> = plan
-            .members
-            .iter()
-            .filter(|other| other.transactional_id().is_some())
-            .flat_map(|other| other.writes().map(String::as_str))
-            .chain(
-                plan.producers.iter().filter(|one| one.transactions.is_some()).map(|one| one.topic.as_str()),
-            )
-            .collect();
         let time_limit = Duration::from_micros(plan.time_limit_us);
         Group {
             config: member.config.typed().consumer.clone(),
@@ -270,12 +270,22 @@ impl Group {
             keeps_pauses: !member.client.is_java()
                 && member.processing.as_ref().is_some_and(|work| work.backlog.is_some()),
             is_transactional: member.transactional_id().is_some(),
-            reads_transactions: member.topics.iter().any(|topic| outputs.contains(&topic.as_str())),
+            reads_transactions: member.topics.iter().any(|topic| has_transactional_writer(plan, topic)),
             offsets_retention: plan.first_broker_config().offsets_retention,
             retention: shortest_retention(plan, &member.topics),
             max_downtime: time_limit.min(BrokerConfig::default().offsets_retention),
         }
     }
+}
+
+/// Returns whether any client writes to a topic in transactions.
+pub(super) fn has_transactional_writer(plan: &Plan, topic: &str) -> bool {
+    let members = plan.members.iter().filter(|member| member.transactional_id().is_some());
+    let producers = plan.producers.iter().filter(|producer| producer.transactions.is_some());
+    members
+        .flat_map(PlannedMember::writes)
+        .chain(producers.map(|producer| &producer.topic))
+        .any(|own| own == topic)
 }
 
 fn shortest_retention(plan: &Plan, topics: &[String]) -> Option<Duration> {

@@ -43,6 +43,11 @@ const RECIPES: &[(&str, &str, FailureMode, &str)] = &[
     ("P35-replica-misses-a-marker", "orders", LongOutage, "delete.retention.ms=1000"),
     ("P36-replaced-log-directory", "orders", DiskLoss, "min.insync.replicas=1"),
     ("P37-clock-set-back", "orders", ClockSkew, "message.timestamp.after.max.ms"),
+    ("P38-share-start-offset", "group jobs", BrokerCrash, "share.auto.offset.reset=latest"),
+    ("P39-share-poison-batch", "group jobs", Rebalance, "share.delivery.count.limit=2"),
+    ("P40-share-renewal", "group jobs", Rebalance, "RENEW without commitSync()"),
+    ("P41-share-dead-letters", "group jobs", BrokerCrash, "min.insync.replicas=2 of dlq.jobs"),
+    ("P42-share-unclean-election", "orders", BrokerCrash, "unclean.leader.election.enable=true"),
 ];
 
 fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, failure_mode: FailureMode) -> Guarantee {

@@ -11,7 +11,7 @@ use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::{Plan, PlannedTopic, ReplicationKeys};
 
 /// The tables of a scenario that describe clients.
-const CLIENT_TABLES: [&str; 5] = ["producer", "consumer", "group", "transform", "stream"];
+const CLIENT_TABLES: [&str; 6] = ["producer", "consumer", "group", "share_group", "transform", "stream"];
 
 /// For each topic config that a remedy can set, the broker config that provides its default.
 const BROKER_DEFAULTS: [(&str, &str); 10] = [

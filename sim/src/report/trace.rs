@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker::ids::{NodeId, TopicPartition};
+use broker::share::{ShareChange, Trigger};
 use broker::trace::{
     BatchSummary, Election, MemberSnapshot, MetadataEvent, Observation, PartitionSnapshot, QuorumRole,
 };
@@ -11,9 +12,12 @@ use broker::zookeeper::ZooKeeperEvent;
 use reports::model::Step;
 
 use crate::checks::record_name;
-use crate::history::{Acks, HistoryEvent, PositionReason, StreamEvent, Value};
+use crate::history::{Acks, HistoryEvent, Outcome, PositionReason, ShareMemberEvent, StreamEvent, Value};
 use crate::plan::{HostId, NodeMode, Plan};
-use crate::trace::{Commit, CommittedMetadata, CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
+use crate::trace::{
+    Commit, CommittedMetadata, CrashMode, EventData, StopKind, TraceEvent, WorldEvent, describe_share,
+    describe_share_member,
+};
 
 /// How much of a trace is printed.
 #[derive(std::fmt::Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
@@ -280,6 +284,7 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         Observation::AssignmentStands { group, assignment } => {
             (Info, format!("group {group} keeps its assignment: {}", assignments(assignment)))
         }
+        Observation::Share(event) => (share_level(&event.change), describe_share(event)),
         Observation::GroupTarget { group, group_epoch, assignment } => (
             Info,
             format!("group {group} epoch {group_epoch} target assignment: {}", assignments(assignment)),
@@ -405,6 +410,24 @@ fn partition(state: &PartitionSnapshot) -> String {
         text = format!("{text} {word} {}", ids(nodes));
     }
     text
+}
+
+/// Returns the level that shows a change of a share-partition. A successful delivery is routine.
+fn share_level(change: &ShareChange) -> TraceLevel {
+    let is_routine = match change {
+        ShareChange::Changed { records, .. } => {
+            records.iter().all(|(trigger, _)| matches!(trigger, Trigger::Accept | Trigger::Gap))
+        }
+        ShareChange::Acquired { .. }
+        | ShareChange::Renewed { .. }
+        | ShareChange::StartAdvanced { .. }
+        | ShareChange::NoStartOffset { .. } => true,
+        ShareChange::Written { error, .. } => error.is_none(),
+        ShareChange::Initialized { .. } | ShareChange::Loaded { .. } | ShareChange::DeadLettered { .. } => {
+            false
+        }
+    };
+    if is_routine { TraceLevel::Debug } else { TraceLevel::Info }
 }
 
 fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
@@ -547,6 +570,11 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
             | StreamEvent::PullAnswered { .. }),
         ) => (Debug, event.to_string()),
         HistoryEvent::Stream(event) => (Info, event.to_string()),
+        HistoryEvent::Share(
+            event @ (ShareMemberEvent::Polled { .. }
+            | ShareMemberEvent::Processed { outcome: Outcome::Accepted, .. }),
+        ) => (Debug, describe_share_member(event)),
+        HistoryEvent::Share(event) => (Info, describe_share_member(event)),
         HistoryEvent::TransactionBegun => (Debug, "begins a transaction".to_owned()),
         HistoryEvent::TransactionEnded { is_committed } => match is_committed {
             Some(true) => (Debug, "committed its transaction".to_owned()),

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use broker::collections::{VecMap, btree_map};
 use broker::config::{BrokerConfig, TopicConfig};
 use broker::group::OFFSETS_TOPIC;
+use broker::metadata::SHARE_VERSION;
+use broker::share::SHARE_STATE_TOPIC;
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use reports::model::WITHIN_LIMITS;
@@ -124,6 +126,13 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         consumers: consumers.collect(),
         groups: groups(plan),
         streams: streams(plan),
+        // External clients can join any group of a served cluster.
+        share_groups: btree_map(
+            plan.share_groups
+                .iter()
+                .filter(|_| plan.served.is_none())
+                .map(|(id, group)| (id.as_str().into(), group.clone())),
+        ),
         threads: plan.threads.clone(),
         pull_clients: btree_map(plan.pull_clients.iter().map(|one| (one.host, one.application.clone()))),
         application_inputs: btree_map(
@@ -190,7 +199,7 @@ fn has_compaction(plan: &Plan) -> bool {
         TopicConfig::resolve(broker, own).is_ok_and(|config| config.cleanup_policy.compacts)
     };
     let is_altered = |action: &FaultAction| matches!(action, FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } if compacts(config));
-    !plan.members.is_empty()
+    plan.has_group_members()
         || plan.has_transactions()
         || plan.topics.iter().any(|topic| compacts(&topic.config))
         || plan.faults.iter().any(|fault| is_altered(&fault.action))
@@ -413,6 +422,10 @@ fn settings(plan: &Plan) -> PlannedSettings {
     );
     let internal =
         [(OFFSETS_TOPIC.to_owned(), compacted()), (TRANSACTION_STATE_TOPIC.to_owned(), transactions)];
+    let min_isr = plan.first_broker_config().share_topic_min_isr.to_string();
+    let shares = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("min.insync.replicas", &min_isr)];
+    let shares = btree_map(shares.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    let shares = plan.features.contains_key(SHARE_VERSION).then(|| (SHARE_STATE_TOPIC.to_owned(), shares));
     let planned = plan.topics.iter().map(|topic| (topic.name.clone(), topic.config.clone()));
     let changes = operations(plan, |operation| match operation {
         Operation::Alter { whose, config } => Some((whose.clone(), config.clone())),
@@ -424,7 +437,7 @@ fn settings(plan: &Plan) -> PlannedSettings {
     });
     PlannedSettings {
         nodes,
-        topics: btree_map(internal.into_iter().chain(planned)),
+        topics: btree_map(internal.into_iter().chain(shares).chain(planned)),
         changes,
         throttled_reassignments,
     }

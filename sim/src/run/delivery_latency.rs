@@ -6,7 +6,7 @@ use broker::collections::VecMap;
 use broker::time::Instant;
 use reports::stats::Quantiles;
 
-use crate::history::{HistoryEvent, Value};
+use crate::history::{HistoryEvent, ShareMemberEvent, Value};
 use crate::plan::{HostId, Plan};
 
 /// The most records that are measured. Beyond that, the sampling rate is halved.
@@ -39,7 +39,8 @@ impl DeliveryLatency {
                     }
                 }
             }
-            HistoryEvent::Polled { records, .. } => {
+            HistoryEvent::Polled { records, .. }
+            | HistoryEvent::Share(ShareMemberEvent::Polled { records, .. }) => {
                 let sampled = records.iter().filter(|(_, value)| is_sampled(*value, self.halvings));
                 for (value, sent) in sampled.filter_map(|(_, value)| self.sent.get_key_value(value)) {
                     self.received.entry(host).or_default().entry(*value).or_insert(at.0 - sent.0);
@@ -64,6 +65,7 @@ impl DeliveryLatency {
     /// Returns the quantiles of each group, and of each consumer of the scenario that has no group.
     pub fn quantiles(&self, plan: &Plan) -> BTreeMap<String, Quantiles> {
         let members = plan.members.iter().map(|one| (one.host, format!("group {}", one.group)));
+        let members = members.chain(plan.share_members().map(|(id, one)| (one.host, format!("group {id}"))));
         let consumers = plan.consumers.iter().filter(|one| !one.is_verifier);
         let consumers = consumers.map(|one| (one.host, plan.host_name(one.host).to_owned()));
         let mut readers: BTreeMap<String, BTreeMap<Value, u64>> = BTreeMap::new();

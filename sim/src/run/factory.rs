@@ -8,7 +8,7 @@ use broker::ids::NodeId;
 use broker::io::{Address, Listener};
 use broker::metadata::find_feature;
 use broker::time::{Duration, Instant};
-use scenarios::model::{Keys, Target};
+use scenarios::model::{ClientLibrary, Keys, Target};
 
 use super::programs::node_program;
 use crate::client::{
@@ -16,11 +16,11 @@ use crate::client::{
     SlowRecordsSeen, ThreadSpec,
 };
 use crate::plan::{
-    HostId, Plan, PlannedConsumer, PlannedMember, PlannedProducer, PlannedPullClient, PlannedStream,
-    PlannedTopic, PlannedTransform,
+    HostId, Plan, PlannedConsumer, PlannedMember, PlannedProducer, PlannedPullClient, PlannedShareMember,
+    PlannedStream, PlannedTopic, PlannedTransform,
 };
 use crate::workload::{
-    self, ConsumeLoad, Gauge, OperatorProgram, ProduceLoad, Setup, StreamLoad, SubscribeLoad,
+    self, ConsumeLoad, Gauge, OperatorProgram, ProduceLoad, Setup, ShareLoad, StreamLoad, SubscribeLoad,
     ThreadOfInstance, TransformLoad,
 };
 use crate::world::Program;
@@ -104,6 +104,9 @@ impl ProgramFactory for KafkaPrograms {
                 None => Ok(Box::new(subscribe(plan, member, seen))),
             };
         }
+        if let Some((group, member)) = plan.share_members().find(|(_, member)| member.host == host) {
+            return Ok(Box::new(share_load(plan, group, member, seen)));
+        }
         node_program(plan, host, None, None)
     }
 }
@@ -124,6 +127,7 @@ fn setup(plan: &Plan) -> Setup {
         config: AdminConfig::default(),
         brokers: plan.initial_broker_count(),
         topics: plan.topics.iter().map(new_topic).collect(),
+        group_configs: plan.group_configs(),
         gauge: Gauge::default(),
     }
 }
@@ -220,6 +224,27 @@ fn subscribe(plan: &Plan, member: &PlannedMember, seen: &SlowRecordsSeen) -> Sub
         bootstrap: bootstrap(plan, member.host),
         config,
         processing: member.processing.clone(),
+        slow_records_seen: seen.clone(),
+    }
+}
+
+fn share_load(plan: &Plan, group: &str, member: &PlannedShareMember, seen: &SlowRecordsSeen) -> ShareLoad {
+    let mut config = member.config.typed().clone();
+    config.consumer.allow_auto_create_topics = false;
+    ShareLoad {
+        member: GroupMember {
+            group: group.into(),
+            instance_id: None,
+            topics: member.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
+            pattern: None,
+            client_id: plan.host_name(member.host).to_owned(),
+            library: ClientLibrary::Java,
+            may_outlive_offsets: false,
+            defects: plan.defect_set(),
+        },
+        bootstrap: bootstrap(plan, member.host),
+        config,
+        work: member.work.clone(),
         slow_records_seen: seen.clone(),
     }
 }

@@ -12,7 +12,7 @@ use super::delays::DelayMeter;
 use super::delivery_latency::DeliveryLatency;
 use super::fault_latency::FaultLatency;
 use crate::checks::{FinalLog, FinalLogs};
-use crate::history::{HistoryEvent, InFlightRecords, Value};
+use crate::history::{HistoryEvent, InFlightRecords, ShareMemberEvent, Value};
 use crate::plan::{HostId, Plan};
 use crate::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
@@ -190,9 +190,13 @@ impl RunStats {
                 self.failed += 1;
                 *self.errors.entry(error.clone()).or_default() += 1;
             }
-            HistoryEvent::Polled { records, .. } => self.consumed += records.len() as u64,
+            HistoryEvent::Polled { records, .. }
+            | HistoryEvent::Share(ShareMemberEvent::Polled { records, .. }) => {
+                self.consumed += records.len() as u64
+            }
             HistoryEvent::Throttled { .. } => _ = self.throttled.insert(host),
             HistoryEvent::Positioned { .. }
+            | HistoryEvent::Share(_)
             | HistoryEvent::CaughtUp { .. }
             | HistoryEvent::Referred { .. }
             | HistoryEvent::OutOfSequence { .. }

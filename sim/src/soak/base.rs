@@ -39,6 +39,10 @@ pub(super) struct BaseScenario {
     expires_producers: bool,
     /// Whether there is a stream application.
     pub has_stream: bool,
+    /// Whether there is a share group.
+    pub has_share_group: bool,
+    /// Whether the share group has a poison record.
+    pub has_poison: bool,
     pub topics: Vec<Topic>,
     pub groups: Vec<&'static str>,
     /// Whether a classic group has static members, one of which computes the assignment.
@@ -130,6 +134,8 @@ impl BaseScenario {
             has_compaction_lag: storage.one_in(3),
             expires_producers: storage.one_in(8) && kind == Kind::Any,
             has_stream: false,
+            has_share_group: class == Kind::Shares,
+            has_poison: false,
             topics: Vec::new(),
             groups: Vec::new(),
             has_static_leader: false,
@@ -145,6 +151,9 @@ impl BaseScenario {
         base.topics(rng);
         base.producers(rng);
         base.consumers(rng);
+        if base.has_share_group {
+            base.share_group(rng);
+        }
         base
     }
 
@@ -171,6 +180,9 @@ impl BaseScenario {
         let mut both = vec![format!("min.insync.replicas = {min_isr}")];
         if !self.is_safe() && rng.one_in(4) {
             both.push("unclean.leader.election.enable = true".to_owned());
+        }
+        if self.has_share_group {
+            both.extend(super::shares::broker_configs(internal, min_isr, rng));
         }
         let controller = [
             format!("broker.session.timeout.ms = {}", timeouts.session),

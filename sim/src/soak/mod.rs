@@ -16,6 +16,7 @@
 //! | `zookeeper.rs` | the cluster and the faults of [`Kind::ZooKeeper`] |
 //! | `migration.rs` | the operator's actions of [`Kind::Migration`] |
 //! | `queries.rs` | the plans of [`Kind::Queries`] |
+//! | `shares.rs` | the share group of [`Kind::Shares`] |
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
@@ -35,6 +36,7 @@ pub mod quiet;
 mod rng;
 mod script;
 mod second_opinion;
+mod shares;
 pub mod skipping;
 mod targets;
 #[cfg(test)]
@@ -73,6 +75,8 @@ pub enum Kind {
     /// Random valid SQL with `exactly_once_v2` on a safe cluster under chaos. Its results must equal the plain
     /// evaluation.
     Queries,
+    /// Plans with a share group: like `Safe` for an even seed, and like `Any` for an odd one.
+    Shares,
 }
 
 impl fmt::Display for Kind {
@@ -84,6 +88,7 @@ impl fmt::Display for Kind {
             Kind::ZooKeeper => "zookeeper",
             Kind::Migration => "migration",
             Kind::Queries => "queries",
+            Kind::Shares => "shares",
         })
     }
 }
@@ -106,7 +111,9 @@ struct RandomScenario {
 
 fn generate(kind: Kind, seed: u64) -> RandomScenario {
     let scenario = match kind {
-        Kind::Safe | Kind::Any | Kind::ZooKeeper | Kind::Migration => with_cluster_faults(kind, seed),
+        Kind::Safe | Kind::Any | Kind::ZooKeeper | Kind::Migration | Kind::Shares => {
+            with_cluster_faults(kind, seed)
+        }
         Kind::Deployments => deployments::generate(seed),
         Kind::Queries => queries::generate(seed),
     };

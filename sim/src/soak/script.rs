@@ -100,6 +100,7 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
         CauseKind::Blocked => {
             // A migration can block elections in any configuration, as KAFKA-20488 does.
             sets_quota
+                || base.has_poison
                 || base.migrates
                 || base.has_exclusive_instances
                 || recreates_topic
@@ -107,7 +108,10 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
         }
         CauseKind::ClientSetting => base.resends,
         CauseKind::Retention => base.retention.is_some(),
+        // Every share group has a delivery limit, and dead letters are best effort.
+        CauseKind::DeliveryLimit | CauseKind::DeadLetterDropped => base.has_share_group,
         CauseKind::CommittedSuffixLost
+        | CauseKind::ShareStartReset
         | CauseKind::MetadataLost
         | CauseKind::WeakAck
         | CauseKind::OffsetsReset

@@ -6,6 +6,7 @@ use scenarios::model::{
 };
 
 use super::script::FaultGenerator;
+use super::shares::GROUP;
 use crate::nemesis::{POINTS, TRANSITION_POINTS};
 
 impl FaultGenerator<'_> {
@@ -45,6 +46,8 @@ impl FaultGenerator<'_> {
             6 => Target::NonIsr(partition).random(1),
             7 => self.replica(),
             8 => Target::PreferredLeader(partition),
+            10 | 11 if base.has_share_group => Target::ShareCoordinator(GROUP.to_owned(), partition),
+            9 if base.has_share_group && self.rng.one_in(2) => Target::Coordinator(GROUP.to_owned()),
             9 if !base.groups.is_empty() => Target::Coordinator(self.rng.pick(&base.groups).to_owned()),
             9 | 10 if !base.transforms.is_empty() => {
                 Target::TransactionCoordinator(format!("{}-0", self.rng.pick(&base.transforms)))
@@ -86,6 +89,7 @@ impl FaultGenerator<'_> {
             0 => Target::Client(self.rng.pick(&base.clients)),
             1 => Target::Clients.random(1),
             2 if !base.groups.is_empty() => Target::Members(self.rng.pick(&base.groups).to_owned()).random(1),
+            3 | 4 if base.has_share_group => Target::Members(GROUP.to_owned()).random(1),
             _ => self.nodes(),
         }
     }

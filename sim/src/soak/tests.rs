@@ -13,7 +13,7 @@ const KINDS: [Kind; 4] = [Kind::Safe, Kind::Any, Kind::ZooKeeper, Kind::Migratio
 
 #[test]
 fn every_file_reproduces_its_plan_without_a_warning() {
-    for kind in KINDS.into_iter().chain([Kind::Deployments, Kind::Queries]) {
+    for kind in KINDS.into_iter().chain([Kind::Deployments, Kind::Queries, Kind::Shares]) {
         for seed in 0..1_000 {
             let text = file(kind, seed);
             let parsed =

@@ -170,7 +170,27 @@ pub(super) const MEASURES: &[Row] = &[
         title: "read again",
         definition: "records that were delivered to a group more than once",
         unit: Unit::Records,
-        value: |report, _| total(report.groups.values().map(|group| group.duplicates)),
+        value: |report, _| {
+            let of_share_groups = report.share_groups.values().map(|group| group.redeliveries);
+            total(report.groups.values().map(|group| group.duplicates).chain(of_share_groups))
+        },
+    },
+    Row {
+        name: "dead_letters",
+        title: "dead letters",
+        definition: "records of a share group that have a dead letter",
+        unit: Unit::Count,
+        value: |report, _| total(report.share_groups.values().map(|group| group.dead_letters)),
+    },
+    Row {
+        name: "longest_wait_us",
+        title: "longest wait",
+        definition: "the longest time from the commit of a record to its delivery to a group",
+        unit: Unit::UnavailableUs,
+        value: |report, _| {
+            let of_share_groups = report.share_groups.values().map(|group| group.longest_wait_us);
+            report.groups.values().map(|group| group.max_delay_us).chain(of_share_groups).max()
+        },
     },
     Row {
         name: "write_unavailable_us",

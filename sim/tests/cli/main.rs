@@ -37,6 +37,7 @@ mod reruns;
 mod rollouts;
 mod serve;
 mod sharding;
+mod share_groups;
 mod size_limits;
 mod skipping;
 mod slow_clients;

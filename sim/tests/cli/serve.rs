@@ -6,6 +6,7 @@ mod disks;
 mod external;
 mod limits;
 mod security;
+mod share_groups;
 
 use std::net::TcpListener;
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::group::{ShareGroup, ShareMember, with_names};
 use super::operations::Purpose;
 use super::record::{ShareRecord, ShareSubscription};
+use crate::defects::Defect;
 use crate::group::consumer::{JOIN_EPOCH, LEAVE_EPOCH, TargetEpoch};
 use crate::group::context::{CoordinatorContext, client_error, group_duration_config};
 use crate::group::groups::{Groups, PendingOperation};
@@ -189,7 +190,8 @@ fn initialize_new_partitions(
         .difference(&group.known.initialized)
         .map(|(topic, number)| ShareKey::new(id, *topic, *number));
     let calls = missing.filter(|key| !groups.share_operations.is_changing(key)).map(|key| {
-        let has_state = group.known.initialized.iter().any(|(topic, _)| *topic == key.partition.0);
+        let has_state = group.known.initialized.iter().any(|(topic, _)| *topic == key.partition.0)
+            && !groups.defects.has(Defect::AddedPartitionReset);
         (
             key,
             StateOperation::Initialize {

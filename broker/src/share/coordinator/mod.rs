@@ -10,10 +10,11 @@ mod shard;
 pub use record::{ShareSnapshot, ShareStateRecord, ShareUpdate};
 
 use super::state::{PartitionState, ShareKey, StateOperation, StateResult};
-use super::{SHARE_STATE_TOPIC, state_messages};
+use super::{SHARE_STATE_TOPIC, ShareChange, events, state_messages};
 use crate::collections::VecMap;
 use crate::config::NodeConfig;
 use crate::coordinator::{CoordinatorLog, CoordinatorRuntime};
+use crate::defects::{Defect, DefectSet};
 use crate::group::{CoordinatorContext, client_error, partition_in};
 use crate::ids::{LeaderEpoch, Offset};
 use crate::log::batches;
@@ -46,6 +47,7 @@ pub struct ShareCoordinator {
     requests: VecMap<u64, PendingRequest>,
     write_timeout: Duration,
     updates_per_snapshot: u32,
+    defects: DefectSet,
     /// When the next maintenance is due, once a partition has been loaded.
     maintenance_due: Option<Instant>,
 }
@@ -58,6 +60,7 @@ impl ShareCoordinator {
             requests: VecMap::new(),
             write_timeout: config.broker.share_write_timeout,
             updates_per_snapshot: config.broker.share_updates_per_snapshot.unsigned_abs(),
+            defects: config.defects.clone(),
             maintenance_due: None,
         }
     }
@@ -76,8 +79,17 @@ impl ShareCoordinator {
             operations.iter().map(|(key, _)| (key.partition, Ok(PartitionState::default()))).collect();
         self.requests.insert(id, PendingRequest { to, results, remaining: operations.len() });
         for (index, (key, operation)) in operations.into_iter().enumerate() {
+            let initialized = match operation {
+                StateOperation::Initialize { state_epoch, start_offset } => {
+                    Some(ShareChange::Initialized { state_epoch, start_offset })
+                }
+                _ => None,
+            };
             match self.decide(&key, operation, context) {
                 Ok((partition, record, state)) => {
+                    initialized
+                        .into_iter()
+                        .for_each(|change| events::emit(&key, change, context.image, context.out));
                     if let Some(request) = self.requests.get_mut(&id) {
                         request.results[index].1 = Ok(state);
                     }
@@ -98,9 +110,11 @@ impl ShareCoordinator {
         let topic = context.image.topic_by_name(SHARE_STATE_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
         let partition = partition_in(topic, &key.to_string(), context.image);
         let shard = &self.runtime.shard(partition)?.written;
+        let is_unstored = matches!(operation, StateOperation::Read { .. })
+            && self.defects.has(Defect::ShareReadEpochNotStored);
         let (record, state) =
             shard.decide(key, operation, self.updates_per_snapshot, context.image, context.now)?;
-        Ok((partition, record, state))
+        Ok((partition, record.filter(|_| !is_unstored), state))
     }
 
     fn write(

@@ -2,7 +2,7 @@
 
 use super::window::{Lock, Run, Span, Window};
 use crate::ids::Offset;
-use crate::share::ShareGroupConfig;
+use crate::share::{ShareChange, ShareGroupConfig};
 use crate::wire::share::{AcquiredRecords, RecordState};
 
 /// What a member asks for in one partition.
@@ -18,6 +18,13 @@ pub(super) struct Acquisition<'a> {
 }
 
 impl Acquisition<'_> {
+    /// Returns the event for the records that the member has acquired.
+    pub fn event(&self, records: &[AcquiredRecords]) -> ShareChange {
+        let ShareGroupConfig { lock_duration, delivery_limit, is_read_committed, .. } = *self.config;
+        let (member, records) = (self.lock.member.clone(), records.to_vec());
+        ShareChange::Acquired { member, records, lock_duration, delivery_limit, is_read_committed }
+    }
+
     /// Returns the delivery count from which records are delivered in ever smaller numbers, so that one which keeps
     /// failing does not take the others to the delivery limit.
     fn throttled_count(&self) -> i16 {

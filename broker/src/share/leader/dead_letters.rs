@@ -10,7 +10,7 @@ use super::window::{Discarded, Span};
 use crate::config::{BrokerConfig, TopicConfig};
 use crate::ids::Offset;
 use crate::log::{Batch, BatchBuilder, HEADER_BYTES};
-use crate::share::{ACCEPTS_DEAD_LETTERS, ShareGroupConfig, ShareKey};
+use crate::share::{ShareGroupConfig, ShareKey};
 
 /// An upper bound of the bytes that a record needs besides its key, its value and the texts of its headers.
 const RECORD_OVERHEAD: usize = 64;
@@ -34,15 +34,12 @@ impl Destination {
     ) -> Option<Destination> {
         let (topic, broker) =
             (config.dead_letter_topic.clone()?, broker.with_overrides([context.image.broker_config(None)]));
-        let configs = context.image.topic_config(&topic);
+        let configs = TopicConfig::resolve(&broker, context.image.topic_config(&topic)).ok()?;
         let accepts = match context.image.topic_id(&topic) {
-            Some(_) => configs
-                .get(ACCEPTS_DEAD_LETTERS)
-                .is_some_and(|value| value.trim().eq_ignore_ascii_case("true")),
+            Some(_) => configs.accepts_dead_letters,
             None => broker.dead_letter_auto_create,
         };
-        let max_bytes =
-            usize::try_from(TopicConfig::resolve(&broker, configs).ok()?.max_message_bytes).ok()?;
+        let max_bytes = usize::try_from(configs.max_message_bytes).ok()?;
         (accepts && topic.starts_with(&broker.dead_letter_prefix)).then_some(Destination { topic, max_bytes })
     }
 

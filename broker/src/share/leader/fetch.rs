@@ -128,19 +128,25 @@ pub(super) fn try_fetch(
     (request.fetch, request.read) = (None, reads.iter().map(|read| read.key).collect());
     for Read { key, offset, batches, .. } in reads {
         let Ok(leader) = context.leader(&key) else { continue };
-        partitions.with_window(&ShareKey::new(&request.member.group, key.0, key.1), |window| match batches {
+        let share_key = ShareKey::new(&request.member.group, key.0, key.1);
+        match batches {
             Ok(batches) => {
-                let acquired = acquire(window, offset, &batches, &acquisition, &leader.log);
+                let change =
+                    |window: &mut Window| acquire(window, offset, &batches, &acquisition, &leader.log);
+                let acquired = partitions.with_window(&share_key, context, change).unwrap_or_default();
                 acquisition.max_records -= count(&acquired);
                 if !acquired.is_empty() {
+                    context.emit(&share_key, acquisition.event(&acquired));
                     let result = request.result(key);
                     (result.records, result.acquired_records) = (records_of(&acquired, &batches), acquired);
                 }
             }
             // The member sees no error. Beyond the log end, after an unclean election, nothing changes.
-            Err(LogError::OutOfRange { start, .. }) => window.on_log_start(start),
+            Err(LogError::OutOfRange { start, .. }) => {
+                partitions.with_window(&share_key, context, |window| window.on_log_start(start));
+            }
             Err(error) => request.fail_fetch(key, error.code()),
-        });
+        }
     }
 }
 

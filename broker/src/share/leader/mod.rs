@@ -19,9 +19,9 @@ mod request;
 mod sessions;
 mod window;
 
-use super::check_enabled;
+use super::{ShareChange, ShareKey, check_enabled, events};
 use crate::collections::{VecMap, VecSet};
-use crate::config::BrokerConfig;
+use crate::config::NodeConfig;
 use crate::io::{ConnectionId, Disk};
 use crate::metadata::MetadataImage;
 use crate::replica::{Partition, PartitionKey, ReplicaManager};
@@ -64,6 +64,10 @@ impl<'a> LeaderContext<'a> {
         topic.partitions.get(partition).map(drop).ok_or(ErrorCode::UnknownTopicOrPartition)
     }
 
+    fn emit(&mut self, key: &ShareKey, change: ShareChange) {
+        events::emit(key, change, self.image, self.out);
+    }
+
     /// Returns a partition that this broker leads.
     fn leader(&self, key: &PartitionKey) -> Result<&'a Partition, ErrorCode> {
         self.check_readable(key, None)?;
@@ -86,13 +90,13 @@ pub struct SharePartitionManager {
 
 impl SharePartitionManager {
     /// Creates a manager with no sessions.
-    pub fn new(config: &BrokerConfig) -> Self {
+    pub fn new(config: &NodeConfig) -> Self {
         SharePartitionManager {
-            sessions: Sessions::new(config.group_share_max_sessions as usize),
+            sessions: Sessions::new(config.broker.group_share_max_sessions as usize),
             partitions: SharePartitions::new(config),
             requests: VecMap::new(),
             last_request: 0,
-            max_bytes: config.fetch_max_bytes as usize,
+            max_bytes: config.broker.fetch_max_bytes as usize,
         }
     }
 

@@ -8,17 +8,19 @@ use super::dead_letters::Destination;
 use super::sessions::Member;
 use super::window::{Discarded, Span, Window, WriteId};
 use crate::collections::VecMap;
-use crate::config::BrokerConfig;
+use crate::config::{BrokerConfig, NodeConfig};
+use crate::defects::DefectSet;
 use crate::ids::{LeaderEpoch, Offset};
 use crate::metadata::MetadataImage;
 use crate::replica::PartitionKey;
 use crate::rpc::{CallResult, Caller};
 use crate::share::{
-    OffsetReset, PartitionState, RemoteOperation, RetryingClient, ShareGroupConfig, ShareKey, StateOperation,
-    StateResult,
+    DeadLetterDrop, OffsetReset, PartitionState, RemoteOperation, RetryingClient, ShareChange,
+    ShareGroupConfig, ShareKey, StateOperation, StateResult, Trigger, WireError,
 };
 use crate::time::{Instant, TimerQueue, earliest};
 use crate::wire::ErrorCode;
+use crate::wire::share::acknowledge_type::RENEW;
 use crate::wire::share::{RecordState, StateBatch};
 
 /// The id of a pending request.
@@ -74,6 +76,7 @@ enum Purpose {
 #[derive(Debug)]
 pub(super) struct SharePartitions {
     broker: BrokerConfig,
+    defects: DefectSet,
     loaded: VecMap<ShareKey, SharePartition>,
     coordinators: RetryingClient<Token>,
     dead_letters: RetryingClient<Token>,
@@ -89,6 +92,24 @@ fn client_error(error: ErrorCode) -> ErrorCode {
         ErrorCode::CoordinatorNotAvailable => error,
         ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => ErrorCode::NotLeaderOrFollower,
         _ => ErrorCode::UnknownServerError,
+    }
+}
+
+fn caused_by(trigger: Trigger, batches: &[StateBatch]) -> Vec<(Trigger, StateBatch)> {
+    batches.iter().map(|batch| (trigger, *batch)).collect()
+}
+
+/// Emits the new states of records, if there are any. `by` is the member that has caused them, and their write.
+fn report(
+    key: &ShareKey,
+    by: Option<(&Member, WriteId)>,
+    records: Vec<(Trigger, StateBatch)>,
+    &ShareGroupConfig { delivery_limit, .. }: &ShareGroupConfig,
+    context: &mut LeaderContext<'_>,
+) {
+    if !records.is_empty() {
+        let (member, write) = by.map(|(member, write)| (member.id.clone(), write)).unzip();
+        context.emit(key, ShareChange::Changed { member, write, records, delivery_limit });
     }
 }
 
@@ -117,9 +138,10 @@ fn reset_offset(
 }
 
 impl SharePartitions {
-    pub fn new(broker: &BrokerConfig) -> SharePartitions {
+    pub fn new(NodeConfig { broker, defects, .. }: &NodeConfig) -> SharePartitions {
         SharePartitions {
             broker: broker.clone(),
+            defects: defects.clone(),
             loaded: VecMap::new(),
             coordinators: RetryingClient::new(Caller::ShareState, broker.request_timeout),
             dead_letters: RetryingClient::new(Caller::DeadLetters, broker.request_timeout),
@@ -160,9 +182,21 @@ impl SharePartitions {
     }
 
     /// Changes the window of a share-partition, if it is loaded, and keeps its lock timer up to date.
-    pub fn with_window<R>(&mut self, key: &ShareKey, change: impl FnOnce(&mut Window) -> R) -> Option<R> {
+    pub fn with_window<R>(
+        &mut self,
+        key: &ShareKey,
+        context: &mut LeaderContext<'_>,
+        change: impl FnOnce(&mut Window) -> R,
+    ) -> Option<R> {
         let window = self.loaded.get_mut(key)?.window.as_mut()?;
+        let start = window.start;
         let result = change(window);
+        if window.start != start {
+            context.emit(
+                key,
+                ShareChange::StartAdvanced { to: window.start, complete_to: window.complete_to() },
+            );
+        }
         match window.next_expiry() {
             Some(at) => self.expiries.schedule(key.clone(), at),
             None => self.expiries.cancel(key),
@@ -211,18 +245,27 @@ impl SharePartitions {
     ) -> Result<bool, ErrorCode> {
         let (key, write) = (ShareKey::new(&member.group, partition.0, partition.1), self.next_id());
         let (config, now) = (self.config(&member.group, context.image), context.now);
-        let changed =
-            self.with_window(&key, |window| window.acknowledge(&member.id, spans, write, &config, now));
+        let changed = self
+            .with_window(&key, context, |window| window.acknowledge(&member.id, spans, write, &config, now));
         let changed = changed.ok_or(ErrorCode::UnknownTopicOrPartition)??;
-        Ok(self.write(&key, changed, Purpose::Change { write, request: Some(request) }, context))
+        for (span, _) in spans.iter().filter(|(_, kind)| *kind == RENEW) {
+            let (member, lock_duration) = (member.id.clone(), config.lock_duration);
+            context
+                .emit(&key, ShareChange::Renewed { member, offsets: (span.first, span.last), lock_duration });
+        }
+        let batches = changed.iter().map(|(_, batch)| *batch).collect();
+        report(&key, Some((member, write)), changed, &config, context);
+        Ok(self.write(&key, batches, Purpose::Change { write, request: Some(request) }, context))
     }
 
     /// Releases a member's records in a partition. Their delivery counts stay.
     pub fn release(&mut self, member: &Member, partition: PartitionKey, context: &mut LeaderContext<'_>) {
         let (key, write) = (ShareKey::new(&member.group, partition.0, partition.1), self.next_id());
         let config = self.config(&member.group, context.image);
-        let released = self.with_window(&key, |window| window.release(&member.id, write, &config));
-        self.write(&key, released.unwrap_or_default(), Purpose::Change { write, request: None }, context);
+        let released = self.with_window(&key, context, |window| window.release(&member.id, write, &config));
+        let released = released.unwrap_or_default();
+        report(&key, Some((member, write)), caused_by(Trigger::SessionClosed, &released), &config, context);
+        self.write(&key, released, Purpose::Change { write, request: None }, context);
     }
 
     /// Stores changed records, and returns whether there are any. The start offset moves only after the write, so the
@@ -281,6 +324,15 @@ impl SharePartitions {
         result: StateResult,
         context: &mut LeaderContext<'_>,
     ) {
+        let error = result.as_ref().err().map(|error| WireError(error.code()));
+        match purpose {
+            Purpose::Change { write, .. } => context.emit(&key, ShareChange::Written { write, error }),
+            Purpose::DeadLetters(Span { first, last }) => {
+                let dropped = error.map(DeadLetterDrop::Failed);
+                context.emit(&key, ShareChange::DeadLettered { offsets: (first, last), dropped })
+            }
+            Purpose::Load | Purpose::Notice { .. } => {}
+        }
         let result = result.map_err(client_error);
         let outcome = result.as_ref().map(drop).map_err(|error| *error);
         if let Purpose::Change { request: Some(request), .. } = purpose {
@@ -294,12 +346,15 @@ impl SharePartitions {
             Purpose::Load => self.finish_load(&key, result, &config, context),
             Purpose::DeadLetters(span) => return self.archive(&key, span, context),
             _ if outcome == Err(ErrorCode::NotLeaderOrFollower) => return self.unload(|other| *other == key),
-            Purpose::Change { write, .. } => self
-                .with_window(&key, |window| window.complete(write, outcome.is_ok(), &config, now))
-                .unwrap_or_default(),
+            Purpose::Change { write, .. } => {
+                let complete = |window: &mut Window| window.complete(write, outcome.is_ok(), &config, now);
+                let (undone, archiving) = self.with_window(&key, context, complete).unwrap_or_default();
+                report(&key, None, caused_by(Trigger::FailedWrite, &undone), &config, context);
+                archiving
+            }
             Purpose::Notice { archiving } => archiving,
         };
-        if self.with_window(&key, Window::advance) == Some(true) {
+        if self.with_window(&key, context, Window::advance) == Some(true) {
             self.events.push(Event::Unblocked(key.clone()));
         }
         self.send_dead_letters(&key, load, &archiving, &config, context);
@@ -311,22 +366,34 @@ impl SharePartitions {
         key: &ShareKey,
         result: StateResult,
         config: &ShareGroupConfig,
-        context: &LeaderContext<'_>,
+        context: &mut LeaderContext<'_>,
     ) -> Vec<Discarded> {
         let loaded = result.and_then(|state| {
             let start = match state.start_offset {
                 0.. => state.start_offset,
                 _ => reset_offset(&key.partition, config.offset_reset, context)?,
             };
-            Ok((state.state_epoch, Window::load(start, &state.batches)))
+            Ok((start, state))
         });
         match (loaded, self.loaded.get_mut(key)) {
-            (Ok((state_epoch, window)), Some(partition)) => {
+            (Ok((start_offset, state)), Some(partition)) => {
                 self.events.push(Event::Unblocked(key.clone()));
-                partition.state_epoch = state_epoch;
+                partition.state_epoch = state.state_epoch;
+                let window = Window::load(start_offset, &state.batches, &self.defects);
+                let (leader_epoch, is_reset) = (partition.leader_epoch, state.start_offset < 0);
+                context.emit(
+                    key,
+                    ShareChange::Loaded { leader_epoch, start_offset, is_reset, batches: state.batches },
+                );
                 partition.window.insert(window).archiving(config)
             }
             (failed, _) => {
+                if let (Err(ErrorCode::OffsetNotAvailable), Ok(leader)) =
+                    (&failed, context.leader(&key.partition))
+                {
+                    let end = leader.log.high_watermark();
+                    context.emit(key, ShareChange::NoStartOffset { end });
+                }
                 self.loaded.remove(key);
                 self.events.extend(failed.err().map(|error| Event::LoadFailed(key.clone(), error)));
                 Vec::new()
@@ -347,6 +414,13 @@ impl SharePartitions {
         let log_end = context.leader(&key.partition).map_or(0, |leader| leader.log.log_end_offset());
         for discarded @ Discarded { records, .. } in archiving {
             let Some(destination) = destination.as_ref().filter(|_| records.last_offset < log_end) else {
+                let drop = if destination.is_some() {
+                    DeadLetterDrop::Truncated
+                } else {
+                    DeadLetterDrop::InvalidTopic
+                };
+                let offsets = (records.first_offset, records.last_offset);
+                context.emit(key, ShareChange::DeadLettered { offsets, dropped: Some(drop) });
                 self.archive(key, records.into(), context);
                 continue;
             };
@@ -360,7 +434,7 @@ impl SharePartitions {
     }
 
     fn archive(&mut self, key: &ShareKey, span: Span, context: &mut LeaderContext<'_>) {
-        let archived = self.with_window(key, |window| window.archive(span)).unwrap_or_default();
+        let archived = self.with_window(key, context, |window| window.archive(span)).unwrap_or_default();
         self.write(key, archived, Purpose::Notice { archiving: Vec::new() }, context);
     }
 
@@ -377,9 +451,11 @@ impl SharePartitions {
         let (image, now) = (context.image, context.now);
         while let Some(key) = self.expiries.pop_due(now) {
             let config = self.config(&key.group, image);
-            for span in self.with_window(&key, |window| window.expired(now)).unwrap_or_default() {
-                let changed =
-                    self.with_window(&key, |window| window.expire(span, &config)).unwrap_or_default();
+            for span in self.with_window(&key, context, |window| window.expired(now)).unwrap_or_default() {
+                let changed = self
+                    .with_window(&key, context, |window| window.expire(span, &config))
+                    .unwrap_or_default();
+                report(&key, None, caused_by(Trigger::Expiry, &changed), &config, context);
                 let archiving = changed.iter().filter(|batch| batch.state == RecordState::Archiving);
                 let archiving = archiving.map(|&records| Discarded { records, is_rejected: false }).collect();
                 self.write(&key, changed, Purpose::Notice { archiving }, context);

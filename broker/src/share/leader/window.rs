@@ -14,11 +14,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::defects::{Defect, DefectSet};
 use crate::ids::Offset;
-use crate::share::ShareGroupConfig;
+use crate::share::{ShareGroupConfig, Trigger};
 use crate::time::Instant;
 use crate::wire::ErrorCode;
-use crate::wire::share::acknowledge_type::{ACCEPT, GAP, REJECT, RENEW};
+use crate::wire::share::acknowledge_type::{ACCEPT, GAP, REJECT, RELEASE, RENEW};
 use crate::wire::share::{CompleteCount, RecordState, StateBatch};
 
 /// A range of offsets with both ends included.
@@ -91,10 +92,6 @@ impl Run {
         self.state == RecordState::Acquired && self.lock.as_ref().is_some_and(|lock| *lock.member == *member)
     }
 
-    fn expires_at(&self) -> Option<Instant> {
-        self.lock.as_ref().filter(|_| self.write.is_none()).map(|lock| lock.expires_at)
-    }
-
     fn to_stored(&self) -> StateBatch {
         let (state, delivery_count) = (self.state, self.delivery_count);
         StateBatch { first_offset: self.span.first, last_offset: self.span.last, state, delivery_count }
@@ -139,17 +136,20 @@ pub(super) struct Window {
     pub unread: Offset,
     /// The runs by first offset. Those below `start` were deleted from the log while in flight.
     pub runs: BTreeMap<Offset, Run>,
+    defects: DefectSet,
 }
 
 impl Window {
     /// Creates the window of a stored state.
-    pub fn load(start: Offset, stored: &[StateBatch]) -> Window {
-        let mut window = Window { start, unread: start, runs: BTreeMap::new() };
+    pub fn load(start: Offset, stored: &[StateBatch], defects: &DefectSet) -> Window {
+        let mut window = Window { start, unread: start, runs: BTreeMap::new(), defects: defects.clone() };
         for batch in stored.iter().filter(|batch| batch.last_offset >= start) {
             let span = Span::new(batch.first_offset.max(start), batch.last_offset);
             window.runs.insert(span.first, Run::new(span, batch.state, batch.delivery_count));
         }
-        window.advance();
+        if defects.has(Defect::StoredGapsSkipped) {
+            window.unread = window.end();
+        }
         window
     }
 
@@ -195,24 +195,29 @@ impl Window {
     /// Moves the start offset past the records whose delivery is complete, and returns whether it has moved.
     pub fn advance(&mut self) -> bool {
         let before = self.start;
-        // As in Kafka, a deleted record holds the start offset until its lock ends.
-        if !self.runs.range(..before).all(|(_, run)| run.is_complete()) {
-            return false;
-        }
-        while let Some((_, run)) = self.runs.range(self.start..).next()
-            && run.span.first <= self.unread.max(self.start)
-        {
-            if !run.is_complete() {
-                self.start = run.span.first;
-                break;
-            }
-            self.start = run.span.last + 1;
-        }
+        self.start = self.complete_to();
         if self.start > before {
             self.unread = self.unread.max(self.start);
             self.runs = self.runs.split_off(&self.start);
         }
         self.start > before
+    }
+
+    /// Returns the offset to which [`Window::advance`] would move the start offset.
+    pub fn complete_to(&self) -> Offset {
+        let mut to = self.start;
+        // As in Kafka, a deleted record holds the start offset until its lock ends.
+        if !self.runs.range(..to).all(|(_, run)| run.is_complete()) {
+            return to;
+        }
+        for run in self.runs.range(to..).map(|(_, run)| run) {
+            match run.span.first <= self.unread.max(to) {
+                true if run.is_complete() => to = run.span.last + 1,
+                true => return run.span.first,
+                false => break,
+            }
+        }
+        to
     }
 
     /// Moves the start offset to the log start offset. Acquired records below it stay until their locks end.
@@ -256,7 +261,7 @@ impl Window {
         write: WriteId,
         config: &ShareGroupConfig,
         now: Instant,
-    ) -> Result<Vec<StateBatch>, ErrorCode> {
+    ) -> Result<Vec<(Trigger, StateBatch)>, ErrorCode> {
         let start = self.start;
         let in_flight = acknowledgements.iter().filter(|(span, _)| span.last >= start);
         let in_flight = Vec::from_iter(
@@ -271,19 +276,26 @@ impl Window {
         }
         let mut changed = Vec::new();
         for (span, kind) in in_flight {
+            let is_unguarded = self.defects.has(match kind {
+                RELEASE => Defect::AcquiredDuringRelease,
+                _ => Defect::StartPassesUnwrittenState,
+            });
             for run in self.within(span) {
-                run.state = match kind {
+                let (trigger, state) = match kind {
                     RENEW => {
                         run.lock.iter_mut().for_each(|lock| lock.expires_at = now + config.lock_duration);
                         continue;
                     }
-                    ACCEPT => RecordState::Acknowledged,
-                    GAP => RecordState::Archived,
-                    REJECT => discarded(config),
-                    _ => run.state_after_release(start, config),
+                    ACCEPT => (Trigger::Accept, RecordState::Acknowledged),
+                    GAP => (Trigger::Gap, RecordState::Archived),
+                    REJECT => (Trigger::Reject, discarded(config)),
+                    _ => (Trigger::Release, run.state_after_release(start, config)),
                 };
-                (run.write, run.is_rejected) = (Some(write), kind == REJECT);
-                changed.push(run.to_stored());
+                (run.state, run.write, run.is_rejected) = (state, Some(write), kind == REJECT);
+                if is_unguarded {
+                    (run.write, run.lock) = (None, None);
+                }
+                changed.push((trigger, run.to_stored()));
             }
         }
         Ok(changed)
@@ -312,36 +324,33 @@ impl Window {
         released.collect()
     }
 
-    /// Keeps or undoes the changes of a write, and returns the records that now need dead letters. A lock that has
-    /// expired during a failed write ends without another one.
+    /// Keeps or undoes the changes of a write. Returns the new states of the records if it has failed, and the records
+    /// that now need dead letters. A lock that has expired during a failed write ends without another one.
     pub fn complete(
         &mut self,
         write: WriteId,
         is_stored: bool,
         config: &ShareGroupConfig,
         now: Instant,
-    ) -> Vec<Discarded> {
-        let (mut archiving, start) = (Vec::new(), self.start);
+    ) -> (Vec<StateBatch>, Vec<Discarded>) {
+        let (mut undone, mut archiving, start) = (Vec::new(), Vec::new(), self.start);
         for run in self.runs.values_mut().filter(|run| run.write == Some(write)) {
             run.write = None;
-            match run.expires_at() {
-                Some(at) if !is_stored && now < at => {
-                    run.state = RecordState::Acquired;
-                    continue;
-                }
-                _ if !is_stored => run.state = run.state_after_release(start, config),
-                _ if run.span.first < start && run.state == RecordState::Available => {
-                    run.state = RecordState::Archived
-                }
-                _ => {}
+            run.lock.take_if(|lock| is_stored || lock.expires_at <= now);
+            if !is_stored {
+                let is_held = run.lock.is_some();
+                run.state =
+                    if is_held { RecordState::Acquired } else { run.state_after_release(start, config) };
+                undone.push(run.to_stored());
+            } else if run.span.first < start && run.state == RecordState::Available {
+                run.state = RecordState::Archived;
             }
-            run.lock = None;
             if run.state == RecordState::Archiving {
                 let is_rejected = run.is_rejected && is_stored;
                 archiving.extend(run.units().map(|records| Discarded { records, is_rejected }));
             }
         }
-        archiving
+        (undone, archiving)
     }
 
     /// Returns the loaded records that wait for their dead letters. The reason is not stored, so their count decides it.
@@ -352,14 +361,20 @@ impl Window {
             .collect()
     }
 
+    /// Returns when the lock of a run expires, unless it has none or is being written.
+    fn expiry_of(&self, run: &Run) -> Option<Instant> {
+        let may_expire = run.write.is_none() || self.defects.has(Defect::ExpiryDuringWrite);
+        run.lock.as_ref().filter(|_| may_expire).map(|lock| lock.expires_at)
+    }
+
     /// Returns when the first lock expires.
     pub fn next_expiry(&self) -> Option<Instant> {
-        self.runs.values().filter_map(Run::expires_at).min()
+        self.runs.values().filter_map(|run| self.expiry_of(run)).min()
     }
 
     /// Returns the records whose locks have expired. Kafka stores each entry with a write of its own.
     pub fn expired(&self, now: Instant) -> Vec<Span> {
-        let expired = self.runs.values().filter(|run| run.expires_at().is_some_and(|at| at <= now));
+        let expired = self.runs.values().filter(|run| self.expiry_of(run).is_some_and(|at| at <= now));
         expired.flat_map(Run::units).map(|unit| Span::from(&unit)).collect()
     }
 

@@ -6,6 +6,7 @@ mod cluster;
 mod ensemble;
 mod migration;
 mod recovery;
+mod shares;
 mod zk_mode;
 
 use std::sync::LazyLock;
@@ -88,5 +89,14 @@ fn always(_config: &CheckerConfig) -> bool {
 
 /// Every check, in the order of the report.
 pub static CHECKS: LazyLock<Vec<CheckDefinition>> = LazyLock::new(|| {
-    [clients::ROWS, cluster::ROWS, ensemble::ROWS, zk_mode::ROWS, migration::ROWS, recovery::ROWS].concat()
+    [
+        clients::ROWS,
+        shares::ROWS,
+        cluster::ROWS,
+        ensemble::ROWS,
+        zk_mode::ROWS,
+        migration::ROWS,
+        recovery::ROWS,
+    ]
+    .concat()
 });

@@ -112,6 +112,8 @@ impl Causes {
         // After the groups, because the other members must take over from one that stays down or cannot connect.
         all.extend(bootstrap::blocks(model));
         all.extend(permanent::host_blocks(&all, model));
+        let exit_of = |host| self.exits.of(host).map(|exit| self.taints.get(exit).clone());
+        all.extend(self.shares.blocks(&all, exit_of, &self.taints, model));
         all
     }
 

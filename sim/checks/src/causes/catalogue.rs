@@ -43,6 +43,17 @@ pub const CAUSES: &[CauseRow] = &[
         source: "KIP-966, `unclean.leader.election.enable`",
     },
     CauseRow {
+        kind: CommittedSuffixLost,
+        recorded_when: "The same, in a partition that a share group reads or in which its coordinators store it.",
+        scope: "In a partition that it reads: the offsets from the first lost one on that the group had completed or \
+            passed. In `__share_group_state`: the writes from the first lost one on. In `__consumer_offsets`: the \
+            group's members, and the state that it initializes again.",
+        closes: "Never.",
+        explains: "New records at reused offsets that are never delivered, deliveries after an acknowledgement, members \
+            that exit, a group that stalls",
+        source: "KIP-932",
+    },
+    CauseRow {
         kind: WeakAck,
         recorded_when: "With `acks=0`: a fault, an operator or a limit may have affected the producer, or \
             the producer sends before a partition's first leader has started, or on a connection that \
@@ -63,6 +74,14 @@ pub const CAUSES: &[CauseRow] = &[
         closes: "Never.",
         explains: "The removal; records that are lost, unread, skipped or not copied",
         source: "`UnifiedLog.deleteOldSegments`",
+    },
+    CauseRow {
+        kind: Retention,
+        recorded_when: "The log start offset of `__share_group_state` advances.",
+        scope: "The removed offsets.",
+        closes: "Never.",
+        explains: "The removal, and no effect on a share group",
+        source: "KIP-932",
     },
     CauseRow {
         kind: DeletedByRequest,
@@ -97,6 +116,15 @@ pub const CAUSES: &[CauseRow] = &[
         explains: "Old end offsets and committed offsets, duplicates, wrong stream results, a fenced \
             member and its unread records",
         source: "KIP-320, KIP-345, `CoordinatorLoaderImpl`, `StoreChangelogReader`",
+    },
+    CauseRow {
+        kind: StaleAuthority,
+        recorded_when: "A leader delivers records that a share group has acknowledged in a later leader epoch. Or a \
+            share coordinator gets a second initialization with the same state epoch.",
+        scope: "That delivery; the acknowledgements before the initialization.",
+        closes: "Delivery: same event. Otherwise never.",
+        explains: "Deliveries after an acknowledgement",
+        source: "KIP-932",
     },
     CauseRow {
         kind: SequenceReset,
@@ -158,8 +186,8 @@ pub const CAUSES: &[CauseRow] = &[
     },
     CauseRow {
         kind: ClientSetting,
-        recorded_when: "A consumer has `isolation.level=read_uncommitted`.",
-        scope: "That client.",
+        recorded_when: "A consumer has `isolation.level=read_uncommitted`, or a share group the same `share.isolation.level`.",
+        scope: "That client or group.",
         closes: "Never.",
         explains: "Aborted reads",
         source: "KIP-98",
@@ -389,6 +417,32 @@ pub const CAUSES: &[CauseRow] = &[
         explains: "Records of one key in several partitions, unassigned partitions, the exit of a stream \
             application for missing topics or wrong partition counts",
         source: "`KafkaController.onControllerFailover`, `ZkMetadataCache`",
+    },
+    CauseRow {
+        kind: ShareStartReset,
+        recorded_when: "A leader loads a share-partition with `latest` or `by_duration`, and no write of its start offset \
+            has succeeded. Not in a partition that was added to a topic which the group already read.",
+        scope: "For that group, the committed offsets below the new start offset.",
+        closes: "Never.",
+        explains: "Unread records",
+        source: "KIP-932, `share.auto.offset.reset`",
+    },
+    CauseRow {
+        kind: DeliveryLimit,
+        recorded_when: "A delivery in a share group fails, and the record's count has reached `share.delivery.count.limit`.",
+        scope: "That record. In a group with a dead-letter topic, only if its dead letter was written.",
+        closes: "Never.",
+        explains: "Unread records; dead letters of records that were processed",
+        source: "KIP-932",
+    },
+    CauseRow {
+        kind: DeadLetterDropped,
+        recorded_when: "A leader gives up a dead letter, because the topic is invalid or the write has failed; or \
+            `share.version` is 1.",
+        scope: "That record, unless another attempt has written its dead letter.",
+        closes: "Never.",
+        explains: "Lost records",
+        source: "KIP-1191",
     },
 ];
 

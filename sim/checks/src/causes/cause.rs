@@ -60,6 +60,44 @@ pub enum Cause {
     ResentWrite { is_first_state: bool },
     /// A broker in ZooKeeper mode has listed too few partitions of this topic.
     PartialMetadata(Arc<str>),
+    /// A behaviour of share groups (KIP-932).
+    ShareGroup(ShareCause),
+}
+
+/// A documented behaviour of share groups.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ShareCause {
+    /// A leader applied this `share.auto.offset.reset`, for the first time or again, because no start offset was stored.
+    StartReset { policy: String, is_first: bool },
+    /// Records reached this `share.delivery.count.limit`.
+    DeliveryLimit { limit: i16, attempts: FailedAttempts },
+    /// The dead letters of records were not written to this topic. `None`: `share.version` was below 2.
+    DeadLetterDropped { topic: String, drop: Option<broker::share::DeadLetterDrop> },
+    /// `share.isolation.level=read_uncommitted`.
+    ReadUncommitted,
+    /// A replaced leader delivered records that its successor had completed.
+    StaleLeader,
+    /// A repeated request initialized the state a second time.
+    Reinitialized,
+    /// The share coordinator deleted records that later snapshots have replaced.
+    StatePruned,
+}
+
+/// Why the deliveries of a record in a share group have failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailedAttempts {
+    /// It is the poison record.
+    Poison,
+    /// It was in a poll that failed at the poison record.
+    WithPoison,
+    /// A client acquired it while it renewed other records, and did not return it (KIP-1222).
+    Hidden,
+    /// Its last lock expired.
+    Expired,
+    /// Its last holder released it.
+    Released,
+    /// The session or the connection of its last holder closed.
+    Closed,
 }
 
 /// How an operator changed a group's committed offsets.
@@ -464,6 +502,14 @@ impl Cause {
             Cause::OffsetsReset(..) => CauseKind::OffsetsReset,
             Cause::ResentWrite { .. } => CauseKind::ResentWrite,
             Cause::PartialMetadata(_) => CauseKind::PartialMetadata,
+            Cause::ShareGroup(cause) => match cause {
+                ShareCause::StartReset { .. } => CauseKind::ShareStartReset,
+                ShareCause::DeliveryLimit { .. } => CauseKind::DeliveryLimit,
+                ShareCause::DeadLetterDropped { .. } => CauseKind::DeadLetterDropped,
+                ShareCause::ReadUncommitted => CauseKind::ClientSetting,
+                ShareCause::StaleLeader | ShareCause::Reinitialized => CauseKind::StaleAuthority,
+                ShareCause::StatePruned => CauseKind::Retention,
+            },
             Cause::DiskDamaged => CauseKind::DiskDamaged,
             Cause::QuerySemantics(_) => CauseKind::QuerySemantics,
         }

@@ -11,7 +11,7 @@ use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{EventData, WorldEvent};
 
-use super::cause::{Carryover, Cause, DeletionTarget, Expiry, RetentionRule};
+use super::cause::{Carryover, Cause, DeletionTarget, Expiry, RetentionRule, ShareCause};
 use super::planned::records_of;
 use super::{Observed, Taint, Taints};
 use crate::RecordsDeletion;
@@ -145,6 +145,11 @@ impl Deletions {
         let Observed { event, model, .. } = observed;
         let log = model.log(index);
         let taint = |cause, from, to| Taint::new(cause, Subject::Log(index).over(from..to), event.event);
+        if *log.id.partition.topic == *broker::share::SHARE_STATE_TOPIC {
+            // The checks of share groups notice if a needed record is among them.
+            taints.add(taint(Cause::ShareGroup(ShareCause::StatePruned), from, to));
+            return;
+        }
         if model.config().has_external_clients {
             taints.add(taint(Cause::DeletedByRequest(DeletionTarget::External), from, to));
             return;

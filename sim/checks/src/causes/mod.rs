@@ -36,6 +36,7 @@
 //! | `offset_resets.rs` | an operator's reset of a group's offsets, and deletion of a group |
 //! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
 //! | `stream_timeouts.rs` | stream threads that fail after timeouts |
+//! | `shares/` | the stored state, the delivery limit and the dead letters of share groups |
 //! | `permanent.rs` | what cannot recover because hosts stay out of service |
 //! | `migration.rs` | the breakdowns of a migration to KRaft |
 //! | `bootstrap.rs` | clients that reach no broker of their `bootstrap.servers` |
@@ -73,6 +74,7 @@ mod retries;
 mod sends;
 mod sequences;
 mod shared_ids;
+mod shares;
 mod similarity;
 mod stream_timeouts;
 mod streams;
@@ -133,6 +135,7 @@ pub struct Causes {
     workers: workers::Workers,
     groups: groups::Groups,
     offset_resets: offset_resets::OffsetResets,
+    shares: shares::Shares,
     streams: streams::Streams,
     stream_timeouts: stream_timeouts::StreamTimeouts,
     partial_topics: zk_defects::PartialTopics,
@@ -181,6 +184,12 @@ impl Causes {
                 .into_iter()
                 .for_each(|taint| taints.add_for_current_event(taint));
         }
+        if matches!(
+            event.data,
+            EventData::Node(Observation::Share(_)) | EventData::Client(HistoryEvent::Share(_))
+        ) {
+            return self.shares.observe(observed, taints);
+        }
         if step.log.is_some_and(|log| model.log(log).id.is_metadata())
             || self.forks.is_empty() && is_routine(observed)
         {
@@ -198,6 +207,7 @@ impl Causes {
         leaderless.into_iter().for_each(|taint| taints.add_for_current_event(taint));
         let branch = self.forks.observe(observed, taints);
         self.coordinators.observe(observed, branch, taints);
+        branch.into_iter().for_each(|branch| self.shares.on_fork(branch, observed, taints));
         self.weak_acks.observe(observed, taints);
         self.throttles.observe(observed, taints);
         retries::observe(observed, taints);
@@ -219,7 +229,11 @@ impl Causes {
             self.workers.observe(observed, taints);
             self.deployments.observe(event);
             self.quotas.observe(observed);
-            match self.stream_timeouts.observe(observed, &self.outages) {
+            match self
+                .stream_timeouts
+                .observe(observed, &self.outages)
+                .or_else(|| self.shares.exit(observed, taints))
+            {
                 Some(exit) => self.exits.record(observed, exit, taints),
                 None => self.exits.observe(observed, failure, (&self.oversized, &self.shared_ids), taints),
             }
@@ -241,6 +255,7 @@ impl Causes {
         weak_acks::finish(model, &mut self.taints);
         external::finish(model, &mut self.taints);
         self.groups.finish(model, &mut self.taints);
+        self.shares.finish(model, &mut self.taints);
         self.streams.finish(end, model, &mut self.taints);
     }
 

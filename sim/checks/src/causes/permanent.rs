@@ -22,6 +22,11 @@ fn taint(loss: HostLoss, scope: Scope, selects: impl Fn(HostId) -> bool, model: 
     Some(taint.with_responsible(hosts().map(|(_, state)| state.since.clone())))
 }
 
+/// Returns the cause for an internal topic that does not exist, if any node is out of service.
+pub(super) fn missing_internal_topic(scope: Scope, model: &Model) -> Option<Taint> {
+    taint(HostLoss::InternalTopic, scope, |host| model.is_server(host), model)
+}
+
 fn quorum(model: &Model) -> Option<Taint> {
     let quorum = model.lost_quorum()?;
     let is_member = |host| quorum.hosts(&model.config().hosts).any(|one| one == host);
@@ -137,8 +142,7 @@ pub(super) fn host_blocks(known: &[Blocking], model: &Model) -> Vec<Blocking> {
             || brokers < transactions
                 && ids.any(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id).is_none())
         {
-            let is_node = |host| model.is_server(host);
-            all.extend(taint(HostLoss::InternalTopic, group(), is_node, model).map(Blocking::temporary));
+            all.extend(missing_internal_topic(group(), model).map(Blocking::temporary));
         }
     }
     all

@@ -6,7 +6,7 @@ use engine::plan::Fix;
 
 use super::cause::{
     AbortReason, BlockReason, Cause, ClientSetting, Delay, HostLoss, LossReason, ResetOccasion, ResetTrigger,
-    RetentionRule, SendFailure,
+    RetentionRule, SendFailure, ShareCause,
 };
 
 impl Cause {
@@ -26,6 +26,11 @@ impl Cause {
             (Cause::SendFailed(a), Cause::SendFailed(b)) => similar_failures(a, b),
             (Cause::StateExpired(a), Cause::StateExpired(b)) => same_variant(a, b),
             (Cause::Blocked(a), Cause::Blocked(b)) => similar_blocks(a, b),
+            (
+                Cause::ShareGroup(ShareCause::DeliveryLimit { attempts: a, .. }),
+                Cause::ShareGroup(ShareCause::DeliveryLimit { attempts: b, .. }),
+            ) => a == b,
+            (Cause::ShareGroup(a), Cause::ShareGroup(b)) => same_variant(a, b),
             (Cause::Repartitioned(_) | Cause::PartialMetadata(_) | Cause::MetadataLost { .. }, _) => {
                 same_variant(self, other)
             }

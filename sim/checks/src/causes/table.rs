@@ -3,7 +3,8 @@
 use reports::model::Anomaly as Harm;
 
 use super::cause::{
-    AbortReason, BlockReason, Carryover, Cause, ClientSetting, Expiry, OffsetChange, QueryRule, StaleRole,
+    AbortReason, BlockReason, Carryover, Cause, ClientSetting, Expiry, OffsetChange, QueryRule, ShareCause,
+    StaleRole,
 };
 use crate::anomaly::AnomalyKind::{self, *};
 
@@ -129,6 +130,14 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
         Cause::OffsetsReset(..) => {
             &[&[(Unread, UNREAD), (OutputNotProduced, None), (Duplicate, DUPLICATED), (ChangedResult, LOST)]]
         }
+        Cause::ShareGroup(cause) => match cause {
+            ShareCause::StartReset { .. } => &[&[(Unread, UNREAD)]],
+            ShareCause::DeliveryLimit { .. } => &[&[(Unread, UNREAD), (Duplicate, DUPLICATED)]],
+            ShareCause::DeadLetterDropped { .. } => &[&[(Unread, LOST)]],
+            ShareCause::ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
+            ShareCause::StaleLeader | ShareCause::Reinitialized => &[&[(Duplicate, DUPLICATED)]],
+            ShareCause::StatePruned => &[&[(Removed, None)]],
+        },
         Cause::DiskDamaged => &[&[(Damaged, Some(Harm::Damaged))]],
         Cause::QuerySemantics(QueryRule::Row(_)) => &[WRONG_RESULTS],
         Cause::QuerySemantics(QueryRule::Malformed(_)) => &[&[(Unread, UNREAD)]],

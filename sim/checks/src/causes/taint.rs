@@ -9,13 +9,17 @@ use super::{Cause, table};
 use crate::anomaly::{Anomaly, Observer, Scope, Subject};
 use crate::model::ContributingEvent;
 
-/// An indirect effect of a cause on transactions, which the cause's description mentions.
+/// An indirect effect of a cause, which the cause's description mentions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Consequence {
     /// Transactions lost their state, or cannot complete.
     Transactions,
     /// A transaction stays open.
     OpenTransaction,
+    /// A share group has lost stored state.
+    ShareState,
+    /// New records have offsets that a share group has completed.
+    ReusedOffsets,
 }
 
 /// One recorded occurrence of a cause, such as an unclean election: the offsets, records or clients whose

@@ -4,12 +4,14 @@ use engine::history::{Acks, STALE_ASSIGNMENT, STAYS_PAUSED};
 use scenarios::model::OnFailure;
 use streams::reference::DifferenceCause;
 
+use broker::share::DeadLetterDrop;
+use broker::wire::ErrorCode;
 use engine::plan::MetadataQuorum;
 
 use super::cause::{
     AbortReason, BlockReason, Carryover, Cause, ClientSetting, CopyLimit, Delay, DeletionTarget, Expiry,
-    FencedBy, Fencing, HostLoss, Limit, LossReason, LossRemedy, OffsetChange, QueryRule, ResetOccasion,
-    ResetTrigger, RetentionRule, SendFailure, StaleRole, StorageFailure,
+    FailedAttempts, FencedBy, Fencing, HostLoss, Limit, LossReason, LossRemedy, OffsetChange, QueryRule,
+    ResetOccasion, ResetTrigger, RetentionRule, SendFailure, ShareCause, StaleRole, StorageFailure,
 };
 use super::taint::{Consequence, Taint};
 use crate::NotIdempotent;
@@ -33,13 +35,17 @@ fn plain(reason: impl Into<String>) -> CauseDescription {
 }
 
 impl Taint {
-    /// Returns the description of the cause, including any indirect effect on transactions.
+    /// Returns the description of the cause, including any indirect effect.
     pub fn text(&self) -> CauseDescription {
         let mut text = self.cause.text();
         text.reason += match self.consequence {
             None => "",
             Some(Consequence::Transactions) => ", which also affected transactions",
             Some(Consequence::OpenTransaction) => ", which left a transaction open",
+            Some(Consequence::ShareState) => ", which lost the stored state of a share group",
+            Some(Consequence::ReusedOffsets) => {
+                ", after which a share group skipped the new records at offsets that it had completed"
+            }
         };
         text
     }
@@ -107,6 +113,7 @@ impl Cause {
                 "a broker listed too few partitions of {topic}, which the controller had not sent it yet \
                  (a defect of Kafka 3.9)"
             )),
+            Cause::ShareGroup(cause) => share_group(cause),
             Cause::QuerySemantics(rule) => query(rule),
             Cause::OffsetsReset(group, change) => plain(match change {
                 OffsetChange::Reset(to) => format!("an operator reset the offsets of group {group} {to}"),
@@ -119,6 +126,76 @@ impl Cause {
             }),
         }
     }
+}
+
+fn share_group(cause: &ShareCause) -> CauseDescription {
+    match cause {
+        ShareCause::StartReset { policy, is_first: true } => plain(format!(
+            "share.auto.offset.reset={policy} applied at the first fetch, after they were written"
+        )),
+        ShareCause::StartReset { policy, .. } => plain(format!(
+            "share.auto.offset.reset={policy} applied again, because the start offset is not stored before the first acknowledgement"
+        )),
+        ShareCause::DeliveryLimit { limit, attempts } => {
+            let (how, suggestion) = match attempts {
+                FailedAttempts::Poison => {
+                    ("by the poison record", "a dead-letter topic (errors.deadletterqueue.topic.name)")
+                }
+                FailedAttempts::WithPoison => (
+                    "in polls that failed at a poison record",
+                    "releasing or rejecting only the record that fails, or a limit above 2, whose last delivery is of one record",
+                ),
+                FailedAttempts::Hidden => (
+                    "before any application saw them: polls that renewed locks had acquired and hidden them",
+                    "calling commitSync() after RENEW (`commit_sync = true`)",
+                ),
+                FailedAttempts::Expired => (
+                    "after their locks had expired",
+                    "a longer share.record.lock.duration.ms, fewer records per poll, or renewing the locks",
+                ),
+                FailedAttempts::Released => (
+                    "after members had released them, with no backoff between deliveries",
+                    "a higher limit, or pausing the polls while processing keeps failing",
+                ),
+                FailedAttempts::Closed => (
+                    "after their holders had stopped or lost their connections, which counts as a failed delivery",
+                    "a higher limit",
+                ),
+            };
+            text(format!("share.delivery.count.limit={limit} was reached {how}"), suggestion)
+        }
+        ShareCause::DeadLetterDropped { topic, drop: None } => {
+            text(format!("share.version=1 ignores the dead-letter topic {topic}"), "share.version=2")
+        }
+        ShareCause::DeadLetterDropped { topic, drop: Some(drop) } => CauseDescription {
+            reason: format!(
+                "their dead letters in {topic} were dropped: {}",
+                engine::trace::describe_drop(*drop)
+            ),
+            suggestion: dead_letter_remedy(topic, *drop),
+        },
+        ShareCause::ReadUncommitted => plain("share.isolation.level=read_uncommitted"),
+        ShareCause::StaleLeader => {
+            plain("a stale leader delivered records that had been acknowledged to its successor")
+        }
+        ShareCause::Reinitialized => plain("a delayed request initialized the state of a share group again"),
+        ShareCause::StatePruned => plain("the share coordinator pruned its topic"),
+    }
+}
+
+fn dead_letter_remedy(topic: &str, drop: DeadLetterDrop) -> Option<String> {
+    let DeadLetterDrop::Failed(error) = drop else { return None };
+    Some(match error.error() {
+        ErrorCode::InvalidRecord => {
+            format!("cleanup.policy=delete for {topic}: a dead letter may have no key")
+        }
+        ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => {
+            format!("a larger max.message.bytes and segment.bytes for {topic}")
+        }
+        _ => format!(
+            "enough replicas for {topic} to stay writable, or writing dead letters in the application before it accepts"
+        ),
+    })
 }
 
 fn resent_write(is_first_state: bool) -> CauseDescription {

@@ -115,7 +115,10 @@ impl Coverage {
             EventData::Client(HistoryEvent::Acked { values, base_offset: Some(_), .. }) => {
                 self.acked_records += values.len() as u64;
             }
-            EventData::Client(HistoryEvent::Polled { records, .. }) => {
+            EventData::Client(
+                HistoryEvent::Polled { records, .. }
+                | HistoryEvent::Share(engine::history::ShareMemberEvent::Polled { records, .. }),
+            ) => {
                 self.consumed_records += records.len() as u64;
             }
             EventData::Client(HistoryEvent::Referred { .. }) => self.referrals += 1,

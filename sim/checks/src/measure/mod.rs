@@ -48,6 +48,7 @@ mod recreated;
 mod redeliveries;
 mod retention_notices;
 mod sessions;
+mod shares;
 mod streams;
 #[cfg(test)]
 mod tests;
@@ -81,6 +82,8 @@ pub struct Measurements {
     pub controller_elections: Vec<ControllerElection>,
     /// Consumer groups, by `group.id`.
     pub groups: BTreeMap<String, Group>,
+    /// Share groups, by `group.id`.
+    pub share_groups: BTreeMap<String, reports::model::ShareGroup>,
     /// Stream applications, by `application.id`.
     pub streams: BTreeMap<String, reports::model::Stream>,
     /// The availability of each partition, keyed by `topic/index`.
@@ -113,6 +116,7 @@ pub struct Meter {
     groups: GroupMeter,
     progress: progress::ProgressMeter,
     commit_times: commit_times::CommitTimes,
+    shares: shares::ShareMeter,
     streams: streams::StreamMeter,
     notices: notices::NoticeMeter,
     broker_notices: broker_notices::BrokerNotices,
@@ -145,6 +149,7 @@ impl Meter {
     /// Processes one event.
     pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
         self.groups.observe(event, step.is_new_metadata, model);
+        self.shares.observe(event, &self.commit_times, model);
         self.streams.observe(event, model);
         self.notices.observe(event, model);
         self.broker_notices.observe(event, step, model);
@@ -518,6 +523,7 @@ impl Meter {
     /// Ends the run and returns the measurements.
     pub fn finish(mut self, end: &EndOfRun, model: &Model) -> Measurements {
         self.measured.streams = std::mem::take(&mut self.streams).finish(end, model);
+        self.measured.share_groups = self.shares.finish(model);
         self.measured.external = model.external().totals();
         self.measured.recreated_topics = recreated::topics(model);
         self.measured.groups = self.groups.finish(&mut self.measured.symptoms, end.at, model);

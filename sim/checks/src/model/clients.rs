@@ -49,7 +49,7 @@ pub struct Client {
     /// The time at which the client last started.
     pub(super) started_at: Instant,
     /// The time at which the client last stopped.
-    pub(super) stopped_at: Option<Instant>,
+    pub stopped_at: Option<Instant>,
     /// The time that the client took to process the records of its last processed poll.
     pub processing_time: Duration,
     /// Whether the client has reported no processed records since its last poll that returned any.

@@ -2,11 +2,12 @@
 
 use broker::collections::{VecSet, sort, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
+use broker::share::{ShareChange, ShareEvent};
 use broker::time::Instant;
 use broker::trace::{Observation, PartitionSnapshot, TruncationReason};
 use engine::history::{HistoryEvent, StreamEvent};
 use engine::plan::{HostId, Plan};
-use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent, describe_share};
 
 use super::describe::{StepFormatter, record_name};
 use super::faults::{Firing, firings};
@@ -212,10 +213,34 @@ impl<'a> Selector<'a> {
             }
             match &event.data {
                 EventData::World(data) => self.world(at, data),
+                EventData::Node(Observation::Share(event)) => self.share(at, event),
                 EventData::Node(observation) => self.node(at, observation),
                 EventData::Client(HistoryEvent::Stream(stream_event)) => self.task(at, stream_event),
                 EventData::Client(data) => self.client(at, data),
             }
+        }
+    }
+
+    /// Selects an event of a share-partition if it concerns the finding's first record, or all records.
+    fn share(&mut self, at: usize, event: &ShareEvent) {
+        let Some((offset, _)) = self.query.offsets.filter(|_| self.wants(EvidenceKind::Share)) else {
+            return;
+        };
+        let has = |first, last| (first..=last).contains(&offset);
+        let is_relevant = match &event.change {
+            ShareChange::Loaded { .. } | ShareChange::Written { error: Some(_), .. } => true,
+            ShareChange::Acquired { records, .. } => {
+                records.iter().any(|one| has(one.first_offset, one.last_offset))
+            }
+            ShareChange::Changed { records, .. } => {
+                records.iter().any(|(_, one)| has(one.first_offset, one.last_offset))
+            }
+            ShareChange::DeadLettered { offsets: (first, last), .. } => has(*first, *last),
+            _ => false,
+        };
+        let is_of_group = self.query.group.is_none_or(|group| *group == *event.group);
+        if is_relevant && is_of_group && self.query.partition == Some(&event.log.partition) {
+            self.pick(EvidenceKind::Share, at, describe_share(event), StepState::default(), None);
         }
     }
 

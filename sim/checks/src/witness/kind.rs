@@ -20,6 +20,8 @@ pub enum EvidenceKind {
     Election,
     /// A task of a stream application was lost, or ran again.
     Task,
+    /// A share group initialized or loaded its state, or the state of the record changed.
+    Share,
     /// A fault was injected, or a machine stopped by itself.
     Fault,
     /// The leader appended the record.

@@ -14,7 +14,7 @@ use broker::wire::{Request, Response};
 
 use super::metadata::{LeaderHint, Metadata, TopicIdChange};
 use super::network::{Network, NetworkEvent, NetworkSettings, RequestFailure};
-use crate::config::{Backoff, Rebootstrap};
+use crate::config::{Backoff, ConsumerConfig, Rebootstrap};
 use crate::history::HistoryEvent;
 use crate::host::Outputs;
 use crate::seed::{ChaCha8Rng, Seed};
@@ -30,6 +30,24 @@ pub struct ClusterSettings {
     pub metadata_max_age: Duration,
     /// `None` for `metadata.recovery.strategy=none`.
     pub rebootstrap: Option<Rebootstrap>,
+}
+
+impl ClusterSettings {
+    /// Returns the settings of the group member with this name.
+    pub(super) fn of_member(config: &ConsumerConfig, name: &str) -> ClusterSettings {
+        ClusterSettings {
+            network: NetworkSettings {
+                client_id: config.client_id_of(name),
+                request_timeout: config.response_timeout(),
+                reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
+                max_in_flight: 100,
+                is_librdkafka: config.socket_timeout.is_some(),
+            },
+            retry: config.retry(),
+            metadata_max_age: config.metadata_max_age,
+            rebootstrap: config.rebootstrap(),
+        }
+    }
 }
 
 #[derive(Debug)]

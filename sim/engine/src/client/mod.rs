@@ -12,6 +12,7 @@
 //! | `producer/` | [`Producer`]: batching, ordered retries, idempotence, transactions |
 //! | `consumer/` | [`Consumer`]: positions, long polling, truncation detection (KIP-320) |
 //! | `group/` | [`GroupConsumer`]: a consumer that gets its assignment from a group |
+//! | `share/` | [`ShareConsumer`]: a member of a share group |
 //! | `streams/` | [`StreamInstance`]: an instance of a Kafka Streams application |
 //! | `slow_records.rs` | [`SlowRecordsSeen`]: finds a scenario's slow record in a poll |
 //! | `admin/` | [`Admin`]: creates topics; [`Operator`]: executes administrative tasks |
@@ -29,6 +30,7 @@ mod metadata;
 mod network;
 mod producer;
 mod reactions;
+mod share;
 mod slow_records;
 mod streams;
 #[cfg(test)]
@@ -45,6 +47,7 @@ pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use network::{Network, NetworkEvent, NetworkSettings, RequestFailure};
 pub use producer::{NewRecord, Producer, SendError, TransactionStage};
 pub use reactions::measured_errors;
+pub use share::{ShareConsumer, ShareRecords};
 pub use slow_records::SlowRecordsSeen;
 pub(crate) use slow_records::{offset_of, records_of};
 pub use streams::{

@@ -32,6 +32,11 @@ impl SlowRecordsSeen {
         work.slow_record.filter(|_| !work.is_slow_once || self.insert((group.clone(), producer, n)))
     }
 
+    /// Returns whether a share group begins to process this record for the first time.
+    pub(crate) fn is_first(&self, group: &Arc<str>, record: Value) -> bool {
+        self.insert((group.clone(), record.load(), record.n()))
+    }
+
     /// Adds a record, and returns whether it is new.
     fn insert(&self, record: GroupRecord) -> bool {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(record)

@@ -6,6 +6,7 @@ mod client;
 mod parsed;
 mod partitioning;
 mod recovery;
+mod share;
 mod streams;
 
 pub use assignor::Assignor;
@@ -14,6 +15,7 @@ pub use client::{Acks, AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, 
 pub use parsed::{Configs, FromConfigMap, MemberConfig};
 pub use partitioning::{KeyHash, Partitioning, murmur2};
 pub use recovery::Rebootstrap;
+pub use share::{ShareConsumerConfig, ShareModes};
 pub use streams::StreamsConfig;
 
 /// The name of the config with which clients and brokers close idle connections.

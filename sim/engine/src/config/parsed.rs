@@ -66,6 +66,12 @@ impl<T: FromConfigMap> Configs<T> {
     }
 }
 
+impl<T: FromConfigMap> Default for Configs<T> {
+    fn default() -> Self {
+        Self::parse(ConfigMap::new()).expect("the defaults are valid")
+    }
+}
+
 impl Configs<BrokerConfig> {
     /// Returns the configs of a node that sets nothing.
     pub fn defaults() -> &'static Self {

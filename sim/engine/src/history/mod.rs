@@ -36,6 +36,7 @@
 //! | [`HistoryEvent::JoinRefused`] | a config keeps a running member out of its group |
 //! | [`HistoryEvent::ProcessingFailed`] | the application cannot process a record |
 //! | [`HistoryEvent::Stream`] | task events of a streams application |
+//! | [`HistoryEvent::Share`] | what a member of a share group receives and processes |
 //! | [`HistoryEvent::External`] | what an external client sent or received, as [`FrameDecoder`] sees it |
 //!
 //! [`InFlightRecords`] tracks the records whose outcome is still pending. [`StaleAssignments`] tracks the
@@ -45,6 +46,7 @@ pub(crate) mod aborted;
 mod external;
 mod frames;
 mod in_flight;
+mod share;
 mod stale_assignments;
 mod stream;
 
@@ -62,6 +64,7 @@ pub use crate::config::Acks;
 pub use external::{ExternalEvent, ExternalProducer, FetchedRecords, RecordContent, SentBatch};
 pub use frames::FrameDecoder;
 pub use in_flight::InFlightRecords;
+pub use share::{Outcome, ShareMemberEvent};
 pub use stale_assignments::{STALE_ASSIGNMENT, StaleAssignments};
 pub use stream::{BlockingCall, PullFailure, ServedQuery, StoreRole, StreamEvent, raw, task_name};
 
@@ -312,6 +315,8 @@ pub enum HistoryEvent {
     CommitFailed { error: String },
     /// An event of a client whose code is unknown.
     External(ExternalEvent),
+    /// An event of a member of a share group.
+    Share(ShareMemberEvent),
 }
 
 /// The error with which a member exits after [`HistoryEvent::GroupFenced`].

@@ -154,7 +154,10 @@ impl ConditionContext<'_> {
             Measure::Acked(topic) => Some(vec![OperandValue::Int(self.view.acked(topic) as i64)]),
             Measure::AckedSince(fault) => Some(vec![OperandValue::Int(self.view.acked_since(fault) as i64)]),
             Measure::Caught(fault) => Some(vec![OperandValue::Int(self.view.intercepted(fault) as i64)]),
-            Measure::Lag(group) => Some(vec![OperandValue::Int(self.view.group_lag(group)? as i64)]),
+            Measure::Lag(group) => {
+                let lag = self.view.share_lag(group).or_else(|| self.view.group_lag(group))?;
+                Some(vec![OperandValue::Int(lag as i64)])
+            }
             Measure::Committed(group, p) => {
                 self.each(p, |v, p| Some(OperandValue::Int(*v.group(group)?.offsets.get(p)?)))
             }

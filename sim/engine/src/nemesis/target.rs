@@ -45,6 +45,10 @@ pub fn resolve(
         Target::TransactionCoordinator(id) => {
             view.transaction_coordinator(id).and_then(|node| view.host_of(node)).into_iter().collect()
         }
+        Target::ShareCoordinator(group, p) => {
+            let nodes = partitions(p, view).into_iter().filter_map(|one| view.share_coordinator(group, &one));
+            nodes.filter_map(|node| view.host_of(node)).collect()
+        }
         Target::Bound(name) => bindings.get(name).cloned().unwrap_or_default(),
         Target::Random { count, of } => {
             let members = inner(of);

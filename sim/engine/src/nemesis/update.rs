@@ -39,8 +39,7 @@ pub(super) fn begin(
 ) -> InjectionOutcome {
     let plan = injection.plan;
     let new = plan.clients_of_table(name);
-    let group =
-        |host: &HostId| plan.members.iter().find(|member| member.host == *host).map(|member| &member.group);
+    let group = |host: &HostId| plan.group_of(*host);
     let mut old = injection.resolve(target);
     old.retain(|host| {
         new.first().map(group) == Some(group(host))

@@ -10,6 +10,7 @@
 //! | `processes.rs` | hosts that stay out of service, and the work that clients have left |
 //! | `queries.rs` | queries |
 //! | `settled.rs` | whether the cluster is healthy and all records are read |
+//! | `shares.rs` | how far share groups have got |
 //! | `state_hash.rs` | a hash of the state that ignores absolute offsets, epochs and times |
 //! | `writers.rs` | the read-process-write applications and transactional producers |
 
@@ -22,6 +23,7 @@ mod migration;
 mod processes;
 mod queries;
 mod settled;
+mod shares;
 mod state_hash;
 mod writers;
 
@@ -33,6 +35,7 @@ use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicId, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::node::SHUTTING_DOWN;
+use broker::share::SHARE_STATE_TOPIC;
 
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
@@ -117,6 +120,7 @@ pub struct ClusterView {
     reads: Vec<ConsumerReads>,
     readers: Vec<(HostId, TopicPartition)>,
     groups: Vec<GroupReads>,
+    share_groups: BTreeMap<String, shares::ShareProgress>,
     group_states: Option<groups::GroupStates>,
     /// Whether topics that the plan lacks must be healthy too, because external clients can create them.
     expects_all_topics: bool,
@@ -202,7 +206,11 @@ impl ConsumerReads {
 fn topics_of(plan: &Plan) -> VecSet<String> {
     let own = plan.topics.iter().map(|topic| topic.name.clone());
     let has_transactions = plan.has_transactions();
-    let caused = [(!plan.members.is_empty(), OFFSETS_TOPIC), (has_transactions, TRANSACTION_STATE_TOPIC)];
+    let caused = [
+        (plan.has_group_members(), OFFSETS_TOPIC),
+        (has_transactions, TRANSACTION_STATE_TOPIC),
+        (!plan.share_groups.is_empty(), SHARE_STATE_TOPIC),
+    ];
     own.chain(caused.into_iter().filter(|(is_so, _)| *is_so).map(|(_, topic)| topic.to_owned())).collect()
 }
 
@@ -276,6 +284,13 @@ impl ClusterView {
             readers,
             last_unsettled: LastUnsettled::new(groups.len()),
             groups,
+            share_groups: plan
+                .share_groups
+                .iter()
+                .map(|(id, one)| {
+                    (id.clone(), shares::ShareProgress { planned: one.clone(), starts: VecMap::new() })
+                })
+                .collect(),
             group_states: groups::GroupStates::if_needed(plan),
             expects_all_topics: !plan.external_hosts.is_empty(),
             external_clients: VecSet::new(),
@@ -317,7 +332,13 @@ impl ClusterView {
 
             assignments: VecMap::new(),
             refusals: VecMap::new(),
-            has_joined: plan.members.iter().map(|member| (member.host, false)).collect(),
+            has_joined: plan
+                .members
+                .iter()
+                .map(|member| member.host)
+                .chain(plan.share_members().map(|(_, member)| member.host))
+                .map(|host| (host, false))
+                .collect(),
             workers: plan.members.iter().filter(|one| one.work().is_some()).map(|one| one.host).collect(),
             busy_workers: VecSet::new(),
             farthest: VecMap::new(),
@@ -452,6 +473,7 @@ impl ClusterView {
             Observation::ZkMode(ZkModeEvent::ControlRequest { .. } | ZkModeEvent::RegistrationBlocked) => {
                 return Change::METADATA;
             }
+            Observation::Share(event) => return self.on_share_event(host, event),
             Observation::ControllerActive { .. } | Observation::BrokerReplaced => return Change::METADATA,
             Observation::MetadataCommitted { record, .. } if self.is_new_metadata => {
                 return self.metadata(record);

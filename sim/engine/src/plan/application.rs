@@ -85,7 +85,7 @@ pub(super) struct Input<'a> {
 impl Input<'_> {
     /// Returns the number of the topics' first producer, and the index of the record that it sends at this
     /// time.
-    fn record(&self, key: &str, at: Micros) -> Result<(u32, u64), PlanError> {
+    pub fn record(&self, key: &str, at: Micros) -> Result<(u32, u64), PlanError> {
         let producer = self.producers.iter().find(|producer| self.topics.contains(&producer.topic));
         let id = |one: &PlannedProducer| {
             (one.number, (at.0 / one.interval_us).min(one.records.map_or(u64::MAX, |records| records - 1)))
@@ -135,11 +135,14 @@ impl Plan {
     /// Marks the group members that stay down until a fault starts them. The members of a group's first `[[group]]`
     /// table run from the start, even if `replace_with` names that table.
     pub(super) fn add_standby_members(&mut self, scenario: &Scenario) {
-        for (index, group) in scenario.groups.iter().enumerate() {
-            let is_later = scenario.groups[..index].iter().any(|other| other.id == group.id);
-            let starts_it = |action: &FaultAction| matches!(action, FaultAction::RollingRestart { replace_with: Some(name), .. } if name == group.name());
-            if group.standby || is_later && scenario.faults.iter().any(|fault| starts_it(&fault.action)) {
-                self.standby.extend(self.clients_of_table(group.name()));
+        let groups = scenario.groups.iter().map(|group| (&group.id, group.name(), group.standby));
+        let share_groups = scenario.share_groups.iter().map(|group| (&group.id, group.name(), group.standby));
+        let tables = Vec::from_iter(groups.chain(share_groups));
+        for (index, &(id, table, is_standby)) in tables.iter().enumerate() {
+            let is_later = tables[..index].iter().any(|(other, ..)| *other == id);
+            let starts_it = |action: &FaultAction| matches!(action, FaultAction::RollingRestart { replace_with: Some(name), .. } if name == table);
+            if is_standby || is_later && scenario.faults.iter().any(|fault| starts_it(&fault.action)) {
+                self.standby.extend(self.clients_of_table(table));
             }
         }
     }

@@ -176,6 +176,7 @@ impl Plan {
             producers,
             consumers,
             members,
+            share_groups: BTreeMap::new(),
             threads,
             pull_clients,
             applications,
@@ -200,6 +201,7 @@ impl Plan {
         let waits_us = [long_waits_us, plan.longest_transaction_us(), processing_us].into_iter();
         plan.time_limit_us =
             waits_us.filter(|us| *us <= MAX_LONG_WAITS_US).fold(plan.time_limit_us, u64::saturating_add);
+        plan.add_share_groups(scenario)?;
         plan.check_cordons()?;
         plan.check_bootstrap_servers()?;
         plan.check_transactional_producers()?;
@@ -496,7 +498,9 @@ fn consumers(
             });
         }
     }
-    for topic in &scenario.topics {
+    let has_dead_letters =
+        |topic: &str| scenario.share_groups.iter().any(|one| one.dead_letter_topic() == Some(topic));
+    for topic in scenario.topics.iter().filter(|topic| !has_dead_letters(&topic.name)) {
         let is_transactional = scenario.transforms.iter().any(|transform| transform.to == topic.name)
             || scenario
                 .producers

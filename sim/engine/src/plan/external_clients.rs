@@ -3,7 +3,6 @@
 //! All of them connect from the host `outside`. A client that a fault names moves to a host of its own, so that
 //! every fault type can affect it alone.
 
-use broker::metadata::{SHARE_VERSION, find_feature};
 use scenarios::model::{Condition, Fault, FaultAction, Micros, PhaseEnd, PhaseKind, Target};
 use serde::{Deserialize, Serialize};
 
@@ -36,8 +35,8 @@ impl Plan {
     /// removes the end of the run: the settle phase is dropped, and the last phase lasts until the run is
     /// stopped. With KRaft, share groups are enabled as in Kafka, unless the scenario sets their level.
     pub fn with_external_clients(mut self) -> Plan {
-        if let Some(feature) = find_feature(SHARE_VERSION).filter(|_| !self.is_zookeeper_mode()) {
-            self.features.entry(feature.name.to_owned()).or_insert(feature.supported.max);
+        if !self.is_zookeeper_mode() {
+            self.enable_share_groups();
         }
         self.add_operator();
         let outside = push_client(&mut self.hosts, "outside".to_owned());

@@ -15,6 +15,7 @@
 //! | `build.rs` | [`Plan::build`]: cluster, topics, clients, phases, faults |
 //! | `replication_keys.rs` | [`ReplicationKeys`]: the names of the configs that determine a topic's replication |
 //! | `stream.rs` | streams applications and their topics |
+//! | `share.rs` | share groups and their members |
 //! | `transform.rs` | transactional read-process-write applications |
 //! | `own_code.rs` | [`PlannedApplication`]: an application whose code a test supplies |
 //! | `clocks.rs` | bounds on clock and timestamp errors |
@@ -40,6 +41,7 @@ mod model;
 mod own_code;
 mod replication_keys;
 mod sample;
+mod share;
 mod stream;
 mod transform;
 mod waits;
@@ -60,6 +62,7 @@ pub use model::{
 pub use own_code::PlannedApplication;
 pub use replication_keys::ReplicationKeys;
 pub use sample::{below, pareto_quantiles, sample, usual_range};
+pub use share::{PlannedShareGroup, PlannedShareMember, ShareWork};
 pub use stream::{
     PlannedGlobalTables, PlannedPullClient, PlannedStream, PlannedStreamProcessing, random_json_value,
     topic_configs,

@@ -72,6 +72,9 @@ pub struct Plan {
     /// Members of consumer groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<PlannedMember>,
+    /// The share groups, by id.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub share_groups: BTreeMap<String, super::PlannedShareGroup>,
     /// The threads of stream instances, apart from the first of each, with the host that runs them. A thread
     /// reports its own events, and starts, pauses and stops with that host. No fault targets it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -453,7 +456,21 @@ impl Plan {
     /// Returns the host and the consumer settings of every standalone consumer and group member.
     pub fn consumer_configs(&self) -> impl Iterator<Item = (HostId, &ConsumerConfig)> {
         let members = self.members.iter().map(|one| (one.host, &one.config.typed().consumer));
+        let members =
+            members.chain(self.share_members().map(|(_, one)| (one.host, &one.config.typed().consumer)));
         self.consumers.iter().map(|one| (one.host, one.config.typed())).chain(members)
+    }
+
+    /// Returns whether any client belongs to a group, of whatever kind.
+    pub fn has_group_members(&self) -> bool {
+        !self.members.is_empty() || !self.share_groups.is_empty()
+    }
+
+    /// Returns the id of the group, of whatever kind, that has a member on this host.
+    pub fn group_of(&self, host: HostId) -> Option<&String> {
+        let members = self.members.iter().map(|member| (&member.group, member.host));
+        let mut all = members.chain(self.share_members().map(|(id, member)| (id, member.host)));
+        all.find(|(_, own)| *own == host).map(|(id, _)| id)
     }
 
     /// Returns the `client.id` of each client that sets one.
@@ -523,6 +540,7 @@ impl Plan {
                     self.served.iter().flat_map(|served| &served.members).map(|(of, host)| (of, *host));
                 let all = self.members.iter().map(|member| (&member.group, member.host)).chain(external);
                 let all = all.chain(self.applications.iter().map(|one| (&one.group, one.host)));
+                let all = all.chain(self.share_members().map(|(id, one)| (id, one.host)));
                 all.filter(|(of, host)| *of == group && !self.threads.contains_key(host))
                     .map(|(_, host)| host)
                     .collect()

@@ -1,6 +1,7 @@
 //! The configs that determine a topic's durability.
 
 use broker::group::OFFSETS_TOPIC;
+use broker::share::SHARE_STATE_TOPIC;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 
 /// The names of the configs that determine a topic's replication. Internal topics use dedicated broker
@@ -20,6 +21,9 @@ impl ReplicationKeys {
             OFFSETS_TOPIC => ("offsets.topic.replication.factor", "the cluster-wide min.insync.replicas"),
             TRANSACTION_STATE_TOPIC => {
                 ("transaction.state.log.replication.factor", "transaction.state.log.min.isr")
+            }
+            SHARE_STATE_TOPIC => {
+                ("share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr")
             }
             _ => ("replication.factor", "min.insync.replicas"),
         };

@@ -78,6 +78,7 @@ pub(crate) fn scenario() -> Scenario {
         transforms: Vec::new(),
         streams: Vec::new(),
         applications: Vec::new(),
+        share_groups: Vec::new(),
         stream_topics: Default::default(),
         phases: vec![
             phase("start", PhaseKind::Start, Condition::AllIsrFull),

@@ -21,6 +21,7 @@ mod fingerprint;
 mod hashing;
 mod migration;
 mod migration_state;
+mod share;
 
 pub use blocked::Blocked;
 pub use cluster::{Broker, Cluster, HostState};
@@ -31,3 +32,4 @@ pub use fingerprint::{Checkpoint, Fingerprint};
 pub use migration::MigrationStep;
 pub use migration_state::{Migration, MigrationBreakdown};
 pub use scenarios::model::CrashMode;
+pub use share::{describe_drop, describe_share, describe_share_member, offset_runs};

@@ -223,6 +223,7 @@ fn loaded(producer: ProducerConfig) -> (Cluster, Gauge, Gauge) {
         configs: BTreeMap::from([("min.insync.replicas".to_string(), "2".to_string())]),
     };
     programs.push(Box::new(Setup {
+        group_configs: Default::default(),
         name: "setup".to_string(),
         bootstrap: bootstrap(),
         config: AdminConfig::default(),

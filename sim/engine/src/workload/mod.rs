@@ -8,6 +8,7 @@
 //! | `transactions.rs` | commits and checkpoints a producer's transactions |
 //! | `consume.rs` | [`ConsumeLoad`]: reads partitions continuously |
 //! | `subscribe.rs` | [`SubscribeLoad`]: reads as a member of a group |
+//! | `share.rs` | [`ShareLoad`]: processes and acknowledges records as a member of a share group |
 //! | `transform.rs` | [`TransformLoad`]: transforms records exactly once |
 //! | `stream.rs` | [`StreamLoad`]: runs a streams application |
 //! | `application.rs` | processes and commits polled records |
@@ -34,6 +35,7 @@ mod operator;
 mod produce;
 mod refusals;
 mod setup;
+mod share;
 mod stream;
 mod subscribe;
 mod timeouts;
@@ -48,6 +50,7 @@ pub use operator::OperatorProgram;
 pub use produce::ProduceLoad;
 pub use refusals::possible_refusals;
 pub use setup::Setup;
+pub use share::ShareLoad;
 pub use stream::{StreamLoad, ThreadOfInstance};
 pub use subscribe::SubscribeLoad;
 pub use timeouts::{consumer_misconfiguration, quorum_misconfiguration};

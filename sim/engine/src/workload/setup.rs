@@ -1,8 +1,11 @@
-//! A workload that creates the scenario's topics and then goes idle.
+//! A workload that sets the scenario's group configs, creates its topics and then goes idle.
+
+use std::collections::BTreeMap;
 
 use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;
+use scenarios::model::ConfigMap;
 
 use super::gauge::Gauge;
 use crate::client::{Admin, AdminConfig, NewTopic};
@@ -22,6 +25,8 @@ pub struct Setup {
     pub brokers: usize,
     /// The topics to create.
     pub topics: Vec<NewTopic>,
+    /// The configs to set first, by group id.
+    pub group_configs: BTreeMap<String, ConfigMap>,
     /// The progress counters that the run reads.
     pub gauge: Gauge,
 }
@@ -31,6 +36,7 @@ impl Program for Setup {
         let topics = self.topics.clone();
         let mut admin =
             Admin::new(self.config.clone(), &self.name, &self.bootstrap, self.brokers, topics, boot.seed);
+        admin.set_group_configs(self.group_configs.clone());
         self.gauge.set_done(admin.is_done());
         admin.pump(boot.now, boot.out);
         Ok(Box::new(SetupMachine { admin, gauge: self.gauge.clone() }))

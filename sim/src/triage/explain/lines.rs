@@ -38,6 +38,7 @@ pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[Ex
         of(&evidence_steps, &[EvidenceKind::Ack]),
         of(&evidence_steps, &[EvidenceKind::Election]).into_iter().take(1).collect(),
         needed(context, faults, cause),
+        of(&evidence_steps, &[EvidenceKind::Share]),
         of(&evidence_steps, &[EvidenceKind::Truncation, EvidenceKind::Lost]),
         client_steps(context),
         of(&of_cause, &[EvidenceKind::Change, EvidenceKind::Proposal, EvidenceKind::Quorum]),
@@ -120,6 +121,7 @@ fn evidence_steps(
 fn client_steps(context: &ExplainContext<'_>) -> Vec<Step> {
     let symptom = context.symptom;
     let (anomaly, place) = (symptom.anomaly(), symptom.explain_query().partition);
+    let is_of_share_group = context.outcome.plan.share_groups.keys().any(|id| symptom.is_about_group(id));
     let is_about = |event: &&TraceEvent| match &event.data {
         EventData::Client(
             HistoryEvent::GroupAssigned { group, .. } | HistoryEvent::GroupRevoked { group, .. },
@@ -129,7 +131,7 @@ fn client_steps(context: &ExplainContext<'_>) -> Vec<Step> {
             symptom.is_about_stored_offset() && symptom.is_about_group(group) && place == Some(partition)
         }
         EventData::Client(HistoryEvent::Positioned { partition, .. }) => {
-            anomaly == Some(Anomaly::Unread) && place == Some(partition)
+            anomaly == Some(Anomaly::Unread) && place == Some(partition) && !is_of_share_group
         }
         EventData::Client(HistoryEvent::Failed { .. } | HistoryEvent::Refused { .. }) => {
             matches!(anomaly, Some(Anomaly::Failed | Anomaly::Duplicated))

@@ -40,6 +40,9 @@ pub(super) fn alternatives(scenario: &Scenario, plan: &Plan, check: &str) -> Vec
             all.add("without group.instance.id", format!("group.{n}.static"), false);
         }
     }
+    for (n, group) in scenario.share_groups.iter().enumerate() {
+        all.of_share_group(&format!("share_group.{n}"), group, plan);
+    }
     for (n, transform) in scenario.transforms.iter().enumerate() {
         all.of_group(&format!("transform.{n}"), &transform.config);
     }
@@ -66,6 +69,7 @@ impl ConfigChanges {
             ("producer", scenario.producers.len()),
             ("consumer", scenario.consumers.len()),
             ("group", scenario.groups.len()),
+            ("share_group", scenario.share_groups.len()),
             ("transform", scenario.transforms.len()),
             ("stream", scenario.streams.len()),
         ] {
@@ -179,6 +183,24 @@ impl ConfigChanges {
             self.halve_and_double(table, "session.timeout.ms", current.session_timeout);
         }
         self.config(table, "max.poll.interval.ms", current.max_poll_interval.as_millis() * 10);
+    }
+
+    fn of_share_group(&mut self, table: &str, group: &scenarios::model::ShareGroup, plan: &Plan) {
+        let Some(planned) = plan.share_groups.get(&group.id) else { return };
+        if planned.reset_policy() != "earliest" {
+            self.config(table, "share.auto.offset.reset", quoted("earliest"));
+        }
+        // These two are the highest values that brokers accept by default.
+        for (name, highest) in
+            [("share.delivery.count.limit", "10"), ("share.record.lock.duration.ms", "60000")]
+        {
+            if planned.config.get(name).is_none_or(|value| value != highest) {
+                self.config(table, name, highest);
+            }
+        }
+        if !group.commit_sync {
+            self.add("with commitSync() before each poll", format!("{table}.commit_sync"), true);
+        }
     }
 
     fn of_stream(&mut self, table: &str, stream: &scenarios::model::Stream) {

@@ -69,6 +69,8 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
             .enumerate()
             .map(|(n, one)| (format!("transform.{n}.members"), clients(&one.name))),
     );
+    let share_groups = scenario.share_groups.iter().enumerate();
+    counts.extend(share_groups.map(|(n, one)| (format!("share_group.{n}.members"), clients(one.name()))));
     for (n, table) in scenario.streams.iter().enumerate() {
         counts.push((format!("stream.{n}.instances"), clients(&table.name)));
     }

@@ -33,7 +33,7 @@ fn until_loaded<T>(
 }
 
 /// Connects to the coordinator of a group (`key_type` 0) or a transactional id (1).
-fn coordinator(served: &Served, key: &'static str, key_type: i8) -> TcpStream {
+pub fn coordinator(served: &Served, key: &'static str, key_type: i8) -> TcpStream {
     let find = FindCoordinatorRequest::default().with_key(key.into()).with_key_type(key_type);
     connect(until_loaded(&mut served.connect(), find.into(), 3, |response| {
         let Response::FindCoordinator(found) = response else { panic!() };

@@ -13,7 +13,8 @@ use crate::causes::outages::brokers;
 use crate::{Change, Remedy};
 
 const UNCLEAN_ELECTIONS: &str = "unclean.leader.election.enable";
-const COORDINATOR_TOPICS: [&str; 2] = [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC];
+const COORDINATOR_TOPICS: [&str; 3] =
+    [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, broker::share::SHARE_STATE_TOPIC];
 
 /// The highest replication factor that is advised.
 const MAX_REPLICAS: usize = 5;

@@ -24,7 +24,7 @@ use streams::reference::DifferenceCause;
 use super::Causes;
 use super::cause::{
     AbortReason, BlockReason, Carryover, Cause, ClientSetting, Expiry, FencedBy, HostLoss, Limit,
-    OffsetChange, QueryRule, ResetOccasion, ResetTrigger, RetentionRule, SendFailure, StaleRole,
+    OffsetChange, QueryRule, ResetOccasion, ResetTrigger, RetentionRule, SendFailure, ShareCause, StaleRole,
 };
 use super::quotas::CONSUMER_RATE;
 use crate::outline::Overload;
@@ -149,6 +149,13 @@ impl<'a> Remedies<'a> {
                 if let Some(remedy) = self.longer_timeouts(&setting.fix, topic) =>
             {
                 Some(remedy)
+            }
+            Cause::ShareGroup(ShareCause::StartReset { .. }) => Some(Remedy::Changes {
+                changes: vec![clients("share.auto.offset.reset", "earliest")],
+                trade_off: Some("a new group gets all records that the topic already has".to_owned()),
+            }),
+            Cause::ShareGroup(ShareCause::ReadUncommitted) => {
+                Some(Remedy::of([clients("share.isolation.level", "read_committed")]))
             }
             Cause::Retention(rule) => Some(self.longer_retention(*rule, topic)),
             _ => self.single_change(cause).map(|change| Remedy::of([change])),

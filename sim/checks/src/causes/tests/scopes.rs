@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use broker::ids::{LogId, NodeId, TopicId};
 use broker::metadata::GROUP_VERSION;
+use broker::share::DeadLetterDrop;
 use broker::time::Duration;
 use broker::trace::{AppendRole, MetadataEvent, Observation, QuorumRole};
+use broker::wire::share::RecordState;
 use engine::history::{Acks, HistoryEvent, PositionReason, Value};
 use engine::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind;
@@ -17,6 +19,7 @@ use self::Case::{After, Inside, Outside};
 use super::{assert_explained, assert_violated, under_replicated};
 use crate::fixture::*;
 use crate::group::fixture::{GROUP, group_config};
+use crate::share::fixture::{DEAD_LETTERS, DELIVERS_ALL, Trace};
 use crate::zk_mode::tests as zk_mode;
 use crate::{CheckerConfig, EndOfRun, Finding, ProducerSpec, StreamContents, StreamSpec};
 
@@ -82,6 +85,9 @@ cases! {
     OffsetsReset => offsets_reset,
     ResentWrite => resent_write,
     PartialMetadata => partial_metadata,
+    ShareStartReset => share_start_reset,
+    DeliveryLimit => delivery_limit,
+    DeadLetterDropped => dead_letter_dropped,
 }
 
 /// Returns a trace in which `batches` batches of two records are committed and acknowledged.
@@ -414,4 +420,32 @@ fn partial_metadata(case: Case) -> Finding {
     }
     trace.add_final_records(0, Some(7), values(0..3)).add_final_records(1, Some(7), values(3..5));
     trace.verdict("key-order")
+}
+
+/// `latest` is resolved again, as offset 4. `After`: an acknowledgement has stored the start offset.
+fn share_start_reset(case: Case) -> Finding {
+    let mut trace = Trace::new(&[]);
+    match case {
+        Inside => trace.reset(4).complete(4..10),
+        Outside => trace.reset(4).complete(5..10),
+        After => trace.complete(0..1).reset(4).complete(4..10),
+    };
+    trace.advance(10).finding(DELIVERS_ALL)
+}
+
+/// Offsets 0..3 reach the limit. `After`: they lack the dead letters that they should have.
+fn delivery_limit(case: Case) -> Finding {
+    let mut trace = Trace::new(if case == After { &[DEAD_LETTERS] } else { &[] });
+    trace.exhaust(0..3, RecordState::Archived).complete(if case == Outside { 4..10 } else { 3..10 });
+    trace.advance(10).finding(DELIVERS_ALL)
+}
+
+/// The dead letter of offset 0 is dropped. `Outside`: that of offset 1 is missing too. `After`: the record is delivered again.
+fn dead_letter_dropped(case: Case) -> Finding {
+    let (mut trace, end) = (Trace::new(&[DEAD_LETTERS]), if case == Outside { 2 } else { 1 });
+    trace.reject(0..end).dead_letter(0, Some(DeadLetterDrop::InvalidTopic)).complete(end..10);
+    match case {
+        After => trace.acquire("b", 0..1, 2).finding("share-acknowledged-once"),
+        _ => trace.advance(10).finding(DELIVERS_ALL),
+    }
 }

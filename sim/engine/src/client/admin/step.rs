@@ -39,6 +39,24 @@ const SET: i8 = 0;
 const UPGRADE: i8 = 1;
 const UNSAFE_DOWNGRADE: i8 = 3;
 
+/// Returns the part of an IncrementalAlterConfigs request that sets the configs of one resource.
+pub(super) fn set_configs(
+    resource_type: i8,
+    name: String,
+    configs: &scenarios::model::ConfigMap,
+) -> AlterConfigsResource {
+    let set = configs.iter().map(|(name, value)| {
+        AlterableConfig::default()
+            .with_name(StrBytes::from_string(name.clone()))
+            .with_config_operation(SET)
+            .with_value(Some(StrBytes::from_string(value.clone())))
+    });
+    AlterConfigsResource::default()
+        .with_resource_type(resource_type)
+        .with_resource_name(StrBytes::from_string(name))
+        .with_configs(set.collect())
+}
+
 /// The node that a step's request must go to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Destination {
@@ -179,16 +197,7 @@ impl AdminStep {
                         (BROKER_RESOURCE, id.map_or_else(String::new, |id| id.to_string()))
                     }
                 };
-                let set = configs.iter().map(|(name, value)| {
-                    AlterableConfig::default()
-                        .with_name(StrBytes::from_string(name.clone()))
-                        .with_config_operation(SET)
-                        .with_value(Some(StrBytes::from_string(value.clone())))
-                });
-                let resource = AlterConfigsResource::default()
-                    .with_resource_type(resource_type)
-                    .with_resource_name(StrBytes::from_string(name))
-                    .with_configs(set.collect());
+                let resource = set_configs(resource_type, name, configs);
                 IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).into()
             }
             AdminStep::UpdateFeature { name, level, is_upgrade } => {

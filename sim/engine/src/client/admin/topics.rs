@@ -15,9 +15,11 @@ use broker::time::{Duration, Instant, earliest};
 use broker::wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
-use broker::wire::messages::{BrokerId, CreateTopicsRequest, TopicName};
-use broker::wire::{ErrorCode, Response, StrBytes};
+use broker::wire::messages::{BrokerId, CreateTopicsRequest, IncrementalAlterConfigsRequest, TopicName};
+use broker::wire::{ErrorCode, NO_ERROR, Request, Response, StrBytes};
+use scenarios::model::ConfigMap;
 
+use super::step::set_configs;
 use crate::client::cluster::{Cluster, ClusterSettings};
 use crate::client::network::{NetworkSettings, RequestFailure};
 use crate::config::AdminConfig;
@@ -67,6 +69,9 @@ impl NewTopic {
     }
 }
 
+/// The `ConfigResource.Type` of a group.
+const GROUP_RESOURCE: i8 = 32;
+
 /// How long after cluster start topic creation waits for missing brokers. Source: ours.
 const BROKER_REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -76,6 +81,8 @@ pub struct Admin {
     /// The number of brokers in the complete cluster.
     expected_brokers: usize,
     to_create: VecMap<Arc<str>, NewTopic>,
+    /// The group configs that are not set yet, by group id.
+    group_configs: BTreeMap<String, ConfigMap>,
     expected: VecMap<Arc<str>, usize>,
     timeout_ms: i32,
     is_in_flight: bool,
@@ -119,6 +126,7 @@ impl Admin {
             expected: topics.iter().map(|topic| (topic.name.clone(), topic.partition_count())).collect(),
             to_create: topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect(),
             timeout_ms: i32::try_from(config.request_timeout.as_millis()).unwrap_or(i32::MAX),
+            group_configs: BTreeMap::new(),
             is_in_flight: false,
             failures: 0,
             retry_at: Instant::ZERO,
@@ -127,6 +135,11 @@ impl Admin {
             last_error: None,
             now: Instant::ZERO,
         }
+    }
+
+    /// Sets these group configs before the topics are created, so that every leader knows them.
+    pub fn set_group_configs(&mut self, configs: BTreeMap<String, ConfigMap>) {
+        self.group_configs = configs;
     }
 
     /// Returns whether all topics exist and every partition has a leader.
@@ -163,16 +176,26 @@ impl Admin {
         } else if !self.to_create.is_empty() && !self.is_in_flight && self.retry_at <= now {
             // Any broker forwards to the active controller (KIP-590).
             if let Some(node) = self.cluster.any_ready(now, out) {
-                let topics = self.next_topics().map(NewTopic::message).collect();
-                let request =
-                    CreateTopicsRequest::default().with_timeout_ms(self.timeout_ms).with_topics(topics);
                 self.is_in_flight = true;
-                self.cluster.send(node, request, (), now, out);
+                self.cluster.send(node, self.next_request(), (), now, out);
             }
         } else if !self.is_done() && self.to_create.is_empty() {
             self.cluster.request_update();
         }
         self.cluster.refresh(now, out);
+    }
+
+    fn next_request(&self) -> Request {
+        if self.group_configs.is_empty() {
+            let topics = self.next_topics().map(NewTopic::message).collect();
+            return CreateTopicsRequest::default()
+                .with_timeout_ms(self.timeout_ms)
+                .with_topics(topics)
+                .into();
+        }
+        let groups =
+            self.group_configs.iter().map(|(id, configs)| set_configs(GROUP_RESOURCE, id.clone(), configs));
+        IncrementalAlterConfigsRequest::default().with_resources(groups.collect()).into()
     }
 
     /// Returns as many of the remaining topics as the controller creates in one request, and at least one.
@@ -200,6 +223,13 @@ impl Admin {
                 }
                 self.cluster.request_update();
             }
+            Ok(Response::IncrementalAlterConfigs(response)) => {
+                let Some(failed) = response.responses.iter().find(|one| one.error_code != NO_ERROR) else {
+                    return self.group_configs.clear();
+                };
+                self.last_error =
+                    Some(format!("group {}: error {}", failed.resource_name.as_str(), failed.error_code));
+            }
             Ok(_) => self.last_error = Some(RequestFailure::Malformed.to_string()),
             Err(reason) => self.last_error = Some(reason.to_string()),
         }
@@ -221,7 +251,6 @@ impl Admin {
 
 #[cfg(test)]
 mod tests {
-    use broker::wire::Request;
     use broker::wire::messages::CreateTopicsResponse;
     use broker::wire::messages::create_topics_response::CreatableTopicResult;
 

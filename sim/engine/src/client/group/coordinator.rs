@@ -13,7 +13,7 @@ use broker::wire::{NO_ERROR, Request, Response};
 use super::consumer::GroupMember;
 use super::subscription::text;
 use crate::client::cluster::{ClientResponse, Cluster, ClusterSettings};
-use crate::client::network::{NetworkSettings, RequestFailure};
+use crate::client::network::RequestFailure;
 use crate::config::Backoff;
 use crate::config::ConsumerConfig;
 use crate::host::Outputs;
@@ -22,7 +22,7 @@ use crate::seed::{ChaCha8Rng, Seed};
 /// The tag of a request to the coordinator. `attempt` distinguishes responses to the current join attempt
 /// from earlier ones.
 #[derive(Debug)]
-pub(super) enum RequestTag {
+pub(in crate::client) enum RequestTag {
     /// FindCoordinator.
     FindCoordinator,
     JoinGroup {
@@ -51,7 +51,7 @@ pub(super) enum RequestTag {
 
 /// Discovers the group coordinator, sends requests to it, and rediscovers it when it is lost.
 #[derive(Debug)]
-pub(super) struct Coordinator {
+pub(in crate::client) struct Coordinator {
     cluster: Cluster<RequestTag>,
     group: Arc<str>,
     topics: Vec<Arc<str>>,
@@ -71,19 +71,8 @@ impl Coordinator {
     /// Creates the coordinator connection for this member's group, using `bootstrap`.
     pub fn new(member: &GroupMember, config: &ConsumerConfig, bootstrap: &[Address], seed: u64) -> Self {
         let retry = config.retry();
-        let settings = ClusterSettings {
-            network: NetworkSettings {
-                client_id: config.client_id_of(&member.client_id),
-                request_timeout: config.response_timeout(),
-                reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
-                max_in_flight: 100,
-                is_librdkafka: config.socket_timeout.is_some(),
-            },
-            retry,
-            metadata_max_age: config.metadata_max_age,
-            rebootstrap: config.rebootstrap(),
-        };
-        let mut cluster = Cluster::new(settings, bootstrap, seed);
+        let mut cluster =
+            Cluster::new(ClusterSettings::of_member(config, &member.client_id), bootstrap, seed);
         cluster.report_bootstrap(config.bootstrap_servers.is_some());
         member.topics.iter().for_each(|topic| cluster.add_topic(topic));
         cluster.allow_topic_creation(config.allow_auto_create_topics);

@@ -34,7 +34,7 @@
 mod assignor;
 mod consumer;
 mod consumer_protocol;
-mod coordinator;
+pub(super) mod coordinator;
 mod custom_assignor;
 mod membership;
 mod metadata;

@@ -5,7 +5,7 @@ use broker::time::{Duration, Instant};
 use reports::model::ProcessExit;
 
 use super::Director;
-use crate::history::{HistoryEvent, StreamEvent};
+use crate::history::{HistoryEvent, ShareMemberEvent, StreamEvent};
 use crate::nemesis::ClusterView;
 use crate::nemesis::supervisor::Action;
 use crate::plan::HostId;
@@ -50,6 +50,7 @@ impl Director {
                 | HistoryEvent::Processed { .. }
                 | HistoryEvent::RecordProcessed { .. }
                 | HistoryEvent::Stream(StreamEvent::RoundEnded { .. })
+                | HistoryEvent::Share(ShareMemberEvent::Polled { .. } | ShareMemberEvent::Processed { .. })
                 | HistoryEvent::Acked { .. },
             ) => self.supervisors.get_mut(&host).into_iter().for_each(|one| one.on_progress()),
             _ => {}

@@ -160,6 +160,7 @@ impl Director {
     pub(super) fn progress_deadline(&self) -> Instant {
         let is_prompt = self.max_processing_time.is_zero()
             && self.plan.members.iter().all(|one| one.stream.is_none())
+            && self.plan.share_groups.is_empty()
             && self.plan.applications.is_empty();
         let window = if is_prompt { PROGRESS_WINDOW } else { self.settle_timeout() };
         let after_load =

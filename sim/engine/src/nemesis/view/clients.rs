@@ -49,6 +49,7 @@ impl ClusterView {
                 let (fault, refused, message) = (fault.clone(), refused.clone(), message.clone());
                 self.operator_results.push(OperatorResult { fault, refused, message });
             }
+            HistoryEvent::Share(event) => return self.on_share_member_event(host, event),
             HistoryEvent::JoinRefused { error } => _ = self.refusals.insert(host, error.clone()),
             HistoryEvent::Stream(StreamEvent::Restoring { .. }) => self.progress_count += 1,
             HistoryEvent::Stream(StreamEvent::Closed { is_clean: false, .. }) => {

@@ -130,6 +130,12 @@ impl ClusterView {
         self.leader_for(TRANSACTION_STATE_TOPIC, id)
     }
 
+    /// Returns the share coordinator that stores a group's state in a partition.
+    pub fn share_coordinator(&self, group: &str, partition: &TopicPartition) -> Option<NodeId> {
+        let key = broker::share::coordinator_key(group, &self.partitions.get(partition)?.log);
+        self.leader_for(broker::share::SHARE_STATE_TOPIC, &key)
+    }
+
     /// Returns the leader of the internal topic's partition that this key maps to.
     fn leader_for(&self, topic: &str, key: &str) -> Option<NodeId> {
         let count = self.partitions.keys().filter(|partition| *partition.topic == *topic).count();

@@ -154,12 +154,13 @@ impl ClusterView {
                         })
             })
         };
-        let parts: [&dyn Fn() -> bool; 6] = [
+        let parts: [&dyn Fn() -> bool; 7] = [
             &|| self.busy_clients(blocked).next().is_none(),
             &|| self.incomplete_transactions(blocked).next().is_none(),
             &|| all_ready(&self.last_unsettled.committed, &self.expected, is_committed),
             &all_read,
             &have_groups_read,
+            &|| self.unfinished_shares(blocked).next().is_none(),
             &|| self.unfinished_applications(blocked).next().is_none(),
         ];
         let last = self.last_unsettled.part.get();
@@ -289,8 +290,18 @@ impl ClusterView {
             }
         }
         lines.extend(self.unfinished_applications(blocked));
+        let unfinished = self.unfinished_shares(blocked);
+        lines.extend(
+            unfinished.map(|(id, one)| format!("share group {id}: {one} is not acknowledged to its end")),
+        );
         for host in self.busy_clients(blocked) {
-            lines.push(format!("{} still has writes in flight", self.name(host)));
+            let is_member = self
+                .share_groups
+                .values()
+                .flat_map(|group| &group.planned.members)
+                .any(|one| one.host == host);
+            let what = if is_member { "records to process" } else { "writes in flight" };
+            lines.push(format!("{} still has {what}", self.name(host)));
         }
         lines.extend(
             self.incomplete_transactions(blocked).map(|id| format!("transaction {id} is not complete")),

@@ -10,7 +10,7 @@ const MAX_COUNT: i64 = 3;
 
 impl ClusterView {
     /// Hashes the state that determines what can happen next: machine states, leaders, ISRs and the lag of
-    /// each replica and consumer, but no absolute offset, epoch or time. Messages in flight
+    /// each replica, consumer and share group, but no absolute offset, epoch or time. Messages in flight
     /// (`Control::in_flight_messages`) and unsynced data are excluded, so states with equal hashes may still
     /// diverge.
     pub fn hash_abstract_state<H: Hasher>(&self, hasher: &mut H) {
@@ -37,6 +37,9 @@ impl ClusterView {
             }
             for (reader, offset) in self.caught_up.get(name).into_iter().flatten() {
                 (reader, clamp(offset - committed)).hash(hasher);
+            }
+            for starts in self.share_groups.values().filter_map(|group| group.starts.get(&partition.log)) {
+                starts.iter().for_each(|(broker, start)| (broker, clamp(start - committed)).hash(hasher));
             }
         }
         for (client, records) in &self.in_flight {

@@ -1,0 +1,188 @@
+//! Records that a share group archives without an acceptance: why their deliveries have failed, and what became of their dead
+//! letters.
+
+use std::ops::Range;
+
+use broker::collections::VecMap;
+use broker::ids::{LogId, Offset};
+use broker::metadata::SHARE_VERSION;
+use broker::share::{DeadLetterDrop, ShareChange, Trigger};
+use broker::time::Instant;
+use broker::wire::share::RecordState;
+use engine::history::{Outcome, ShareMemberEvent};
+use engine::plan::HostId;
+use engine::trace::offset_runs;
+use scenarios::model::OnPoison;
+
+use super::reads;
+use crate::Model;
+use crate::causes::cause::{Cause, FailedAttempts, ShareCause};
+use crate::causes::{Observed, Taint, Taints};
+use crate::model::{ContributingEvent, ShareKey, batch_offsets};
+use crate::ranges::RangeSet;
+
+/// The records of one share-partition whose deliveries have failed.
+#[derive(Debug, Default)]
+struct Failures {
+    /// The offsets that a client has hidden during a renewal.
+    hidden: RangeSet,
+    /// The offsets in polls that have failed as a whole at the poison record.
+    with_poison: RangeSet,
+    /// The causes for the records that have reached the limit.
+    exhausted: Vec<Taint>,
+    /// The causes for the dead letters that were dropped.
+    dropped: Vec<Taint>,
+}
+
+/// The time and the records of a poll.
+type Poll = (Instant, Vec<(ShareKey, Range<Offset>)>);
+
+#[derive(Debug, Default)]
+pub(super) struct Discards {
+    partitions: VecMap<ShareKey, Failures>,
+    /// The last poll of each member that fails a whole poll at a poison record.
+    polls: VecMap<HostId, Poll>,
+    /// When and where each member last failed at a poison record.
+    pub last_poison: VecMap<HostId, (Instant, LogId, Offset)>,
+}
+
+impl Discards {
+    /// Processes an event of a member.
+    pub fn observe_member(&mut self, host: HostId, event: &ShareMemberEvent, model: &Model) {
+        let poison = model.config().share_group_of(host).and_then(|(_, member)| member.work.poison);
+        match event {
+            ShareMemberEvent::Polled { log, records }
+                if matches!(poison, Some((_, OnPoison::ReleaseAll | OnPoison::Crash))) =>
+            {
+                let (at, ranges) = self.polls.entry(host).or_default();
+                if std::mem::replace(at, model.now()) != model.now() {
+                    ranges.clear();
+                }
+                ranges.extend(
+                    offset_runs(records).filter_map(|offsets| Some((model.share_key(host, log)?, offsets))),
+                );
+            }
+            ShareMemberEvent::Processed { log, records, outcome: Outcome::Poison } => {
+                self.last_poison
+                    .extend(records.first().map(|(offset, _)| (host, (model.now(), log.clone(), *offset))));
+                for (key, offsets) in self.polls.remove(&host).unwrap_or_default().1 {
+                    self.partitions
+                        .entry(key)
+                        .or_default()
+                        .with_poison
+                        .insert_range(offsets.start, offsets.end);
+                }
+            }
+            ShareMemberEvent::Hidden { log, offsets: (first, last) } => {
+                let Some(key) = model.share_key(host, log) else { return };
+                self.partitions.entry(key).or_default().hidden.insert_range(*first, last + 1);
+            }
+            _ => {}
+        }
+    }
+
+    /// Processes an event of a share-partition.
+    pub fn observe(&mut self, key: &ShareKey, change: &ShareChange, observed: Observed<'_>) {
+        let Some(group) = observed.model.config().share_groups.get(&key.0) else { return };
+        let topic = group.dead_letter_topic();
+        let dropped = |offsets, drop: Option<DeadLetterDrop>| {
+            let cause = ShareCause::DeadLetterDropped { topic: topic?.to_owned(), drop };
+            Some(taint(cause, key, offsets, "no dead letter is written for", observed))
+        };
+        match change {
+            ShareChange::Changed { records, delivery_limit: limit, .. } => {
+                let is_discard = |trigger| !matches!(trigger, Trigger::Accept | Trigger::Gap);
+                for (trigger, batch) in records
+                    .iter()
+                    .filter(|(trigger, one)| is_discard(*trigger) && one.state > RecordState::Acquired)
+                {
+                    let failures = self.partitions.get_or_insert_with(key, Failures::default);
+                    if *trigger != Trigger::Reject && batch.delivery_count >= *limit {
+                        failures.add_exhausted(key, batch_offsets(batch), (*trigger, *limit), observed);
+                    }
+                    if observed.model.cluster().feature(SHARE_VERSION) < Some(2) {
+                        failures.dropped.extend(dropped(batch_offsets(batch), None));
+                    }
+                }
+            }
+            ShareChange::DeadLettered { offsets: (first, last), dropped: drop @ Some(_) } => {
+                self.partitions
+                    .get_or_insert_with(key, Failures::default)
+                    .dropped
+                    .extend(dropped(*first..last + 1, *drop));
+            }
+            _ => {}
+        }
+    }
+
+    /// Records the causes. In a group with a dead-letter topic, the limit explains only the records that have a dead letter.
+    pub fn finish(&self, model: &Model, taints: &mut Taints) {
+        for (key, failures) in self.partitions.iter() {
+            let partition = &model.shares().partitions[key];
+            let mut add = |taint: &Taint, parts: Vec<(Offset, Offset)>| {
+                parts
+                    .into_iter()
+                    .for_each(|(from, to)| _ = taints.add(taint.derive(reads(key).over(from..to))))
+            };
+            for taint @ Taint { scope, .. } in &failures.dropped {
+                add(taint, partition.dead_letters.gaps(scope.range.start, scope.range.end));
+            }
+            let has_topic = model.config().share_groups[&key.0].dead_letter_topic().is_some();
+            for taint @ Taint { scope, .. } in &failures.exhausted {
+                let Range { start, end } = scope.range;
+                add(
+                    taint,
+                    if has_topic { partition.dead_letters.overlaps(start, end) } else { vec![(start, end)] },
+                );
+            }
+        }
+    }
+}
+
+fn taint(
+    cause: ShareCause,
+    key: &ShareKey,
+    offsets: Range<Offset>,
+    what: &str,
+    observed: Observed<'_>,
+) -> Taint {
+    let (partition, last) = (&observed.model.log(key.1).id.partition, offsets.end - 1);
+    let description =
+        format!("{what} offsets {} to {last} of {partition} in share group {}", offsets.start, key.0);
+    Taint::caused_by(
+        Cause::ShareGroup(cause),
+        reads(key).over(offsets),
+        ContributingEvent::event(observed.event, description),
+    )
+}
+
+impl Failures {
+    /// Notes records that have reached the limit at this trigger, split by why their deliveries have failed.
+    fn add_exhausted(
+        &mut self,
+        key: &ShareKey,
+        offsets: Range<Offset>,
+        (trigger, limit): (Trigger, i16),
+        observed: Observed<'_>,
+    ) {
+        let partition = &observed.model.shares().partitions[key];
+        let reasons = Vec::from_iter(offsets.map(|offset| {
+            let attempts = match () {
+                () if partition.poison.contains(offset) => FailedAttempts::Poison,
+                () if self.with_poison.contains(offset) => FailedAttempts::WithPoison,
+                () if self.hidden.contains(offset) && !partition.polled.contains(offset) => {
+                    FailedAttempts::Hidden
+                }
+                () if matches!(trigger, Trigger::Expiry | Trigger::FailedWrite) => FailedAttempts::Expired,
+                () if trigger == Trigger::SessionClosed => FailedAttempts::Closed,
+                () => FailedAttempts::Released,
+            };
+            (offset, attempts)
+        }));
+        for run in reasons.chunk_by(|one, next| one.1 == next.1) {
+            let (cause, offsets) =
+                (ShareCause::DeliveryLimit { limit, attempts: run[0].1 }, run[0].0..run[run.len() - 1].0 + 1);
+            self.exhausted.push(taint(cause, key, offsets, "the delivery limit is reached by", observed));
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! How far share groups have got.
+
+use broker::collections::VecMap;
+use broker::ids::{LogId, Offset, TopicPartition};
+use broker::share::{ShareChange, ShareEvent};
+
+use super::ClusterView;
+use crate::history::ShareMemberEvent;
+use crate::nemesis::Change;
+use crate::plan::{HostId, PlannedShareGroup};
+use crate::trace::Blocked;
+
+/// A share group. One of external clients has no planned members.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ShareProgress {
+    pub planned: PlannedShareGroup,
+    /// For each partition, the offset below which each broker last had nothing to deliver.
+    pub starts: VecMap<LogId, VecMap<HostId, Offset>>,
+}
+
+impl ClusterView {
+    pub(super) fn on_share_event(&mut self, broker: HostId, event: &ShareEvent) -> Change {
+        let (ShareChange::Loaded { start_offset: start, .. }
+        | ShareChange::StartAdvanced { complete_to: start, .. }
+        | ShareChange::NoStartOffset { end: start }) = event.change
+        else {
+            return Change::NONE;
+        };
+        let group = match self.share_groups.get_mut(&*event.group) {
+            Some(group) => group,
+            None => self.share_groups.entry(event.group.to_string()).or_default(),
+        };
+        let starts = group.starts.get_or_insert_with(&event.log, VecMap::new);
+        self.progress_count += u64::from(starts.values().all(|known| *known < start));
+        starts.insert(broker, start);
+        Change::CLIENTS
+    }
+
+    pub(super) fn on_share_member_event(&mut self, host: HostId, event: &ShareMemberEvent) -> Change {
+        match event {
+            ShareMemberEvent::Assigned { .. } => _ = self.has_joined.insert(host, true),
+            ShareMemberEvent::Polled { records, .. } => {
+                *self.in_flight.entry(host).or_default() += records.len() as u64
+            }
+            ShareMemberEvent::Processed { records, .. } => {
+                self.progress_count += 1;
+                self.resolved(host, records.len() as u64);
+            }
+            ShareMemberEvent::Hidden { .. } | ShareMemberEvent::AcknowledgeFailed { .. } => {
+                return Change::NONE;
+            }
+        }
+        Change::CLIENTS
+    }
+
+    /// Returns whether a share group has yet to fetch for the first time. That takes two heartbeats, with nothing in between.
+    pub fn awaits_share_fetch(&self) -> bool {
+        self.share_groups.values().any(|group| group.starts.is_empty())
+    }
+
+    /// Returns the number of offsets from the start offsets of a share group to the high watermarks. It is unknown for any
+    /// other group, before the first fetch, and while a partition has no leader.
+    pub fn share_lag(&self, id: &str) -> Option<u64> {
+        let is_current =
+            |log: &LogId| self.partitions.get(&log.partition).is_some_and(|known| known.log == *log);
+        let loaded = self.share_groups.get(id)?.starts.iter().filter(|(log, _)| is_current(log));
+        let lags = loaded.map(|(log, starts)| {
+            Some((self.high_watermark(&log.partition, None)? - starts.values().max()?).max(0) as u64)
+        });
+        lags.reduce(|sum, lag| Some(sum? + lag?))?
+    }
+
+    /// Returns the partitions in which a share group has records left, unless it is blocked there.
+    pub(super) fn unfinished_shares(
+        &self,
+        blocked: &Blocked,
+    ) -> impl Iterator<Item = (&String, &TopicPartition)> {
+        self.share_groups.iter().flat_map(move |(id, group)| {
+            let awaited = self.expected.keys().filter(move |partition| {
+                group.planned.subscribes_to(&partition.topic)
+                    && !blocked.unreadable.contains(*partition)
+                    && !blocked.reads.iter().any(|(name, one)| name == id && one == *partition)
+            });
+            awaited
+                .filter(move |one| self.is_finished(group, one, blocked) != Some(true))
+                .map(move |one| (id, one))
+        })
+    }
+
+    /// Returns whether the leader's start offset is at the end of the partition, or `None` if either is unknown.
+    fn is_finished(
+        &self,
+        group: &ShareProgress,
+        partition: &TopicPartition,
+        blocked: &Blocked,
+    ) -> Option<bool> {
+        let end = match group.planned.is_read_committed() && blocked.open_transactions.contains_key(partition)
+        {
+            true => self.last_stable_offset(partition, None)?,
+            false => self.high_watermark(partition, None)?,
+        };
+        let known = self.partitions.get(partition)?;
+        let leader = self.host_of(known.state.leader?)?;
+        Some(end == 0 || *group.starts.get(&known.log)?.get(&leader)? >= end)
+    }
+}
