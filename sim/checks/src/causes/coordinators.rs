@@ -103,6 +103,13 @@ impl Coordinators {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Node(data) => self.on_node_event(host, data, observed, taints),
+            // The coordinator reports nothing when it stores the new member id of a static member without a rebalance.
+            EventData::Client(HistoryEvent::GroupAssigned { group, .. }) => {
+                let log = model.offsets_log(group);
+                let Some(coordinator) = log.and_then(|log| model.leader_of(model.log(log))) else { return };
+                let content = State::Membership(group.clone(), event.event);
+                self.record_committed_state(log, coordinator, content, model, taints);
+            }
             EventData::Client(HistoryEvent::TransactionBegun) => {
                 let record = model.client(host).newest.map_or(0, |newest| newest.0 as i64 + 1);
                 let recent = &mut self.transactions.entry(host).or_default().recent;
