@@ -7,15 +7,26 @@ use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use super::StaleStore;
-use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step};
+use crate::model::LogModel;
+use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, Violation};
 
 /// When an instance runs its first task, its global stores have every record that was committed when it started.
 /// Otherwise a join would miss rows that had long existed. `store-restored` checks their contents. Source: KIP-99.
 #[derive(Debug, Default)]
 pub struct GlobalTablesRestored {
-    /// For each instance that has run no task yet and each log: the offset of its store, and the one that it must reach.
-    starting: VecMap<HostId, VecMap<usize, (Offset, Offset)>>,
+    /// The progress in each log, for each instance that has run no task yet.
+    starting: VecMap<HostId, VecMap<usize, Restoration>>,
     stale: Vec<StaleStore>,
+}
+
+#[derive(Debug)]
+struct Restoration {
+    /// The highest offset that the store has reached. After a truncation it starts again.
+    restored: Offset,
+    /// The offset that it must reach.
+    end: Offset,
+    /// How often the log had lost committed records when the instance started.
+    forks: usize,
 }
 
 impl GlobalTablesRestored {
@@ -41,16 +52,22 @@ impl Check for GlobalTablesRestored {
                     spec.is_global(&partition.topic)
                         && (partition.partition as u32) < config.topics[&*partition.topic].partitions
                 });
-                self.starting
-                    .insert(instance, logs.map(|(index, log)| (index, (0, log.committed.end()))).collect());
+                let start = |log: &LogModel| Restoration {
+                    restored: 0,
+                    end: log.committed.end(),
+                    forks: log.forks.len(),
+                };
+                self.starting.insert(instance, logs.map(|(index, log)| (index, start(log))).collect());
             }
             EventData::Client(HistoryEvent::Stream(StreamEvent::Holds { changelog, offset, .. })) => {
                 let progress =
                     model.log_of(changelog).and_then(|log| self.starting.get_mut(&instance)?.get_mut(&log));
-                progress.into_iter().for_each(|(restored, _)| *restored = *offset);
+                progress.into_iter().for_each(|one| one.restored = one.restored.max(*offset));
             }
             EventData::Client(HistoryEvent::Stream(StreamEvent::Running { task, .. })) => {
-                for (index, (restored, end)) in self.starting.remove(&instance).into_iter().flatten() {
+                for (index, Restoration { restored, end, forks }) in
+                    self.starting.remove(&instance).into_iter().flatten()
+                {
                     let log = model.log(index);
                     findings.count_comparison(1);
                     let missing = log.first_readable(
@@ -66,7 +83,17 @@ impl Check for GlobalTablesRestored {
                         task_name(*task),
                         log.id.partition
                     );
-                    self.stale.push(StaleStore { log: index, offset: missing, seen: event.clone(), summary });
+                    // Records that the log lost before the instance started cannot explain this.
+                    if forks > 0 && log.forks.len() == forks {
+                        findings.violation(Violation::detected_at(event, model, Some(index), summary));
+                    } else {
+                        self.stale.push(StaleStore {
+                            log: index,
+                            offset: missing,
+                            seen: event.clone(),
+                            summary,
+                        });
+                    }
                 }
             }
             _ => {}
