@@ -8,6 +8,7 @@ use broker::trace::{
 };
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::HistoryEvent;
+use engine::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind::CommittedSuffixLost;
 
 use super::{assert_explained, assert_violated};
@@ -171,6 +172,29 @@ fn a_generation_may_repeat_once_and_only_if_its_record_was_lost() {
     assert_explained(&owners(|one| one.isolate().assign(2).fail_over().assign(2)), CommittedSuffixLost);
     assert_violated(&owners(|one| one.assign(2).isolate().commit_offset(1).fail_over().assign(2)));
     assert_violated(&owners(|one| one.isolate().assign(2).fail_over().assign(2).assign(2)));
+}
+
+#[test]
+fn a_lost_member_id_explains_only_the_fencing_of_the_process_that_received_it() {
+    fn join(coordinator: &mut Coordinator) -> &mut Coordinator {
+        coordinator.store().trace.owns(1, vec![partition()]);
+        coordinator
+    }
+    fn restart(coordinator: &mut Coordinator) -> &mut Coordinator {
+        coordinator.trace.crash(CONSUMER, CrashMode::Process);
+        coordinator.trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });
+        coordinator
+    }
+    let fenced = |write: fn(&mut Coordinator) -> &mut Coordinator| {
+        let mut coordinator = Coordinator::new(group_config(), OFFSETS_TOPIC);
+        let trace = &mut write(coordinator.assign(1)).trace;
+        trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written: true });
+        trace.halt(CONSUMER, "FENCED_INSTANCE_ID");
+        coordinator.trace.verdict("no-fatal-errors")
+    };
+    assert_explained(&fenced(|one| join(one.isolate()).fail_over()), CommittedSuffixLost);
+    assert_violated(&fenced(|one| join(one).isolate().commit_offset(1).fail_over()));
+    assert_violated(&fenced(|one| join(restart(join(one.isolate()).fail_over()))));
 }
 
 /// Returns the finding for a trace in which transactions 0 to 2 are stored, the state of transaction 3 is
