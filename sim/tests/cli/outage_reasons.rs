@@ -323,3 +323,15 @@ fn an_outage_lasts_until_its_idle_producer_is_reachable_again() {
     let out = run(&text, 1);
     assert_has(&out, &["writes to t/0 unavailable for 14."]);
 }
+
+#[test]
+fn a_follower_on_a_half_open_connection_is_not_taken_for_a_producer_that_waits() {
+    let faults = fault("half_open = { between = ['broker(1)', 'broker(2)'] }")
+        + &fault("partition = { isolate = 'broker(2)', from = 'broker(0)' }\nfor = '2s'")
+        + &fault("crash = 'broker(0)'\nfor = '60s'").replace("12s", "13s");
+    let text = scenario("", &faults)
+        .replace("cluster.brokers = 1", "cluster = { brokers = 3, mode = 'isolated' }")
+        .replace("name = 't'", "name = 't', assignment = [[0, 1, 2]] }, { name = 'u', assignment = [[1, 2]]");
+    let out = run(&text, 0);
+    assert!(out.contains("did not fetch from the new leader") && !out.contains("former leader"), "{out}");
+}

@@ -44,6 +44,8 @@ pub enum RootCause {
     ReplicationThrottled(i64),
     LeaderUnreachable,
     FollowerUnreachable,
+    /// An in-sync follower does not fetch from the new leader, as when its fetcher waits on a half-open connection.
+    FollowerNotFetching,
     /// The leader waits this `replica.lag.time.max.ms` for a follower that was caught up until its log directory
     /// failed, although it has left the ISR (`Partition.maybeIncrementLeaderHW`, seen with Kafka 4.4.0).
     OfflineFollower(Duration),
@@ -111,7 +113,9 @@ impl RootCause {
             RootCause::ReplicationThrottled(_) => OutageCause::ReplicationThrottled,
             RootCause::Throttled(..) => OutageCause::Throttled,
             RootCause::LeaderUnreachable => OutageCause::LeaderUnreachable,
-            RootCause::FollowerUnreachable => OutageCause::FollowerUnreachable,
+            RootCause::FollowerUnreachable | RootCause::FollowerNotFetching => {
+                OutageCause::FollowerUnreachable
+            }
             RootCause::OfflineFollower(_) => OutageCause::OfflineFollower,
             RootCause::ProducerIsolated => OutageCause::ProducerIsolated,
             RootCause::NoTransactionCoordinator => OutageCause::NoTransactionCoordinator,
@@ -148,6 +152,7 @@ impl fmt::Display for RootCause {
             }
             RootCause::ReplicationThrottled(rate) => write!(f, " ({rate} bytes/s, NOT_ENOUGH_REPLICAS)"),
             RootCause::FormerLeader(timeout) => write!(f, " (request.timeout.ms={})", timeout.as_millis()),
+            RootCause::FollowerNotFetching => f.write_str(" (it did not fetch from the new leader)"),
             RootCause::OfflineFollower(time) => write!(f, " (replica.lag.time.max.ms={})", time.as_millis()),
             RootCause::IdleConnection(timeout) => write!(f, " (idle_timeout={timeout:?})"),
             _ => Ok(()),

@@ -1,9 +1,11 @@
-//! The periods in which a partition name accepted no writes although no replica had failed: its topic was deleted, or
-//! its leader rejected a producer's sequence numbers. They explain outages, and never an anomaly.
+//! The periods in which a partition name accepted no writes although no replica had failed: its topic was deleted,
+//! its new leader waited for a follower, or its leader rejected a producer's sequence numbers.
+//! They explain outages, and never an anomaly.
 
 use broker::collections::VecMap;
-use broker::ids::TopicPartition;
+use broker::ids::{Offset, TopicPartition};
 use broker::time::{Duration, Instant};
+use broker::trace::Observation;
 use engine::history::HistoryEvent;
 use engine::trace::EventData;
 
@@ -22,6 +24,9 @@ const OPEN: Instant = Instant(u64::MAX);
 pub(super) struct PartitionWaits {
     deletions: Periods,
     sequence_gaps: Periods,
+    /// By log: when its leader took over, and the end of the records that it had then and has not committed yet.
+    takeovers: VecMap<usize, (Instant, Offset)>,
+    first_commits: Periods,
 }
 
 impl PartitionWaits {
@@ -38,6 +43,22 @@ impl PartitionWaits {
         {
             periods.iter_mut().for_each(|(_, end)| *end = event.at.min(*end));
         }
+        match (&event.data, step.log) {
+            (EventData::Node(Observation::BecameLeader { epoch_start: end @ 1.., .. }), Some(log)) => {
+                self.takeovers.insert(log, (event.at, *end));
+            }
+            (
+                EventData::Node(Observation::HighWatermark { log: id, from, to, leader: Some(_), .. }),
+                Some(log),
+            ) => {
+                if let Some(&(since, end)) = self.takeovers.get(&log).filter(|(_, end)| to >= end) {
+                    self.takeovers.remove(&log);
+                    let periods = self.first_commits.entry(id.partition.clone()).or_default();
+                    periods.extend((*from < end).then_some((since, event.at)));
+                }
+            }
+            _ => {}
+        }
         if let EventData::Client(HistoryEvent::OutOfSequence { partition, .. }) = &event.data {
             let periods = self.sequence_gaps.entry(partition.clone()).or_default();
             match periods.last_mut() {
@@ -50,6 +71,15 @@ impl PartitionWaits {
     /// Returns how long a partition did not exist during a period, after a deletion of its topic.
     pub fn time_deleted(&self, partition: &TopicPartition, period: (Instant, Instant)) -> Duration {
         overlap(&self.deletions, partition, period)
+    }
+
+    /// Returns how long new leaders waited during a period to commit the records that they had taken over.
+    pub fn time_until_first_commit(
+        &self,
+        partition: &TopicPartition,
+        period: (Instant, Instant),
+    ) -> Duration {
+        overlap(&self.first_commits, partition, period)
     }
 
     /// Returns how long producers retried after `OUT_OF_ORDER_SEQUENCE_NUMBER` during a period.

@@ -88,6 +88,7 @@ impl Remedies<'_> {
             });
         }
         let rest = (to - from).saturating_sub(times.values().copied().sum());
+        let last = (Instant(to.0 - rest.as_micros() as u64), to);
         let paused =
             producers.iter().map(|one| outages.paused_time(one.host, period)).max().unwrap_or_default();
         // After a failed send, the outage lasts until the next record, however late that is.
@@ -96,6 +97,8 @@ impl Remedies<'_> {
         });
         let unconnected =
             producers.iter().find_map(|one| outages.bootstrap_waits.longer_than(rest / 2, one.host, period));
+        let waits_for_follower =
+            needs_isr && rest >= NOTABLE && waits.time_until_first_commit(partition, last) > rest * 3 / 4;
         let in_producer = match self.lowest_quota(&producers, from) {
             _ if unconnected.is_some() && !rest.is_zero() => unconnected.map(|list| list.root_cause()),
             _ if paused > rest / 2 => Some(RootCause::ProducerPaused),
@@ -104,23 +107,17 @@ impl Remedies<'_> {
             None if self.time_without_coordinator(&producers, period) > rest / 2 && rest >= NOTABLE => {
                 Some(RootCause::NoTransactionCoordinator)
             }
-            None if rest >= NOTABLE && self.is_out_of_sequence(log, period, rest) => {
+            None if rest >= NOTABLE && waits.time_out_of_sequence(partition, last) > rest / 2 => {
                 Some(RootCause::SequenceGap)
             }
             None => outages
                 .offline_follower(&partition.topic, period, model)
                 .filter(|_| needs_isr && rest > (to - from) / 2)
+                .or(waits_for_follower.then_some(RootCause::FollowerNotFetching))
                 .or_else(|| self.former_leader(log, &producers, period)),
         };
         times.extend(in_producer.map(|cause| (cause, rest)));
         times
-    }
-
-    /// Returns whether sequence errors lasted for most of the final `rest` of a period.
-    fn is_out_of_sequence(&self, log: usize, (_, to): (Instant, Instant), rest: Duration) -> bool {
-        let from = Instant(to.0 - rest.as_micros() as u64);
-        self.causes.partition_waits.time_out_of_sequence(&self.model.log(log).id.partition, (from, to))
-            > rest / 2
     }
 
     /// Returns the lowest quota of the producers that have been throttled since this time.
