@@ -36,6 +36,9 @@ pub struct PlannedSettings {
     pub nodes: Vec<BrokerConfig>,
     /// The topic-level overrides of each topic, internal topics included.
     pub topics: BTreeMap<String, ConfigMap>,
+    /// The values of `min.insync.replicas` with which a coordinator's topic may be created: any broker may create it,
+    /// with its own value. Source: `AutoTopicCreationManager`.
+    pub initial_min_isr: BTreeMap<String, Vec<i32>>,
     /// The faults that change a configuration, by fault id.
     pub changes: BTreeMap<String, (AlterTarget, ConfigMap)>,
     /// The reassignments with a throttle, by fault id: the topic, and the rate in bytes per second.

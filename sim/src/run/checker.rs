@@ -416,14 +416,9 @@ fn settings(plan: &Plan) -> PlannedSettings {
     let compacted = || ConfigMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
     let mut transactions = compacted();
     transactions.insert("unclean.leader.election.enable".to_owned(), "false".to_owned());
-    transactions.insert(
-        "min.insync.replicas".to_owned(),
-        plan.first_broker_config().transaction_topic_min_isr.to_string(),
-    );
     let internal =
         [(OFFSETS_TOPIC.to_owned(), compacted()), (TRANSACTION_STATE_TOPIC.to_owned(), transactions)];
-    let min_isr = plan.first_broker_config().share_topic_min_isr.to_string();
-    let shares = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("min.insync.replicas", &min_isr)];
+    let shares = [("cleanup.policy", "delete"), ("retention.ms", "-1")];
     let shares = btree_map(shares.map(|(name, value)| (name.to_owned(), value.to_owned())));
     let shares = plan.features.contains_key(SHARE_VERSION).then(|| (SHARE_STATE_TOPIC.to_owned(), shares));
     let planned = plan.topics.iter().map(|topic| (topic.name.clone(), topic.config.clone()));
@@ -438,7 +433,22 @@ fn settings(plan: &Plan) -> PlannedSettings {
     PlannedSettings {
         nodes,
         topics: btree_map(internal.into_iter().chain(shares).chain(planned)),
+        initial_min_isr: initial_min_isr(plan),
         changes,
         throttled_reassignments,
     }
+}
+
+/// Returns [`PlannedSettings::initial_min_isr`].
+fn initial_min_isr(plan: &Plan) -> BTreeMap<String, Vec<i32>> {
+    let of_brokers = |value: fn(&BrokerConfig) -> i32| {
+        let configs = plan.brokers().into_iter().map(|host| plan.hosts[host.0 as usize].config.typed());
+        let mut values = Vec::from_iter(configs.map(value));
+        values.dedup();
+        values
+    };
+    btree_map([
+        (TRANSACTION_STATE_TOPIC.to_owned(), of_brokers(|config| config.transaction_topic_min_isr)),
+        (SHARE_STATE_TOPIC.to_owned(), of_brokers(|config| config.share_topic_min_isr)),
+    ])
 }

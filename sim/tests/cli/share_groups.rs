@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use crate::applications::{fault, scenario, with_broker};
+use crate::applications::{assert_caught, fault, scenario, with_broker};
 use crate::guides::follow;
 use crate::summary::{assert_has, run};
 use crate::support::{directory, kafkasim, read, root};
@@ -70,6 +70,16 @@ fn a_fault_can_wait_for_a_backlog_and_target_the_share_coordinator() {
     let fault = "[[fault]]\nwhen = 'lag(g) > 30'\ncrash = 'coordinator(share:g:t/0)'\nfor = '2s'";
     let slow = format!("slow_record = {{ at = '10s', takes = '20s', once = true }}\n{fault}");
     assert_has(&run(&with_group(&slow), 0), &["process crash of broker-0"]);
+}
+
+#[test]
+fn any_broker_may_create_the_state_topic_with_its_own_minimum_isr() {
+    let others = "[[broker.override]]\nbrokers = [1, 2]\nconfig.share.coordinator.state.topic.min.isr = 2";
+    let text = with_group(others)
+        .replace("cluster.brokers = 1", "cluster.brokers = 3")
+        .replace("state.topic.replication.factor = 1", "state.topic.replication.factor = 3");
+    (1..=3).for_each(|seed| assert_has(&run(&format!("seed = {seed}\n{text}"), 0), &["PASS"]));
+    assert_caught(&text.replace("min.isr = 1", "min.isr = 3"), "C12", "isr-legal");
 }
 
 #[test]

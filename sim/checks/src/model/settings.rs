@@ -86,7 +86,15 @@ impl PossibleConfigs {
     fn add(&mut self, dynamic: &DynamicConfigs, planned: &PlannedSettings) {
         for (topic, own) in &dynamic.topics {
             let known = self.topics.entry(topic.clone()).or_insert_with(|| self.defaults.clone());
-            add_new(known, dynamic.on_each_node(planned, own));
+            let Some(choices) = planned.initial_min_isr.get(topic) else {
+                add_new(known, dynamic.on_each_node(planned, own));
+                continue;
+            };
+            for min_isr in choices {
+                let mut own = own.clone();
+                own.entry("min.insync.replicas".to_owned()).or_insert_with(|| min_isr.to_string());
+                add_new(known, dynamic.on_each_node(planned, &own));
+            }
         }
         add_new(&mut self.defaults, dynamic.on_each_node(planned, &ConfigMap::new()));
     }
