@@ -196,6 +196,20 @@ defects! {
         "a lock expires while its acknowledgement is being written, so an accepted record is available again (KAFKA-19476)";
     AddedPartitionReset = "Q06", "added-partition-reset",
         "share.auto.offset.reset applies to a partition that was added to a subscribed topic (KAFKA-20742)";
+    TranslationAddsDistance = "M01", "translation-adds-distance",
+        "MirrorMaker translates an offset by adding its distance from the last offset sync (KAFKA-12468)";
+    CheckpointWithoutSync = "M02", "checkpoint-without-sync",
+        "MirrorMaker checkpoints the untranslated offset of a partition that has no offset sync (KAFKA-12635)";
+    ZeroOffsetNotCheckpointed = "M03", "zero-offset-not-checkpointed",
+        "MirrorMaker writes no checkpoint for an offset that translates to 0 (KAFKA-10048)";
+    CopyCreatedWithDefaults = "M04", "copy-created-with-defaults",
+        "MirrorMaker creates a copy with default configs, which only the next config sync corrects (KAFKA-12254)";
+    NoDelayedSync = "M05", "no-delayed-sync",
+        "MirrorMaker sends no offset sync for the last records of an idle partition (KAFKA-15906)";
+    PositionBeforeAcknowledgement = "M06", "position-before-acknowledgement",
+        "MirrorMaker stores a position that covers records which the target has not acknowledged (planted, KIP-382)";
+    PositionOutsideTransaction = "M07", "position-outside-transaction",
+        "in exactly-once mode MirrorMaker stores its position at the flush interval, not in the transaction (planted, KIP-618)";
     UnfencedControllerWrites = "Z01", "unfenced-controller-writes",
         "the ZooKeeper controller's writes do not check the controller epoch (KAFKA-6082)";
     BouncedBrokerUnnoticed = "Z02", "bounced-broker-unnoticed",

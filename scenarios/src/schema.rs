@@ -18,9 +18,12 @@ impl Language {
         for (name, definition) in self.shared() {
             definitions.insert(name.to_owned(), definition);
         }
-        for section in
-            Section::ALL.into_iter().chain([Section::Transform, Section::Stream, Section::ShareGroup])
-        {
+        for section in Section::ALL.into_iter().chain([
+            Section::Transform,
+            Section::Stream,
+            Section::ShareGroup,
+            Section::Mirror,
+        ]) {
             definitions.insert(config_name(section), configs(self.configs.of(section)));
         }
         let mut schema = match root {

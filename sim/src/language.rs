@@ -21,7 +21,7 @@ use crate::checks::{CHECKS, Coverage};
 use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
 use crate::history::{error_codes, error_name};
 use crate::nemesis::{POINTS, TRANSITION_POINTS};
-use engine::config::{MAX_IDLE, ShareModes};
+use engine::config::{MAX_IDLE, MirrorConfig, MirrorSettings, ShareModes};
 
 /// The reason why a generated or edited scenario does not yield a valid plan.
 #[derive(Debug, thiserror::Error)]
@@ -75,6 +75,7 @@ fn language(has_external_clients: bool) -> Language {
                 (Section::Consumer, Effect::Modelled, ConsumerConfig::ROWS),
                 (Section::Stream, Effect::Modelled, StreamsConfig::ROWS),
                 (Section::ShareGroup, Effect::Modelled, ShareModes::ROWS),
+                (Section::Mirror, Effect::Modelled, MirrorSettings::ROWS),
             ]
             .into_iter()
             .flat_map(|(section, effect, rows)| {
@@ -84,7 +85,8 @@ fn language(has_external_clients: bool) -> Language {
                 rows.iter().map(move |row| (section, config(row, section, effect(row))))
             })
             .chain(documented())
-            .chain(share_group_configs()),
+            .chain(share_group_configs())
+            .chain(mirror_configs()),
         ),
     }
 }
@@ -197,6 +199,21 @@ fn documented() -> impl Iterator<Item = (Section, ConfigSpec)> {
 fn share_group_configs() -> impl Iterator<Item = (Section, ConfigSpec)> {
     let own = ConfigDef::all("group").filter(|known| ShareGroup::is_group_config(known.name));
     own.map(|known| as_documented(known, Section::ShareGroup, Effect::Modelled))
+}
+
+/// Returns the configs of MirrorMaker's clients under their prefixes, and common configs that have no effect.
+fn mirror_configs() -> impl Iterator<Item = (Section, ConfigSpec)> {
+    static OVERRIDES: LazyLock<Vec<(String, &ConfigRow)>> = LazyLock::new(MirrorConfig::client_overrides);
+    let overrides =
+        OVERRIDES.iter().map(|(name, row)| (ConfigRow { name, default: "null", ..**row }, Effect::Modelled));
+    let ignored = MirrorConfig::IGNORED.iter().map(|name| {
+        let (default, about) = ("null", "As Kafka documents it.");
+        (
+            ConfigRow { name, default, about, unit: "none", kind: Kind::Text, is_for_controllers: false },
+            Effect::NoEffect,
+        )
+    });
+    overrides.chain(ignored).map(|(row, effect)| (Section::Mirror, config(&row, Section::Mirror, effect)))
 }
 
 fn as_documented(known: &ConfigDef, section: Section, effect: Effect) -> (Section, ConfigSpec) {

@@ -42,6 +42,8 @@ pub enum Section {
     Stream,
     /// `[share_group.config]`: configs of share consumers, and the group configs of share groups.
     ShareGroup,
+    /// `[mirror.config]`: configs of MirrorMaker 2, without the prefix that names the flow.
+    Mirror,
 }
 
 impl Section {
@@ -61,6 +63,7 @@ impl Section {
             Section::Transform => "transform",
             Section::Stream => "stream",
             Section::ShareGroup => "share_group",
+            Section::Mirror => "mirror",
         }
     }
 }

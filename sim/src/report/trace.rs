@@ -12,7 +12,9 @@ use broker::zookeeper::ZooKeeperEvent;
 use reports::model::Step;
 
 use crate::checks::record_name;
-use crate::history::{Acks, HistoryEvent, Outcome, PositionReason, ShareMemberEvent, StreamEvent, Value};
+use crate::history::{
+    Acks, HistoryEvent, MirrorEvent, Outcome, PositionReason, ShareMemberEvent, StreamEvent, Value,
+};
 use crate::plan::{HostId, NodeMode, Plan};
 use crate::trace::{
     Commit, CommittedMetadata, CrashMode, EventData, StopKind, TraceEvent, WorldEvent, describe_share,
@@ -575,6 +577,13 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
             | ShareMemberEvent::Processed { outcome: Outcome::Accepted, .. }),
         ) => (Debug, describe_share_member(event)),
         HistoryEvent::Share(event) => (Info, describe_share_member(event)),
+        HistoryEvent::Mirror(
+            event @ (MirrorEvent::Read { .. }
+            | MirrorEvent::Copied { .. }
+            | MirrorEvent::SyncSent { .. }
+            | MirrorEvent::PositionStored { .. }),
+        ) => (Debug, event.to_string()),
+        HistoryEvent::Mirror(event) => (Info, event.to_string()),
         HistoryEvent::TransactionBegun => (Debug, "begins a transaction".to_owned()),
         HistoryEvent::TransactionEnded { is_committed } => match is_committed {
             Some(true) => (Debug, "committed its transaction".to_owned()),

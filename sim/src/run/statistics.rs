@@ -197,6 +197,7 @@ impl RunStats {
             HistoryEvent::Throttled { .. } => _ = self.throttled.insert(host),
             HistoryEvent::Positioned { .. }
             | HistoryEvent::Share(_)
+            | HistoryEvent::Mirror(_)
             | HistoryEvent::CaughtUp { .. }
             | HistoryEvent::Referred { .. }
             | HistoryEvent::OutOfSequence { .. }

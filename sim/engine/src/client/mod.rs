@@ -14,6 +14,7 @@
 //! | `group/` | [`GroupConsumer`]: a consumer that gets its assignment from a group |
 //! | `share/` | [`ShareConsumer`]: a member of a share group |
 //! | `streams/` | [`StreamInstance`]: an instance of a Kafka Streams application |
+//! | `mirror/` | [`MirrorNode`]: a MirrorMaker 2 node |
 //! | `slow_records.rs` | [`SlowRecordsSeen`]: finds a scenario's slow record in a poll |
 //! | `admin/` | [`Admin`]: creates topics; [`Operator`]: executes administrative tasks |
 //! | `znodes.rs` | [`ZooKeeperShell`]: edits znodes for the operator |
@@ -22,11 +23,14 @@
 //! ApiVersions negotiation, compression.
 
 mod admin;
+#[cfg(test)]
+pub(crate) mod bench;
 mod cluster;
 mod consumer;
 mod errors;
 mod group;
 mod metadata;
+mod mirror;
 mod network;
 mod producer;
 mod reactions;
@@ -44,6 +48,7 @@ pub use consumer::{Consumer, Polled};
 pub use errors::{is_rejected_before_append, means_stale_metadata};
 pub use group::{Assignor, GroupConsumer, GroupMember, GroupMetadata};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
+pub use mirror::{MirrorEndpoint, MirrorLoad, MirrorNode};
 pub use network::{Network, NetworkEvent, NetworkSettings, RequestFailure};
 pub use producer::{NewRecord, Producer, SendError, TransactionStage};
 pub use reactions::measured_errors;

@@ -67,7 +67,7 @@ fn guarantee(name: &str, value: &str) -> Result<bool, ConfigError> {
     }
 }
 
-fn number<T: std::str::FromStr>(name: &str, value: &str) -> Result<T, ConfigError> {
+pub(super) fn number<T: std::str::FromStr>(name: &str, value: &str) -> Result<T, ConfigError> {
     value.parse().map_err(|_| ConfigError {
         name: name.into(),
         value: value.into(),

@@ -37,6 +37,7 @@
 //! | [`HistoryEvent::ProcessingFailed`] | the application cannot process a record |
 //! | [`HistoryEvent::Stream`] | task events of a streams application |
 //! | [`HistoryEvent::Share`] | what a member of a share group receives and processes |
+//! | [`HistoryEvent::Mirror`] | what a MirrorMaker node copies and translates |
 //! | [`HistoryEvent::External`] | what an external client sent or received, as [`FrameDecoder`] sees it |
 //!
 //! [`InFlightRecords`] tracks the records whose outcome is still pending. [`StaleAssignments`] tracks the
@@ -46,6 +47,7 @@ pub(crate) mod aborted;
 mod external;
 mod frames;
 mod in_flight;
+mod mirror;
 mod share;
 mod stale_assignments;
 mod stream;
@@ -64,6 +66,7 @@ pub use crate::config::Acks;
 pub use external::{ExternalEvent, ExternalProducer, FetchedRecords, RecordContent, SentBatch};
 pub use frames::FrameDecoder;
 pub use in_flight::InFlightRecords;
+pub use mirror::{CopiedRecord, MirrorEvent};
 pub use share::{Outcome, ShareMemberEvent};
 pub use stale_assignments::{STALE_ASSIGNMENT, StaleAssignments};
 pub use stream::{BlockingCall, PullFailure, ServedQuery, StoreRole, StreamEvent, raw, task_name};
@@ -317,6 +320,8 @@ pub enum HistoryEvent {
     External(ExternalEvent),
     /// An event of a member of a share group.
     Share(ShareMemberEvent),
+    /// An event of a MirrorMaker node.
+    Mirror(MirrorEvent),
 }
 
 /// The error with which a member exits after [`HistoryEvent::GroupFenced`].

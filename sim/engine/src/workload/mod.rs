@@ -11,6 +11,7 @@
 //! | `share.rs` | [`ShareLoad`]: processes and acknowledges records as a member of a share group |
 //! | `transform.rs` | [`TransformLoad`]: transforms records exactly once |
 //! | `stream.rs` | [`StreamLoad`]: runs a streams application |
+//! | `mirror.rs` | [`MirrorLoad`]: runs a MirrorMaker 2 node |
 //! | `application.rs` | processes and commits polled records |
 //! | `misconfiguration.rs` | [`group_misconfiguration`]: configs with which a group can never process a record |
 //! | `refusals.rs` | [`possible_refusals`]: configs for which a coordinator refuses a member |
@@ -30,6 +31,7 @@ mod consume;
 mod end_to_end;
 mod gauge;
 mod keys;
+mod mirror;
 mod misconfiguration;
 mod operator;
 mod produce;
@@ -42,6 +44,7 @@ mod timeouts;
 mod transactions;
 mod transform;
 
+pub use crate::client::{MirrorEndpoint, MirrorLoad};
 pub use consume::ConsumeLoad;
 pub use gauge::Gauge;
 pub use keys::Keys;

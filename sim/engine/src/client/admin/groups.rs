@@ -21,7 +21,7 @@ use super::task::GroupAction;
 
 /// `ListOffsetsRequest.EARLIEST_TIMESTAMP` and `LATEST_TIMESTAMP`.
 const EARLIEST: i64 = -2;
-const LATEST: i64 = -1;
+pub(in crate::client) const LATEST: i64 = -1;
 
 const HAS_MEMBERS: &str = "the group still has members; one that is static or has crashed stays in it until \
                            its session expires";
@@ -211,7 +211,11 @@ impl GroupCall {
 }
 
 /// Builds a ListOffsets request with `read_uncommitted`, which the tool uses for every group.
-fn list_offsets(partition: &TopicPartition, timestamp: i64, timeout_ms: i32) -> Request {
+pub(in crate::client) fn list_offsets(
+    partition: &TopicPartition,
+    timestamp: i64,
+    timeout_ms: i32,
+) -> Request {
     let one =
         ListOffsetsPartition::default().with_partition_index(partition.partition).with_timestamp(timestamp);
     let topic = ListOffsetsTopic::default().with_name(name(&partition.topic)).with_partitions(vec![one]);
@@ -222,7 +226,8 @@ fn list_offsets(partition: &TopicPartition, timestamp: i64, timeout_ms: i32) -> 
         .into()
 }
 
-fn commit(group: GroupId, offsets: &[(TopicPartition, Offset)]) -> Request {
+/// Builds an OffsetCommit request without a member id.
+pub(in crate::client) fn commit(group: GroupId, offsets: &[(TopicPartition, Offset)]) -> Request {
     let topics = offsets.chunk_by(|one, next| one.0.topic == next.0.topic).map(|offsets| {
         let partitions = offsets.iter().map(|(one, offset)| {
             OffsetCommitRequestPartition::default()

@@ -14,6 +14,8 @@ mod step;
 mod task;
 mod topics;
 
+pub(super) use groups::{LATEST, commit, list_offsets};
 pub use operator::Operator;
+pub(super) use step::set_configs;
 pub use task::{AdminStep, AdminTask, ConfigTarget, GroupAction};
 pub use topics::{Admin, NewTopic};

@@ -40,7 +40,7 @@ const UPGRADE: i8 = 1;
 const UNSAFE_DOWNGRADE: i8 = 3;
 
 /// Returns the part of an IncrementalAlterConfigs request that sets the configs of one resource.
-pub(super) fn set_configs(
+pub(in crate::client) fn set_configs(
     resource_type: i8,
     name: String,
     configs: &scenarios::model::ConfigMap,

@@ -108,6 +108,7 @@ impl ClusterView {
             | HistoryEvent::Referred { .. }
             | HistoryEvent::OutOfSequence { .. }
             | HistoryEvent::Retried { .. }
+            | HistoryEvent::Mirror(_)
             | HistoryEvent::EndOffset { .. } => return Change::NONE,
         }
         Change::CLIENTS

@@ -1,0 +1,165 @@
+//! Decides which node runs which connector and task (KIP-415).
+//!
+//! Differs from Kafka:
+//! - There is no config topic. What the connectors have found travels in JoinGroup and SyncGroup.
+//! - Tasks are dealt round robin to the nodes in the order of their names, so more of them may move.
+//! - Every node knows the whole assignment, so the delay also applies when the group's leader is lost.
+
+use broker::time::Duration;
+use serde::{Deserialize, Serialize};
+
+use super::internal_topics::PartitionKey;
+use crate::config::MirrorConfig;
+
+/// A node's name and incarnation.
+pub(super) type NodeKey = (String, u32);
+
+/// A connector or a task. `version` is that of the [`TaskInputs`] that it was started with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Job {
+    SourceConnector,
+    CheckpointConnector,
+    HeartbeatTask,
+    /// Fences the producers of all earlier source tasks, before partitions move between tasks (KIP-618).
+    Fencing {
+        version: i32,
+    },
+    SourceTask {
+        task: usize,
+        version: i32,
+    },
+    CheckpointTask {
+        task: usize,
+        version: i32,
+    },
+}
+
+/// The partitions or groups that a connector deals to its tasks.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct TaskInputs<T> {
+    items: Vec<T>,
+    /// The version of the assignment in which they last changed.
+    version: i32,
+}
+
+impl<T: Clone + PartialEq> TaskInputs<T> {
+    pub fn of_task(&self, task: usize, config: &MirrorConfig) -> Vec<T> {
+        self.items.iter().skip(task).step_by(config.max_tasks).cloned().collect()
+    }
+
+    fn tasks(&self, config: &MirrorConfig) -> impl Iterator<Item = (usize, i32)> {
+        (0..self.items.len().min(config.max_tasks)).map(|task| (task, self.version))
+    }
+
+    /// Returns the items that were found, if they differ from these.
+    fn change<'a>(&self, found: &'a Option<Vec<T>>) -> Option<&'a Vec<T>> {
+        found.as_ref().filter(|found| **found != self.items)
+    }
+
+    fn update(&mut self, found: &Option<Vec<T>>, version: i32) {
+        if let Some(items) = self.change(found) {
+            *self = TaskInputs { items: items.clone(), version };
+        }
+    }
+}
+
+/// The results of the jobs of one node.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct JobResults {
+    pub partitions: Option<Vec<PartitionKey>>,
+    pub groups: Option<Vec<String>>,
+    /// The version of the last [`Job::Fencing`] that has finished.
+    pub fenced: Option<i32>,
+}
+
+/// What a node sends in JoinGroup.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Subscription {
+    pub node: NodeKey,
+    /// The node's last assignment, with the delay that remains.
+    pub last: Assignment,
+    pub running: Vec<Job>,
+    pub results: JobResults,
+}
+
+/// What every node receives in SyncGroup.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Assignment {
+    version: i32,
+    pub partitions: TaskInputs<PartitionKey>,
+    pub groups: TaskInputs<String>,
+    fenced: Option<i32>,
+    /// The nodes that jobs are dealt to. During the delay they include the lost ones.
+    nodes: Vec<NodeKey>,
+    /// The time until the jobs of lost nodes are assigned again.
+    pub delay: Option<Duration>,
+    /// Whether a node must stop a job. No job starts until it has done so and joined again.
+    pub is_revoking: bool,
+}
+
+impl Assignment {
+    /// Computes the assignment of a generation from the newest one that any member has.
+    pub fn next(members: &[Subscription], generation: i32, config: &MirrorConfig) -> Assignment {
+        let last = members.iter().map(|member| &member.last).max_by_key(|last| last.version);
+        let mut next = last.cloned().unwrap_or_default();
+        next.version = generation.max(next.version + 1);
+        members.iter().for_each(|member| next.apply_results(member, config));
+        let mut present: Vec<NodeKey> = members.iter().map(|member| member.node.clone()).collect();
+        present.sort();
+        present.dedup();
+        let is_lost = |node| !present.contains(node) && !next.jobs_of(node, config).is_empty();
+        let remaining = next.delay.unwrap_or(config.rebalance_delay);
+        next.delay = (next.nodes.iter().any(is_lost) && !remaining.is_zero()).then_some(remaining);
+        if next.delay.is_none() {
+            next.nodes = present;
+        }
+        next.is_revoking = members.iter().any(|member| {
+            let assigned = next.jobs_of(&member.node, config);
+            member.running.iter().any(|job| !assigned.contains(job))
+        });
+        next
+    }
+
+    /// Takes over the results of the jobs that are assigned to a member.
+    fn apply_results(&mut self, Subscription { node, results, .. }: &Subscription, config: &MirrorConfig) {
+        for job in self.jobs_of(node, config) {
+            match job {
+                Job::SourceConnector => self.partitions.update(&results.partitions, self.version),
+                Job::CheckpointConnector => self.groups.update(&results.groups, self.version),
+                Job::Fencing { .. } => self.fenced = results.fenced,
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns whether a job has a result that is not part of this assignment.
+    pub fn lacks_result(&self, job: Job, results: &JobResults) -> bool {
+        match job {
+            Job::SourceConnector => self.partitions.change(&results.partitions).is_some(),
+            Job::CheckpointConnector => self.groups.change(&results.groups).is_some(),
+            Job::Fencing { version } => results.fenced == Some(version),
+            _ => false,
+        }
+    }
+
+    /// Returns the jobs of a node. Source jobs are dealt from the first node on, checkpoint jobs from the second.
+    pub fn jobs_of(&self, node: &NodeKey, config: &MirrorConfig) -> Vec<Job> {
+        let Some(place) = self.nodes.iter().position(|other| other == node) else { return Vec::new() };
+        let mut jobs = vec![(0, Job::SourceConnector)];
+        jobs.extend(config.emits_heartbeats.then_some((0, Job::HeartbeatTask)));
+        jobs.extend(config.emits_checkpoints.then_some((1, Job::CheckpointConnector)));
+        jobs.extend(
+            self.groups
+                .tasks(config)
+                .map(|(task, version)| (task + 1, Job::CheckpointTask { task, version })),
+        );
+        let tasks = self.partitions.tasks(config);
+        // A single task fences its predecessor itself.
+        if config.is_exactly_once && config.max_tasks > 1 && self.fenced != Some(self.partitions.version) {
+            jobs.extend(tasks.take(1).map(|(_, version)| (0, Job::Fencing { version })));
+        } else {
+            jobs.extend(tasks.map(|(task, version)| (task, Job::SourceTask { task, version })));
+        }
+        jobs.into_iter().filter(|(turn, _)| turn % self.nodes.len() == place).map(|(_, job)| job).collect()
+    }
+}
