@@ -91,6 +91,8 @@ pub(super) struct Assignment {
     fenced: Option<i32>,
     /// The nodes that jobs are dealt to. During the delay they include the lost ones.
     nodes: Vec<NodeKey>,
+    /// The versions in which `nodes` last changed, and changed before that.
+    node_changes: [i32; 2],
     /// The time until the jobs of lost nodes are assigned again.
     pub delay: Option<Duration>,
     /// Whether a node must stop a job. No job starts until it has done so and joined again.
@@ -110,7 +112,8 @@ impl Assignment {
         let is_lost = |node| !present.contains(node) && !next.jobs_of(node, config).is_empty();
         let remaining = next.delay.unwrap_or(config.rebalance_delay);
         next.delay = (next.nodes.iter().any(is_lost) && !remaining.is_zero()).then_some(remaining);
-        if next.delay.is_none() {
+        if next.delay.is_none() && next.nodes != present {
+            next.node_changes = [next.version, next.node_changes[0]];
             next.nodes = present;
         }
         next.is_revoking = members.iter().any(|member| {
@@ -130,6 +133,11 @@ impl Assignment {
                 _ => {}
             }
         }
+    }
+
+    /// Returns whether a node whose last assignment is `last` has missed one that may have given its jobs to others.
+    pub fn has_gap_after(&self, last: &Assignment) -> bool {
+        !self.node_changes.contains(&last.node_changes[0])
     }
 
     /// Returns whether a job has a result that is not part of this assignment.

@@ -179,8 +179,12 @@ impl Worker {
         check(joined.error_code)?;
         let synced = body!(SyncGroup, self.send(self.sync_request(&joined).into(), JOIN_TIMEOUT).await?);
         check(synced.error_code)?;
-        self.assignment =
+        let next: Assignment =
             serde_json::from_slice(&synced.assignment).map_err(|_| ErrorCode::UnknownMemberId)?;
+        if next.has_gap_after(&self.assignment) {
+            self.revoke_all_but(&[]);
+        }
+        self.assignment = next;
         self.generation = Some(joined.generation_id);
         self.delay_end = self.assignment.delay.map(|delay| self.context.now() + delay);
         let assigned = self.assignment.jobs_of(&self.node, &self.context.config);

@@ -6,11 +6,12 @@ use super::*;
 fn crash_between_flushes(configs: &str) -> Sites {
     let mut sites = Sites::mirrored(configs, 350);
     sites.pass(60);
-    sites.write(350..1_000);
+    let how = Write { padding: 100, ..Write::default() };
+    sites.write_with(350..1_000, how);
     sites.translate("g", 900);
-    sites.write(1_000..2_460);
+    sites.write_with(1_000..2_460, how);
     sites.bench.crash(NODE);
-    sites.write(2_460..2_690);
+    sites.write_with(2_460..2_690, how);
     sites.start(NODE);
     sites.pass(16);
     sites

@@ -41,10 +41,24 @@ fn translations_equal_those_of_the_real_offset_sync_store() {
     assert!(count >= 50, "{count}");
 }
 
+/// The syncs of the measured run are not known. These are the regular ones without the two that follow the first
+/// ten, as when the limit of syncs in flight is reached while their producer starts.
+#[test]
+fn two_replaced_syncs_explain_the_measured_translations() {
+    let sync = |offset| OffsetPair { upstream: offset, downstream: offset };
+    let mut kept = KeptSyncs::new(sync(0));
+    (1..10).chain(12..991).map(|n| n * 101).chain([99_999]).for_each(|offset| kept.add(sync(offset)));
+    let translated =
+        COMMITTED.into_iter().chain([95_000]).filter_map(|x| kept.translate(x, &Default::default()));
+    assert_eq!(Vec::from_iter(translated), [1, 1, 51_915, 77_771, 98_779, 99_890, 99_990, 100_000, 93_931]);
+}
+
+/// No sync is replaced here, so the results are those of the first line of `translations.tsv`. Four of the
+/// measured ones are 202 higher.
 #[test]
 fn a_lagging_group_is_translated_coarsely_and_not_at_all_after_compaction() {
     let mut sites = Sites::mirrored("", 100_000);
-    assert_eq!(translate_all(&mut sites), [1, 1, 51_915, 77_771, 98_779, 99_890, 99_990, 100_000]);
+    assert_eq!(translate_all(&mut sites), [1, 1, 51_713, 77_569, 98_577, 99_890, 99_990, 100_000]);
     assert_eq!(sites.end(A, SYNCS), 992);
     sites.stop(NODE);
     sites.start(NODE);
@@ -53,18 +67,18 @@ fn a_lagging_group_is_translated_coarsely_and_not_at_all_after_compaction() {
     // As after a compaction, only the last sync remains. A new group restarts the task.
     sites.alter(A, SYNCS, "cleanup.policy=delete");
     sites.delete_records(SYNCS, 991);
-    assert_eq!(sites.translate("old", 95_000), Some(93_931));
+    assert_eq!(sites.translate("old", 95_000), Some(93_729));
     assert_eq!(sites.translate("new", 99_000), None);
-    assert_eq!(sites.translate("old", 99_900), Some(93_931));
+    assert_eq!(sites.translate("old", 99_900), Some(93_729));
     assert_eq!(sites.translate("old", 100_000), Some(100_000));
 }
 
-/// Which syncs find a free slot depends on timing. The real run sent 10,041, and gave 51,310 and 89,810 for the
-/// third and fourth group.
+/// Which syncs find a free slot depends on timing. The real run sent 10,041, and gave 51,310, 89,810 and
+/// 98,810 for the third to fifth group.
 #[test]
 fn offset_lag_max_of_zero_is_not_exact() {
     let mut sites = Sites::mirrored("offset.lag.max=0", 100_000);
-    assert_eq!(translate_all(&mut sites), [1, 1, 51_310, 89_810, 98_810, 99_810, 99_910, 100_000]);
+    assert_eq!(translate_all(&mut sites), [1, 1, 51_210, 89_610, 97_610, 99_810, 99_910, 100_000]);
     assert_eq!(sites.end(A, SYNCS), 10_001);
 }
 
