@@ -3,7 +3,8 @@
 //! Differs from Kafka:
 //! - There is no config topic. What the connectors have found travels in JoinGroup and SyncGroup.
 //! - Tasks are dealt round robin to the nodes in the order of their names, so more of them may move.
-//! - Every node knows the whole assignment, so the delay also applies when the group's leader is lost.
+//! - The delay also applies when the group's leader is lost. Kafka then assigns its tasks at once
+//!   (`findings/mirror-leader-loss-has-no-delay.sh`).
 
 use broker::time::Duration;
 use serde::{Deserialize, Serialize};

@@ -231,7 +231,11 @@ impl<'a> SourceTask<'a> {
             consumer.call(Consumer::fetch);
             consumer.fatal_error.take().map_or(Ok(()), Err)?;
             *has_more = polled.iter().map(|one| one.count).sum::<usize>() == limit;
-            let mut batches = polled.into_iter().map(|one| one.batches);
+            // Each fetch of a partition has its own event.
+            let mut fetches: VecMap<_, _> = polled
+                .into_iter()
+                .map(|one| (one.partition, [one.batches].into_iter().chain(one.later_batches)))
+                .collect();
             for event in consumer.out.history.drain(..) {
                 match event {
                     HistoryEvent::Positioned { partition, offset, reason } => {
@@ -241,7 +245,8 @@ impl<'a> SourceTask<'a> {
                     }
                     HistoryEvent::Polled { partition, records } => {
                         let index = self.by_source[&partition];
-                        all.extend(batches.next().map(|batches| Fetched { index, records, batches }));
+                        let batches = fetches.get_mut(&partition).and_then(Iterator::next);
+                        all.extend(batches.map(|batches| Fetched { index, records, batches }));
                     }
                     _ => {}
                 }
