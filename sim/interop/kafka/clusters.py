@@ -39,7 +39,7 @@ def java(jars):
 
 
 @contextlib.contextmanager
-def _running(command, **streams):
+def running(command, **streams):
     with subprocess.Popen(command, text=True, **streams) as process:
         try:
             yield process
@@ -63,7 +63,7 @@ def _node(jars, node, quorum, config):
         own = {"node.id": node, "log.dirs": f"{home}/logs", "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"0@127.0.0.1:{quorum}"}
         file.write_text(properties(CONFIG | own | config))
         subprocess.run([*java(jars), "kafka.tools.StorageTool", "format", "-t", "oracle", "-c", file], check=True, capture_output=True)
-        with _running([*java(jars), "kafka.Kafka", file]):
+        with running([*java(jars), "kafka.Kafka", file]):
             yield
 
 
@@ -79,6 +79,15 @@ def kafka(jars):
 
 
 @contextlib.contextmanager
+def single_kafka(jars, config):
+    """The port of a single node. The node is killed at the end."""
+    port, quorum, _ = _free_ports()
+    own = {"process.roles": "broker,controller", "listeners": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{quorum}"}
+    with _node(jars, 0, quorum, own | config):
+        yield port
+
+
+@contextlib.contextmanager
 def secured_kafka(jars, security):
     """The client port of a single node with these security configs, whose listeners have the names of ours."""
     ports = dict(zip(["CLIENT", "REPLICATION", "CONTROLLER"], _free_ports()))
@@ -89,9 +98,9 @@ def secured_kafka(jars, security):
 
 
 @contextlib.contextmanager
-def ours(kafkasim, brokers="--brokers=2", *options):
+def ours(kafkasim, brokers="--brokers=2", *options, config={}):
     """The port of broker 0."""
-    config = [f"--set=broker.config.{name}={value}" for name, value in CONFIG.items()]
+    config = [f"--set=broker.config.{name}={value}" for name, value in (CONFIG | config).items()]
     command = [kafkasim, "serve", brokers, "--set=cluster.mode=combined", "--port=0", *options, *config]
-    with _running(command, stdout=subprocess.PIPE) as server:
+    with running(command, stdout=subprocess.PIPE) as server:
         yield int(server.stdout.readline().split(",")[0].rsplit(":", 1)[1])
