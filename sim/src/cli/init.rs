@@ -16,7 +16,7 @@ use crate::remote::parse_address;
 
 const HELP: &str = "\
 Reads files or queries a running cluster. Files can be Kafka properties, Strimzi resources, Compose files, \
-Helm values, Spring Boot configuration, .env files, the output of kafka-topics --describe and a ksqlDB \
+Helm values, Spring Boot configuration, .env files, mm2.properties, the output of kafka-topics --describe and a ksqlDB \
 script named *.sql. The scenario has variants, each with a common fault.
 
 Examples:

@@ -11,6 +11,7 @@ use scenarios::model::ConfigMap;
 use super::FileError;
 use super::application::Application;
 use super::formats::yaml;
+use super::mirrors::Flow;
 use super::nodes::{Hints, OLD_VERSION};
 use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::language::LANGUAGE;
@@ -43,6 +44,7 @@ pub struct ClusterDescription {
     pub(super) consumers: Vec<ConfigMap>,
     pub(super) groups: Vec<Group>,
     pub(super) application: Option<Application>,
+    pub(super) flows: Vec<Flow>,
     pub(super) hints: Hints,
     /// The name of a modelled config whose value is not valid.
     pub(super) invalid: Option<String>,
@@ -110,6 +112,7 @@ impl ClusterDescription {
             self.note("the controllers are not known: 3 separate ones are assumed");
         }
         self.complete_sources();
+        self.complete_flows();
         self.complete_topics(topics);
         if self.uses_zookeeper {
             self.complete_zookeeper_mode();
@@ -377,5 +380,8 @@ pub(super) fn import_value(section: Section, name: &str, value: &str) -> Result<
             Section::Consumer if name != "group.remote.assignor" => ConsumerConfig::from_map(&alone).is_ok(),
             _ => true,
         };
-    (is_known && !value.contains(['$', '{'])).then_some(value).ok_or(INVALID)
+    // MirrorMaker's regular expressions may have either character alone.
+    let has_variable =
+        if section == Section::Mirror { value.contains("${") } else { value.contains(['$', '{']) };
+    (is_known && !has_variable).then_some(value).ok_or(INVALID)
 }

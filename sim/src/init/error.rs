@@ -17,7 +17,7 @@ pub enum FileError {
     /// The file has none of the supported formats.
     #[error(
         "the file contains no Kafka config in a known format; expected Kafka properties, Strimzi resources, a \
-         Compose file, Helm values, Spring Boot configuration, the output of kafka-topics --describe or a script named *.sql"
+         Compose file, Helm values, Spring Boot configuration, mm2.properties, the output of kafka-topics --describe or a script named *.sql"
     )]
     NoConfig,
     /// The YAML is invalid at this line.

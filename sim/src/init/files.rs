@@ -7,7 +7,9 @@ use broker::collections::sort_by_key;
 use scenarios::model::ConfigMap;
 use serde_json::Value;
 
-use super::formats::{compose, environment, helm, properties, spring, sql, strimzi, topic_list, yaml};
+use super::formats::{
+    compose, environment, helm, mirror_maker, properties, spring, sql, strimzi, topic_list, yaml,
+};
 use super::{ClusterDescription, FileError, ImportError};
 
 /// The formats that describe all nodes of a cluster.
@@ -22,6 +24,7 @@ enum Content {
     Deployment(Deployment, Vec<Value>),
     Spring(Vec<ConfigMap>),
     TopicList,
+    MirrorMaker(ConfigMap),
     Variables(ConfigMap),
     Properties(ConfigMap),
 }
@@ -84,6 +87,9 @@ pub fn from_files(
                 applications.entry(application_of(name).0).or_default().push((name, documents))
             }
             Content::TopicList => read(&mut description, name, |into| topic_list::read(into, text))?,
+            Content::MirrorMaker(settings) => {
+                read(&mut description, name, |into| mirror_maker::read(into, &settings))?
+            }
             Content::Variables(variables) => side.variables.push((name.clone(), variables)),
             Content::Properties(settings) => side.properties.push((name.clone(), settings)),
         }
@@ -134,6 +140,9 @@ fn detect(text: &str, values: Option<&Value>) -> Result<Content, FileError> {
         return Ok(Content::Variables(variables));
     }
     let is_flat = properties::is_flat(text);
+    if let Some(settings) = mirror_maker::parse(text).filter(|_| is_flat) {
+        return Ok(Content::MirrorMaker(settings));
+    }
     let documents = properties::documents(text);
     if is_flat && documents.iter().any(spring::is_spring) {
         return Ok(Content::Spring(documents));

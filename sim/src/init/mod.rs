@@ -8,6 +8,7 @@
 //! | `formats/` | a reader for each format |
 //! | `nodes.rs`, `topics.rs` | add nodes and topics, and assume what the files leave open |
 //! | `application.rs` | adds the topics and producers that a SQL script reads from |
+//! | `mirrors.rs` | adds the topic, the group and the variants for MirrorMaker's flows |
 //! | `cluster.rs` | [`from_cluster`]: queries a running cluster, read-only |
 //! | `write.rs` | [`scenario`]: generates the scenario file |
 //! | `variants.rs` | [`fault_variants`]: five variants, each with its faults |
@@ -21,6 +22,7 @@ mod description;
 mod error;
 mod files;
 mod formats;
+mod mirrors;
 mod nodes;
 mod topics;
 mod variants;

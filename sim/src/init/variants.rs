@@ -83,6 +83,7 @@ pub fn fault_variants(description: &ClusterDescription) -> Vec<FaultVariant> {
     .chain(migration)
     .chain(instance)
     .map(|(name, title, faults)| FaultVariant { name, title, faults })
+    .chain(description.failover_variants())
     .collect()
 }
 

@@ -6,6 +6,7 @@ use scenarios::model::ConfigMap;
 use serde_json::json;
 
 use super::application::Application;
+use super::mirrors::Flow;
 use super::{ClusterDescription, fault_variants};
 use crate::remote::in_scenario_order;
 
@@ -18,7 +19,16 @@ pub fn scenario(description: &ClusterDescription, name: &str) -> String {
     out += &format!("format = 1\nname = \"{}\"\ntime_limit = \"1h\"\n", sanitize(name));
     out += "# The variant slow-followers deliberately keeps the followers in the ISR.\n";
     out += "allow = [\"partition_shorter_than_lag\"]\n";
-    out += &(cluster(description, &ids) + &topics(description, &ids) + &clients(description));
+    let headers =
+        description.cluster_names().into_iter().map(|name| format!("[[cluster]]\nname = \"{name}\""));
+    for header in headers.chain(description.flows.is_empty().then(|| "[cluster]".to_owned())) {
+        out += &cluster(&header, description, &ids);
+    }
+    for Flow { from, to, values, .. } in &description.flows {
+        out += &format!("\n[[mirror]]\nfrom = \"{from}\"\nto = \"{to}\"\n");
+        out += table("mirror.config", values).trim_start();
+    }
+    out += &(node_configs(description, &ids) + &topics(description, &ids) + &clients(description));
     out.extend(description.application.as_ref().map(stream));
     for variant in fault_variants(description) {
         let faults: String = variant.faults.iter().map(|fault| format!("  {{ {fault} }},\n")).collect();
@@ -36,25 +46,26 @@ pub(super) fn sanitize(name: &str) -> String {
 }
 
 /// Formats a TOML table, or nothing if there are no settings. A name that is a prefix of another is quoted,
-/// because it cannot be a dotted key.
+/// because it cannot be a dotted key. If it is a single word, quotes change nothing, so the other gets them too.
 fn table(title: &str, settings: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> String {
     let settings: ConfigMap =
         settings.into_iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
     let lines = settings.iter().map(|(name, value)| {
         let is_prefix = settings.keys().any(|other| other.starts_with(&format!("{name}.")));
+        let extends_word = name.split_once('.').is_some_and(|(word, _)| settings.contains_key(word));
         let is_bare = value.parse::<i64>().is_ok_and(|number| number.to_string() == *value)
             || value.parse::<bool>().is_ok();
         let quoted =
             |text: &String, is_quoted| if is_quoted { json!(text).to_string() } else { text.clone() };
-        format!("{} = {}\n", quoted(name, is_prefix), quoted(value, !is_bare))
+        format!("{} = {}\n", quoted(name, is_prefix || extends_word), quoted(value, !is_bare))
     });
     if settings.is_empty() { String::new() } else { format!("\n[{title}]\n{}", lines.collect::<String>()) }
 }
 
-fn cluster(description: &ClusterDescription, ids: &[i32]) -> String {
+fn cluster(header: &str, description: &ClusterDescription, ids: &[i32]) -> String {
     let brokers = || ids.iter().map(|id| &description.brokers[id]).enumerate();
     let mode = if description.is_combined() && !description.uses_zookeeper { "combined" } else { "isolated" };
-    let mut out = format!("\n[cluster]\nbrokers = {}  # counted from 0; their node.id: {ids:?}\n", ids.len());
+    let mut out = format!("\n{header}\nbrokers = {}  # counted from 0; their node.id: {ids:?}\n", ids.len());
     out += &match description.uses_zookeeper {
         true => format!("coordination = \"zookeeper\"\nzookeepers = {}\n", description.hints.controllers),
         false => format!("controllers = {}\n", description.voters.len()),
@@ -65,10 +76,15 @@ fn cluster(description: &ClusterDescription, ids: &[i32]) -> String {
         broker.rack.iter().for_each(|rack| racks.entry(sanitize(rack)).or_default().push(number));
     }
     out.extend(racks.iter().map(|(rack, numbers)| format!("racks.{rack} = {numbers:?}\n")));
-    out += &table("cluster.features", &description.features);
+    out + &table("cluster.features", &description.features)
+}
+
+fn node_configs(description: &ClusterDescription, ids: &[i32]) -> String {
+    let brokers = || ids.iter().map(|id| &description.brokers[id]).enumerate();
     let is_common =
         |(name, value): &(&String, &String)| brokers().all(|(_, one)| one.config.get(*name) == Some(*value));
-    out += &table("broker.config", brokers().take(1).flat_map(|(_, first)| &first.config).filter(is_common));
+    let mut out =
+        table("broker.config", brokers().take(1).flat_map(|(_, first)| &first.config).filter(is_common));
     for (number, broker) in brokers() {
         let own = table("broker.override.config", broker.config.iter().filter(|entry| !is_common(entry)));
         if !own.is_empty() {

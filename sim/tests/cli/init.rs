@@ -6,6 +6,7 @@ const STRIMZI: &str = include_str!("init/strimzi.yaml");
 const COMPOSE: &str = include_str!("init/compose.yaml");
 const SPRING: &str = include_str!("init/application.yml");
 const SHOP: &str = include_str!("init/shop.sql");
+const MIRROR: &str = include_str!("init/mm2.properties");
 const MANAGED: &str = include_str!("init/managed.properties");
 
 /// The value of every secret in these tests.
@@ -292,6 +293,31 @@ fn a_sql_script_is_refused_with_its_line_or_with_what_no_producer_writes() {
         ("site BIGINT", "site DOUBLE", "stock has keys of other types"),
     ] {
         let (ended, text) = init(&[("shop.sql", &SHOP.replace(from, to))], &[]);
+        assert!(ended.code == Some(65) && text.is_none() && ended.err.contains(message), "{ended:?}");
+    }
+}
+
+#[test]
+fn mirror_maker_configs_count_only_under_the_keys_that_it_reads() {
+    let expected = "cluster.0.name=East cluster.1.name=West mirror.0.to=West mirror.1=- topic.0.name=shop.1
+        mirror.0.config.offset.lag.max=10 mirror.0.config.offset.flush=- mirror.0.config.producer.linger.ms=50
+        mirror.0.config.scheduled.rebalance.max.delay.ms=20000 mirror.0.config.consumer.isolation.level=read_committed";
+    let text = assert_imports(&[("a", MIRROR)], &[], expected);
+    assert!(text.contains("MirrorMaker reads West.offset.flush.interval.ms"), "{text}");
+    let arguments = ["run", "a.toml@site-loss", "--set=producer.0.rate=2/s", "--format=json"];
+    let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &arguments);
+    let report: serde_json::Value = serde_json::from_str(&ended.out).expect(&ended.err);
+    let group = &report["mirroring"]["failovers"][0]["groups"]["readers"];
+    assert!(group["offsets"][0]["translated"].as_i64() > Some(50), "{}", report["mirroring"]);
+}
+
+#[test]
+fn mirror_maker_is_refused_without_a_flow_or_with_an_invalid_filter() {
+    for (from, to, message) in [
+        ("West.enabled = true", "West.enabled = false", "without a flow"),
+        ("audit", "(", "the value of topics"),
+    ] {
+        let (ended, text) = init(&[("a", &MIRROR.replace(from, to))], &[]);
         assert!(ended.code == Some(65) && text.is_none() && ended.err.contains(message), "{ended:?}");
     }
 }

@@ -4,6 +4,7 @@
 pub mod compose;
 pub mod environment;
 pub mod helm;
+pub mod mirror_maker;
 pub mod properties;
 pub mod spring;
 pub mod sql;

@@ -1,5 +1,5 @@
 //! Reads the `.properties` of a broker, controller, producer or consumer. Source: `java.util.Properties.load`.
-//! Escapes are left as they are, because no imported config contains any.
+//! Escapes are left as they are, because no imported config of these contains any.
 
 use std::path::Path;
 
@@ -47,13 +47,18 @@ pub fn is_flat(text: &str) -> bool {
 /// Parses all properties; the last of duplicate keys wins. A key that does not look like a config name may be
 /// part of a secret, so it is replaced by its line number.
 pub fn parse(text: &str) -> ConfigMap {
+    parse_with(text, |_| false)
+}
+
+/// Like [`parse`], but also keeps the keys that `is_known` accepts.
+pub fn parse_with(text: &str, is_known: impl Fn(&str) -> bool) -> ConfigMap {
     let property = |(number, name, rest): (usize, String, String)| {
         let is_plain =
             name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "._-".contains(c));
         let is_name = is_plain
             && !rest.is_empty()
             && (name.contains('.') || ["acks", "retries", "listeners", "partitioner"].contains(&&*name));
-        (if is_name { name } else { format!("(line {number})") }, value(&rest))
+        (if is_name || is_known(&name) { name } else { format!("(line {number})") }, value(&rest))
     };
     lines(text).into_iter().map(property).collect()
 }

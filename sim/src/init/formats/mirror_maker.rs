@@ -1,0 +1,112 @@
+//! Reads the `mm2.properties` of MirrorMaker 2 in dedicated mode. Source: `MirrorMakerConfig`.
+
+use std::collections::BTreeSet;
+
+use engine::config::{FromConfigMap, MirrorConfig};
+use scenarios::catalogue::Section;
+use scenarios::model::ConfigMap;
+
+use super::properties;
+use crate::init::description::is_modelled;
+use crate::init::mirrors::Flow;
+use crate::init::write::sanitize;
+use crate::init::{ClusterDescription, FileError};
+use crate::language::LANGUAGE;
+
+/// The beginnings of the names of Connect worker configs. MirrorMaker reads them after the target's alias.
+const WORKER_CONFIGS: [&str; 6] =
+    ["exactly.once.", "heartbeat.", "offset.flush.", "offset.storage.", "scheduled.", "session."];
+
+/// Returns the properties of a text that configures MirrorMaker.
+pub fn parse(text: &str) -> Option<ConfigMap> {
+    let is_own = |key: &str| ["clusters", "topics", "groups"].contains(&key);
+    let clusters = properties::parse_with(text, is_own).remove("clusters")?;
+    let has_alias = |key: &str| {
+        aliases(&clusters)
+            .filter_map(|alias| key.strip_prefix(alias))
+            .any(|rest| rest.starts_with('.') || rest.starts_with("->"))
+    };
+    Some(properties::parse_with(text, |key| is_own(key) || has_alias(key)))
+}
+
+fn aliases(clusters: &str) -> impl Iterator<Item = &str> {
+    clusters.split(',').map(str::trim).filter(|alias| !alias.is_empty())
+}
+
+/// Adds the enabled flows.
+pub fn read(description: &mut ClusterDescription, settings: &ConfigMap) -> Result<(), FileError> {
+    if !description.flows.is_empty() {
+        return Err(FileError::Unsupported {
+            what: "a second file of MirrorMaker",
+            remedy: "put all flows into one",
+        });
+    }
+    let (clusters, mut used) = (&settings["clusters"], BTreeSet::from(["clusters".to_owned()]));
+    for (from, to) in aliases(clusters).flat_map(|from| aliases(clusters).map(move |to| (from, to))) {
+        let switch = format!("{from}->{to}.enabled");
+        if from != to && settings.get(&switch).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+            let values = description.import_configs(Section::Mirror, of_flow(settings, from, to, &mut used));
+            let config =
+                MirrorConfig::from_config_map(&values).map_err(|error| FileError::Value(error.name))?;
+            description.flows.push(Flow { from: sanitize(from), to: sanitize(to), values, config });
+        }
+        used.insert(switch);
+    }
+    if description.flows.is_empty() {
+        return Err(FileError::Unsupported {
+            what: "a MirrorMaker without a flow",
+            remedy: "set SOURCE->TARGET.enabled = true",
+        });
+    }
+    settings.keys().filter(|key| !used.contains(*key)).for_each(|key| note_unused(description, key));
+    Ok(())
+}
+
+/// Returns the simulated configs of one flow, and adds their keys to `used`.
+fn of_flow(settings: &ConfigMap, from: &str, to: &str, used: &mut BTreeSet<String>) -> ConfigMap {
+    let mut values = ConfigMap::new();
+    for spec in
+        LANGUAGE.configs.of(Section::Mirror).iter().filter(|spec| is_modelled(Section::Mirror, spec.name))
+    {
+        for key in keys_of(spec.name, from, to) {
+            values.extend(settings.get(&key).map(|value| (spec.name.to_owned(), unescape(value))));
+            used.insert(key);
+        }
+    }
+    values
+}
+
+/// Returns the keys from which MirrorMaker reads a config of a flow. Later ones have precedence.
+fn keys_of(name: &str, from: &str, to: &str) -> Vec<String> {
+    let (flow, of_target) = (format!("{from}->{to}"), format!("{to}.{name}"));
+    match name.split_once('.') {
+        Some(("consumer", _)) => {
+            vec![format!("{flow}.{name}"), format!("{from}.{name}"), format!("{flow}.source.{name}")]
+        }
+        Some(("producer", own)) => vec![of_target, format!("{flow}.producer.override.{own}")],
+        Some(("source" | "target", _)) => Vec::new(),
+        _ if name.starts_with("offset.storage.") => vec![of_target, name.to_owned()],
+        _ if WORKER_CONFIGS.iter().any(|start| name.starts_with(start)) => vec![of_target],
+        _ => vec![name.to_owned(), format!("{flow}.{name}")],
+    }
+}
+
+/// Notes a key that no flow uses, with the right key if it is a config in the wrong place.
+fn note_unused(description: &mut ClusterDescription, key: &str) {
+    let right_key = description.flows.iter().find_map(|Flow { from, to, .. }| {
+        let name = key.strip_prefix(&format!("{from}->{to}.")).unwrap_or(key);
+        let name = name.trim_start_matches("source.").trim_start_matches("target.");
+        keys_of(name, from, to).pop().filter(|_| is_modelled(Section::Mirror, name))
+    });
+    match right_key {
+        Some(right) => {
+            description.note(format!("{key} has NO EFFECT on the copying: MirrorMaker reads {right}"))
+        }
+        None => description.skip("not simulated, or not used by an enabled flow", key),
+    }
+}
+
+/// Removes the backslashes that escape a character, as in the pattern `orders\\.eu`.
+fn unescape(value: &str) -> String {
+    Vec::from_iter(value.split(r"\\").map(|part| part.replace('\\', ""))).join(r"\")
+}
