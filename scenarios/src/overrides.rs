@@ -47,8 +47,18 @@ fn descend(
         put(table, key, value, at);
         return Ok(());
     };
+    let is_list = table.get(key).is_some_and(|entry| entry.node.as_array().is_some());
     match kind {
-        Some(Kind::Tables(spec)) => {
+        Some(Kind::TableOrTables(spec)) if !is_list => {
+            descend(child(table, key, at)?, Some(spec), rest, value, at)
+        }
+        // A path without the name of an element is about the first.
+        Some(Kind::TableOrTables(inner))
+            if rest.split('.').next().and_then(|word| inner.key(word)).is_some() =>
+        {
+            descend(table, spec, &format!("{key}.0.{rest}"), value, at)
+        }
+        Some(Kind::Tables(spec) | Kind::TableOrTables(spec)) => {
             let items = match table.get_mut(key).map(|entry| &mut entry.node.value) {
                 Some(Val::Array(items)) => items,
                 _ => return Err(bad_path(format!("the file has no {}", spec.name), at)),
@@ -132,7 +142,8 @@ fn element<'p>(items: &[Node], key: &str, rest: &'p str, at: Span) -> Result<(us
     }
 }
 
-fn element_name(node: &Node, key: &str, index: usize) -> String {
+/// Returns the name of a table of a list, or else the default for its position.
+pub(crate) fn element_name(node: &Node, key: &str, index: usize) -> String {
     let table = node.as_table();
     let given = |name: &str| table.and_then(|table| table.get(name)?.node.as_str().map(str::to_owned));
     given("name").or_else(|| given("id")).unwrap_or_else(|| match (key, index) {
@@ -142,6 +153,8 @@ fn element_name(node: &Node, key: &str, index: usize) -> String {
         ("producer", _) => format!("p{}", index + 1),
         ("consumer", _) => format!("c{}", index + 1),
         ("transform", _) => format!("t{}", index + 1),
+        ("mirror", 0) => "mirror".to_owned(),
+        ("mirror", _) => format!("mirror{}", index + 1),
         ("fault", _) => format!("fault-{}", index + 1),
         _ => index.to_string(),
     })

@@ -5,9 +5,9 @@ use std::fmt::{self, Display};
 use serde::Serialize;
 
 use crate::model::{
-    AlterTarget, ClockFault, CrashMode, DiskFault, Distribution, Fault, FaultAction, Halves, Heal, LinkScope,
-    Links, MessageFilter, Micros, Migrate, Operation, PartitionShape, Replicas, ResetTo, Target, Trigger,
-    Value,
+    AlterTarget, ClockFault, CrashMode, DiskFault, Distribution, Failover, Fault, FaultAction, Halves, Heal,
+    LinkScope, Links, MessageFilter, Micros, Migrate, MovedClients, Operation, PartitionShape, Replicas,
+    ResetTo, SiteAction, Target, Trigger, Value,
 };
 use crate::syntax::print;
 
@@ -161,6 +161,14 @@ fn action(action: &FaultAction) -> String {
             .text("group", &expire.group)
             .text("client_id", &expire.client_id)
             .text("transaction", &expire.transaction),
+        FaultAction::Site(SiteAction::Lose(name)) => return quoted(name),
+        FaultAction::Site(SiteAction::Partition(names)) => return list(names.iter().map(quoted)),
+        FaultAction::Site(SiteAction::Failover(Failover { to, planned, clients, timeout })) => {
+            table("to", quoted(to))
+                .optional("planned", planned.then_some(true))
+                .optional("clients", (*clients != MovedClients::All).then(|| keyword(clients)))
+                .optional("timeout", (*timeout != Failover::DEFAULT_TIMEOUT).then(|| duration(*timeout)))
+        }
         FaultAction::Znode(edit) => Table::default()
             .optional("controller_epoch", edit.controller_epoch)
             .optional("delete", edit.delete.map(keyword)),

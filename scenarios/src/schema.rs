@@ -187,6 +187,9 @@ impl Writer<'_> {
                 let table = self.table_reference(spec);
                 json!({ "type": "array", "items": table })
             }
+            Kind::TableOrTables(spec) => {
+                json!({ "anyOf": [self.kind(Kind::Table(spec)), self.kind(Kind::Tables(spec))] })
+            }
             Kind::Config(section) => reference(&config_name(section)),
             Kind::AlteredConfig => json!({
                 "anyOf": [reference(&config_name(Section::Topic)), reference(&config_name(Section::Broker))]

@@ -50,6 +50,8 @@ enum Needs {
     PartitionedTopic,
     Coordinator,
     ThreeControllers,
+    /// A topic in a scenario with a flow from `primary` to `backup`.
+    Mirror,
     /// A replicated topic in ZooKeeper mode.
     ZooKeeper,
     /// A topic in a scenario that has a share group.
@@ -89,6 +91,8 @@ const PRELUDES: &[Prelude] = {
         of("coordinator-load", 19, &[], Needs::Coordinator),
         of("poison-record", 5, &[Blocked], Needs::Coordinator),
         of("offsets-reset", 5, &[OffsetsReset], Needs::Coordinator),
+        of("mirror-restart", 45, &[MirroredAgain, MirrorGap, NotMirrored], Needs::Mirror),
+        of("groups-fail-over", 10, &[GroupMoved], Needs::Mirror),
         of("resent-write", 25, &[ResentWrite], Needs::ZooKeeper),
         of("partial-metadata", 18, &[PartialMetadata], Needs::ZooKeeper),
         of("share-start-reset", 20, &[ShareStartReset], Needs::ShareGroup),
@@ -152,6 +156,7 @@ impl Prelude {
             Needs::ZooKeeper => {
                 topics.find(replicated).filter(|_| plan.is_zookeeper_mode()).into_iter().collect()
             }
+            Needs::Mirror => topics.next().filter(|_| plan.has_other_clusters()).into_iter().collect(),
             Needs::PartitionedTopic => topics.filter(|topic| topic.partitions >= 2).collect(),
             Needs::Coordinator => {
                 topics.find(replicated).filter(|_| plan.has_group_members()).into_iter().collect()
@@ -262,6 +267,9 @@ impl Case {
             end: PhaseEnd::For { length: Micros(*length) },
             heal: None,
         });
+        for other in plan.sites.iter_mut().flat_map(|sites| &mut sites.others) {
+            other.phases.splice(1..1, phases.clone());
+        }
         plan.phases.splice(1..1, phases);
         // A bug that a prelude has already triggered may keep the schedule waiting, and the settle phase
         // needs its time too.

@@ -45,6 +45,10 @@ causes! {
     OffsetsReset = "offsets-reset", "An operator reset a group's offsets or deleted the group.";
     ResentWrite = "resent-write", "The ZooKeeper controller treated a write as failed that it had sent twice, a defect of Kafka 3.9.";
     PartialMetadata = "partial-metadata", "A broker in ZooKeeper mode listed only some partitions of a topic, a defect of Kafka 3.9.";
+    NotMirrored = "not-mirrored", "Records had not reached another cluster when a site was lost, or when mirroring stopped.";
+    MirrorGap = "mirror-gap", "MirrorMaker passed records that were deleted or at reused offsets, or the target lost their copies.";
+    MirroredAgain = "mirrored-again", "MirrorMaker copied records again after a restart, a retry or an offset reset.";
+    GroupMoved = "group-moved", "A group moved to another cluster, and continued there at another record.";
     ShareStartReset = "share-start-reset", "A share group resolved its start offset again, because nothing had stored it.";
     DeliveryLimit = "delivery-limit", "A share group archived records that had reached `share.delivery.count.limit`.";
     DeadLetterDropped = "dead-letter-dropped", "A share group archived records whose dead letters could not be written.";

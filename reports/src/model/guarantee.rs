@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Guarantee {
-    /// The subject: a topic name, `topic <- producer`, `group ID`, or `cluster` for the controller quorum.
+    /// The subject: a topic name, `topic <- producer`, `group ID`, `mirror A->B`, or
+    /// `cluster` for the controller quorum.
     pub subject: String,
     /// The kind of failure that the guarantee is about, such as a broker crash.
     pub failure_mode: FailureMode,
@@ -76,6 +77,11 @@ pub enum GuaranteeSubject {
         /// The group's `group.id`.
         id: String,
     },
+    /// A MirrorMaker flow.
+    Mirror {
+        /// The source and the target, e.g. `primary->backup`.
+        flow: String,
+    },
     /// The controller quorum.
     Cluster,
 }
@@ -88,6 +94,7 @@ impl fmt::Display for GuaranteeSubject {
             }
             GuaranteeSubject::Topic { name, producers: None } => f.write_str(name),
             GuaranteeSubject::Group { id } => write!(f, "group {id}"),
+            GuaranteeSubject::Mirror { flow } => write!(f, "mirror {flow}"),
             GuaranteeSubject::Cluster => f.write_str("cluster"),
         }
     }
@@ -112,6 +119,12 @@ pub enum FailureMode {
     NodeOutage,
     /// A produce response is lost, and the producer retries.
     ProducerRetry,
+    /// A node of MirrorMaker crashes, or its tasks move.
+    MirrorRestart,
+    /// Clients move to the target of a flow while its source keeps running.
+    SiteFailover,
+    /// The site of a flow's source is gone for good.
+    SiteLoss,
     /// A consumer group rebalances.
     Rebalance,
     /// A consumer or replica of a compacted topic is offline for up to the scenario's time limit, at most one
@@ -128,7 +141,7 @@ pub enum FailureMode {
 }
 
 impl FailureMode {
-    /// All failure modes, in display order.
+    /// The failure modes of one cluster, in display order.
     pub const ALL: [FailureMode; 13] = [
         FailureMode::BrokerCrash,
         FailureMode::MultipleBrokerCrashes,
@@ -158,6 +171,9 @@ impl fmt::Display for FailureMode {
             FailureMode::RackOutage => "a rack outage",
             FailureMode::RackLoss => "the loss of a rack's disks",
             FailureMode::ProducerRetry => "a producer retry",
+            FailureMode::MirrorRestart => "a crash of MirrorMaker",
+            FailureMode::SiteFailover => "a failover to the copy",
+            FailureMode::SiteLoss => "the loss of the source site",
             FailureMode::Rebalance => "a group rebalance",
             FailureMode::LongOutage => "a long consumer or replica outage",
             FailureMode::ClockSkew => "clock or timestamp skew",

@@ -32,6 +32,7 @@
 //! | `clients.rs` | [`Clients`], [`Group`], [`Coverage`], [`Config`] | client statistics and coverage |
 //! | `application.rs` | [`Stall`], [`DroppedRecords`], [`Truncation`] | stalls of groups, and records that are gone |
 //! | `delay.rs` | [`Delay`] | log recovery, loading, throttles and slow disks |
+//! | `mirror.rs` | flows between clusters, lost sites and failovers |
 //! | `share.rs` | [`ShareGroup`] | redeliveries, dead letters and waits in a share group |
 //! | `stream.rs` | [`Stream`] | task migrations and query results |
 //! | `consistency.rs` | [`Report::contradictions`] | consistency checks for a report |
@@ -55,6 +56,7 @@ mod fault;
 mod guarantee;
 mod history;
 mod identity;
+mod mirror;
 mod museum;
 mod number;
 mod operations;
@@ -88,6 +90,9 @@ pub use fault::{Fault, Goal, UnfiredFault, UnfiredReason};
 pub use guarantee::{FailureMode, Guarantee, GuaranteeDetails, GuaranteeSubject};
 pub use history::{AnomalyCount, HistoryAnomaly, HistoryReport, HistoryStep, Severity};
 pub use identity::{Checkpoint, Expected, Fingerprint, Phase, Reproduce, Scenario, TimeSpan, Tool};
+pub use mirror::{
+    ConfigDifference, LostSite, MirrorFlow, MirrorLag, Mirroring, MovedGroup, SiteFailover, TranslatedOffset,
+};
 pub use museum::{DefectResult, ExploreResult, MuseumReport};
 pub use number::{Offset, ParseNumberError, Seed};
 pub use operations::{MigrationMilestone, Operations, ProcessExit, RecreatedTopic, StuckOperation};

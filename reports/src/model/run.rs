@@ -90,6 +90,9 @@ pub struct Report {
     /// The totals of the clients of `serve`, or of applications under test. `clients` does not count them.
     #[serde(default, skip_serializing_if = "super::ExternalClients::is_empty")]
     pub external: super::ExternalClients,
+    /// The results across clusters, if the run has several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirroring: Option<super::Mirroring>,
     /// The controller and partition leader elections.
     pub elections: Elections,
     /// Consumer groups, by id.
@@ -154,6 +157,7 @@ impl Report {
             external: super::ExternalClients::default(),
             notices: Vec::new(),
             delays: Vec::new(),
+            mirroring: None,
             elections: Elections::default(),
             groups: BTreeMap::new(),
             share_groups: BTreeMap::new(),

@@ -87,7 +87,12 @@ pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Opt
             render::delays::summary(report),
         ]
         .concat(),
-        client_summary: render::client_lines(report),
+        client_summary: render::client_lines(report)
+            .into_iter()
+            .chain(
+                render::mirroring::lines(report).into_iter().map(|(label, text)| format!("{label}: {text}")),
+            )
+            .collect(),
         cluster_events,
         omitted,
         report,

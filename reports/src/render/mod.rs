@@ -50,6 +50,7 @@ mod groups;
 mod guarantees;
 mod history;
 mod junit;
+pub(crate) mod mirroring;
 mod museum;
 mod named_events;
 pub(crate) mod operations;

@@ -57,6 +57,7 @@ fn summary(report: &Report, style: &Style) -> String {
         task_migrations(name, stream).into_iter().for_each(|text| row("tasks", &text));
         stream.query_results.iter().for_each(|one| row("query", &query_result(one)));
     }
+    super::mirroring::lines(report).iter().for_each(|(label, text)| row(label, text));
     super::root_causes::totals(report).iter().for_each(|total| row("outage", &total.text()));
     super::delays::summary(report).iter().for_each(|text| row("delays", text));
     for (index, text) in guarantees::summary(&report.guarantees, style.has_details).iter().enumerate() {

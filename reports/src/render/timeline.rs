@@ -168,7 +168,8 @@ fn isr_reason(change: &IsrChange) -> String {
 }
 
 /// The fault types that are operator actions, and are labelled `operator` instead of `fault`.
-const OPERATORS: [&str; 11] = [
+const OPERATORS: [&str; 12] = [
+    "failover",
     "znode",
     "backup_zookeeper",
     "restore_zookeeper",
@@ -189,7 +190,7 @@ fn end_of(fault: &Fault) -> &'static str {
         // An unregistered broker registers again only after a restart.
         "admin" => ("restarts and registers again", "restart and register again"),
         "pause" => ("resumes", "resume"),
-        "partition" => return "network partition healed",
+        "partition" | "partition_sites" => return "network partition healed",
         "hold" => return "delayed messages delivered",
         "link" => return "network links back to normal",
         "metadata_lag" => return "metadata updates resume",

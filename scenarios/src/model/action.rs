@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::hardware::{CLOCK_FAULT, DISK_FAULT};
 use super::message::{DROP, ERROR_FAULT, ErrorFault, HOLD};
 use super::migration::{MIGRATE, MIGRATION_PHASES, Migrate, ZNODE, ZnodeEdit};
+use super::mirror::{FAILOVER, SiteAction};
 use super::operation::{ELECT, MOVE_LEADER, REASSIGN};
 use super::{ClockFault, DiskFault, Distribution, MessageFilter, Micros, Operation, Ppm, Target};
 use crate::spec::{ADMIN, ALTER, KeySpec, Kind, TableSpec, action, not_yet, optional, required};
@@ -74,6 +75,8 @@ pub enum FaultAction {
     Migrate(Migrate),
     /// `znode = { controller_epoch, delete }`: edits znodes.
     Znode(ZnodeEdit),
+    /// `lose_site`, `partition_sites`, `failover`: an action that concerns several clusters.
+    Site(SiteAction),
     /// `disk = { target, mode, delay, bytes, as }`: a disk failure.
     Disk(DiskFault),
     /// `clock = { target, jump, drift, freeze, as }`: a clock fault.
@@ -235,6 +238,24 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
         Kind::WordOr(MIGRATION_PHASES, &MIGRATE.spec),
         "Action: an operator migrates the cluster from ZooKeeper to KRaft up to a phase, or rolls back.",
         |walk, node| walk.value_or_table(node, "to", &MIGRATE).map(FaultAction::Migrate),
+    ),
+    action(
+        "lose_site",
+        Kind::Text,
+        "Action: a cluster and all clients at its site are gone for good.",
+        |walk, node| walk.cluster_name(node).map(SiteAction::Lose).map(FaultAction::Site),
+    ),
+    action(
+        "partition_sites",
+        Kind::Texts,
+        "Action: the network between the sites of two clusters fails.",
+        |walk, node| walk.two_clusters(node).map(SiteAction::Partition).map(FaultAction::Site),
+    ),
+    action(
+        "failover",
+        Kind::Table(&FAILOVER.spec),
+        "Action: an operator moves producers and consumer groups to another cluster.",
+        |walk, node| walk.table(node, &FAILOVER).map(SiteAction::Failover).map(FaultAction::Site),
     ),
     action(
         "znode",
@@ -435,6 +456,7 @@ impl FaultAction {
             FaultAction::BackupZookeeper { .. } => "backup_zookeeper",
             FaultAction::RestoreZookeeper { .. } => "restore_zookeeper",
             FaultAction::Migrate(_) => "migrate",
+            FaultAction::Site(action) => action.keyword(),
             FaultAction::Znode(_) => "znode",
             FaultAction::Disk(_) => "disk",
             FaultAction::Clock(_) => "clock",
@@ -481,6 +503,7 @@ impl FaultAction {
                 LinkScope::Node { target } => vec![target],
             },
             FaultAction::Heal { .. }
+            | FaultAction::Site(_)
             | FaultAction::Migrate(_)
             | FaultAction::Znode(_)
             | FaultAction::Expire(_) => Vec::new(),
@@ -511,6 +534,7 @@ impl FaultAction {
             | FaultAction::Drop { .. }
             | FaultAction::Error(_)
             | FaultAction::Heal { .. }
+            | FaultAction::Site(_)
             | FaultAction::Migrate(_)
             | FaultAction::Znode(_)
             | FaultAction::Expire(_)
@@ -533,6 +557,7 @@ impl FaultAction {
             | FaultAction::Znode(_)
             | FaultAction::Expire(_)
             | FaultAction::Operate { .. } => false,
+            FaultAction::Site(action) => matches!(action, SiteAction::Partition(_)),
             FaultAction::Clock(clock) => clock.speed().is_some(),
             _ => true,
         }
@@ -561,6 +586,7 @@ impl FaultAction {
             | FaultAction::Reset { .. }
             | FaultAction::HalfOpen { .. }
             | FaultAction::Heal { .. }
+            | FaultAction::Site(_)
             | FaultAction::Migrate(_)
             | FaultAction::Znode(_)
             | FaultAction::Expire(_)

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::library::LIBRARIES;
+use super::mirror::ON_CLUSTER;
 use super::{ClientLibrary, ConfigMap, Distribution, Field, Micros, Milli, Ppm, Value};
 use crate::catalogue::Section;
 use crate::table::table;
@@ -53,6 +54,7 @@ table! {
         client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the producer.
         config: ConfigMap = producer_config(&client) as Config(Section::Producer), "{}", ConfigMap::new();
+        also ON_CLUSTER;
         rule producer_table_rules(&config, &checkpoints, &resends, &keys);
         ..span
     }
@@ -100,6 +102,7 @@ table! {
         partitions: Option<Vec<u32>> = partitions_of(&topic) as Ints, "all";
         /// Kafka configs of the consumer.
         config: ConfigMap = consumer_config() as Config(Section::Consumer), "{}", ConfigMap::new();
+        also ON_CLUSTER;
         ..span
     }
 }
@@ -153,6 +156,7 @@ table! {
         client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the members.
         config: ConfigMap = member_config(&client, &classic_members) as Config(Section::Consumer), "{}", ConfigMap::new();
+        also ON_CLUSTER;
         rule group_rules(&config, &in_background);
         ..span
     }

@@ -18,6 +18,11 @@ pub(crate) const NODES_MAX: u32 = 1_000;
 table! {
     /// The number of nodes in each role. Brokers are numbered from `first_broker_id`.
     CLUSTER "[cluster]" => struct Cluster or Default {
+        /// The name of one of several [[cluster]] tables.
+        name: Option<String> = name() as Text, "none";
+        /// Kafka configs of this cluster's brokers, which override [broker.config].
+        /// They are included in [`super::Scenario::broker_config`].
+        config: ConfigMap = initial_config(Section::Broker) as Config(Section::Broker), "{}", ConfigMap::new();
         /// Number of brokers.
         brokers: Value<u32> = int_draw(1, NODES_MAX) as IntDraw, "3", Value::Fixed(3);
         /// The id of the first broker; the others have the following ids.

@@ -22,6 +22,7 @@
 //! | `message.rs` | the messages that a fault applies to: `AlterPartition response` |
 //! | `operation.rs` | admin operations |
 //! | `migration.rs` | the migration from ZooKeeper to KRaft, and edits of znodes |
+//! | `mirror.rs` | several clusters, MirrorMaker flows, failovers |
 //! | `chaos.rs` | random faults and their limits |
 //! | `restart.rs` | restart policies and liveness probes |
 //! | `phase.rs` | phases of a run |
@@ -40,6 +41,7 @@ mod hardware;
 mod library;
 mod message;
 mod migration;
+mod mirror;
 mod operation;
 mod phase;
 mod restart;
@@ -75,6 +77,7 @@ pub use hardware::{ClockFault, DiskFault, DiskMode};
 pub use library::{CLASSIC_CONSUMER_CONFIGS, CLASSIC_STREAMS_CONFIGS, ClientLibrary};
 pub use message::{ErrorFault, KafkaError, Message, MessageFilter};
 pub use migration::{DeletedZnode, MIGRATION_POINT_PREFIX, Migrate, MigrationPhase, ZnodeEdit};
+pub use mirror::{ClusterLink, Failover, Mirror, MovedClients, SiteAction, Sites};
 pub use operation::{AlterTarget, ElectionKind, Operation, Replicas, ResetTo};
 pub use phase::{Phase, PhaseEnd, PhaseKind};
 pub use restart::{Probe, RestartPolicy};
@@ -93,6 +96,7 @@ pub(crate) mod tables {
     pub(crate) use super::data::DATA;
     pub(crate) use super::fault::ON;
     pub(crate) use super::goal::{EXPECT, LEVELS, SWEEP, UNFIRED, VARIANT};
+    pub(crate) use super::mirror::{CLUSTER_LINK, MIRROR, ON_CLUSTER};
     pub(crate) use super::operation::{ADD_PARTITIONS, DELETE_RECORDS, MOVE_LOG, REFUSED, UPDATE_FEATURE};
     pub(crate) use super::restart::RESTART_POLICY;
     pub(crate) use super::share::SHARE_GROUP;
@@ -129,6 +133,9 @@ pub struct Scenario {
     pub params: BTreeMap<String, String>,
     /// The number and layout of brokers and controllers: the `[cluster]` table.
     pub cluster: Cluster,
+    /// The further clusters, and what connects them. All other fields describe the first cluster.
+    #[serde(default, skip_serializing_if = "Sites::is_empty")]
+    pub sites: Sites,
     /// `[broker.config]`: applies to every broker. Only what the file sets.
     pub broker_config: ConfigMap,
     /// `[[broker.override]]`, in file order; later ones win.
@@ -225,6 +232,6 @@ impl Scenario {
 
     /// Returns whether the scenario has any scripted or random fault.
     pub fn has_faults(&self) -> bool {
-        !self.faults.is_empty() || self.chaos.is_some()
+        !self.faults.is_empty() || self.chaos.is_some() || self.sites.others.iter().any(Scenario::has_faults)
     }
 }

@@ -1,7 +1,7 @@
 //! Phases and scripted faults.
 
 use super::{KeySpec, Kind, TableSpec, concat_keys, optional, required};
-use crate::model::tables::{ACTIONS, ON};
+use crate::model::tables::{ACTIONS, ON, ON_CLUSTER};
 
 /// The keys of `[[phase]]`.
 pub(crate) static PHASE: TableSpec = TableSpec {
@@ -36,6 +36,7 @@ pub(crate) static FAULT: TableSpec = TableSpec {
 /// The keys of `[[fault]]` other than its action: id, phase, triggers and duration.
 const FAULT_KEYS: &[KeySpec] = &[
     optional("id", Kind::Text, "fault-N", "Unique id, which also names the fault's random stream."),
+    ON_CLUSTER,
     optional(
         "phase",
         Kind::Text,

@@ -23,8 +23,8 @@ pub(crate) use topic::TOPIC;
 use crate::catalogue::Section;
 use crate::model::FaultAction;
 use crate::model::tables::{
-    APPLICATION, BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
-    RESTART_POLICY, SHARE_GROUP, STREAM, SWARM, SWEEP, TRANSFORM, VARIANT,
+    APPLICATION, BROKER, CHAOS, CLUSTER, CLUSTER_LINK, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP,
+    MIRROR, NETWORK, PRODUCER, RESTART_POLICY, SHARE_GROUP, STREAM, SWARM, SWEEP, TRANSFORM, VARIANT,
 };
 use crate::syntax::tree::Node;
 use crate::walk::Walk;
@@ -133,6 +133,7 @@ pub(crate) enum Kind {
     Comparisons,
     Table(&'static TableSpec),
     Tables(&'static TableSpec),
+    TableOrTables(&'static TableSpec),
     Config(Section),
     /// Configs of a topic or of brokers, depending on another key.
     AlteredConfig,
@@ -227,7 +228,14 @@ pub(crate) static ROOT: TableSpec = TableSpec {
         optional("defects", Kind::Texts, "[]", "Injected defects, by museum id or name."),
         optional("allow", Kind::Texts, "[]", "Warnings to suppress for this file."),
         optional("params", Kind::Map, "{}", "Values that \"${name}\" stands for."),
-        optional("cluster", Kind::Table(&CLUSTER.spec), "3 brokers, 3 controllers, combined", "The nodes."),
+        optional(
+            "cluster",
+            Kind::TableOrTables(&CLUSTER.spec),
+            "3 brokers, 3 controllers, combined",
+            "The nodes, or several clusters.",
+        ),
+        optional("link", Kind::Tables(&CLUSTER_LINK.spec), "[]", "The network between clusters."),
+        optional("mirror", Kind::Tables(&MIRROR.spec), "[]", "MirrorMaker 2 flows between clusters."),
         optional("broker", Kind::Table(&BROKER.spec), "{}", "Configs of brokers."),
         optional("controller", Kind::Table(&CONTROLLER.spec), "{}", "Configs of controllers."),
         optional("topic", Kind::Tables(&TOPIC), "[]", "Topics."),
@@ -303,8 +311,11 @@ mod tests {
         for entry in tables.iter().filter_map(|node| node.as_table()).flat_map(|table| &table.entries) {
             let Some(key) = spec.key(&entry.key) else { continue };
             seen.insert((spec.name, key.name));
-            if let Kind::Table(inner) | Kind::Tables(inner) | Kind::TargetOr(inner) | Kind::WordOr(_, inner) =
-                key.kind
+            if let Kind::Table(inner)
+            | Kind::Tables(inner)
+            | Kind::TableOrTables(inner)
+            | Kind::TargetOr(inner)
+            | Kind::WordOr(_, inner) = key.kind
             {
                 collect(inner, &entry.node, seen);
             }
@@ -316,6 +327,7 @@ mod tests {
             if found.insert((spec.name, key.name))
                 && let Kind::Table(inner)
                 | Kind::Tables(inner)
+                | Kind::TableOrTables(inner)
                 | Kind::TargetOr(inner)
                 | Kind::WordOr(_, inner) = key.kind
             {
@@ -327,8 +339,11 @@ mod tests {
     /// Together with the assertion in `Fields::close`, this proves that every key is read.
     #[test]
     fn the_file_with_all_keys_has_all_keys() {
-        let texts =
-            [include_str!("../../tests/all-keys.toml"), include_str!("../../tests/all-keys-zookeeper.toml")];
+        let texts = [
+            include_str!("../../tests/all-keys.toml"),
+            include_str!("../../tests/all-keys-zookeeper.toml"),
+            include_str!("../../tests/all-keys-clusters.toml"),
+        ];
         let (mut seen, mut expected) = (BTreeSet::new(), BTreeSet::new());
         // Only `serve` accepts this fault, and its tests use these keys.
         let served = "fault = [{ expire = { group = 'g', client_id = 'c', transaction = 't' } }]";

@@ -2,6 +2,7 @@
 
 use super::{Kind, TableSpec, optional, required};
 use crate::catalogue::Section;
+use crate::model::tables::ON_CLUSTER;
 
 /// The keys of `[[topic]]`.
 pub(crate) static TOPIC: TableSpec = TableSpec {
@@ -23,5 +24,6 @@ pub(crate) static TOPIC: TableSpec = TableSpec {
             "Replica lists, one per partition.",
         ),
         optional("config", Kind::Config(Section::Topic), "{}", "Kafka configs of the topic."),
+        ON_CLUSTER,
     ],
 };

@@ -3,7 +3,9 @@
 use super::{Fields, Walk};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::ON;
-use crate::model::{ClockFault, DiskMode, Fault, FaultAction, Heal, Micros, Milli, Span, Trigger, Value};
+use crate::model::{
+    ClockFault, DiskMode, Fault, FaultAction, Heal, Micros, Milli, SiteAction, Span, Trigger, Value,
+};
 use crate::names::actions;
 use crate::spec::{self, Need};
 use crate::syntax::tree::{Entry, Node, Table as Tree, Val};
@@ -37,6 +39,7 @@ impl Walk<'_> {
                     | FaultAction::BackupZookeeper { .. }
                     | FaultAction::RestoreZookeeper { .. }
                     | FaultAction::Migrate(_)
+                    | FaultAction::Site(SiteAction::Lose(_) | SiteAction::Failover(_))
                     | FaultAction::Znode(_)
                     | FaultAction::Expire(_)
                     | FaultAction::Operate { .. }
@@ -50,6 +53,7 @@ impl Walk<'_> {
                 FaultAction::Migrate(_) => {
                     "a migration ends with its last step, so it takes no `for`: roll it back with `migrate = \"zookeeper\"`".to_owned()
                 }
+FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so it takes no `for`: for an outage, crash its brokers".to_owned(),
                 FaultAction::Clock(_) => "a clock jump is permanent, so it takes no `for`".to_owned(),
                 action => format!("`{}` is instantaneous, so it takes no `for`", action.keyword()),
             };

@@ -3,7 +3,8 @@
 use super::fault::longest;
 use super::migration::awaits_migration;
 use crate::model::{
-    Condition, Fault, FaultAction, Micros, Operation, PhaseEnd, PhaseKind, Scenario, Target, Trigger, Value,
+    Condition, Fault, FaultAction, Micros, Operation, PhaseEnd, PhaseKind, Scenario, SiteAction, Target,
+    Trigger, Value,
 };
 
 /// The shortest default time limit.
@@ -161,6 +162,7 @@ fn duration(fault: &Fault, scenario: &Scenario) -> Micros {
         FaultAction::Operate { operation: Operation::Reassign { throttle: Some(_), .. }, .. } => {
             OPERATION_TIME
         }
+        FaultAction::Site(SiteAction::Failover(failover)) if failover.planned => failover.timeout,
         FaultAction::Migrate(action) => {
             let each = HOST_RESTART_TIME.saturating_add(action.gap).saturating_add(reading_time(scenario));
             each.saturating_mul(max_hosts(&(Target::Brokers + Target::nodes()), scenario))

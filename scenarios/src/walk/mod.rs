@@ -28,6 +28,7 @@
 //! | `phase.rs` | phases, including the implicit ones |
 //! | `length.rs` | nothing: it fits the default run phase and time limit to the file |
 //! | `root.rs` | the top level of the file |
+//! | `sites.rs` | several clusters: it splits the file, and checks the flows |
 //! | `addition.rs` | a fault or a condition that is given while the scenario runs |
 //! | `names.rs` | cross-references: topics, ids, brokers |
 //! | `lint.rs` | warnings for valid files that are probably mistaken |
@@ -56,6 +57,7 @@ mod params;
 mod phase;
 mod root;
 mod share;
+mod sites;
 mod stream;
 mod values;
 
@@ -70,6 +72,7 @@ use crate::Language;
 use crate::catalogue::Section;
 use crate::diagnostic::Diagnostic;
 use crate::model::Span;
+use crate::model::tables::ON_CLUSTER;
 use crate::names::{nearest, synonym};
 use crate::spec::{Kind, Need, TableSpec};
 use crate::syntax::scanner::Reference;
@@ -89,6 +92,7 @@ pub(crate) struct Walk<'a> {
     configs: Vec<(Section, String, String, Span)>,
     /// Whether some `sql` has errors, so that the set of topics is unknown.
     has_invalid_sql: bool,
+    sites: sites::SiteNames,
 }
 
 impl<'a> Walk<'a> {
@@ -101,11 +105,15 @@ impl<'a> Walk<'a> {
             references: Vec::new(),
             configs: Vec::new(),
             has_invalid_sql: false,
+            sites: sites::SiteNames::default(),
         }
     }
 
     fn report(&mut self, finding: Diagnostic) {
-        self.findings.push(finding);
+        // Several clusters read the same tables.
+        if !self.findings.contains(&finding) {
+            self.findings.push(finding);
+        }
     }
 
     /// Opens a table for reading, and reports its unknown and missing keys.
@@ -125,7 +133,13 @@ impl<'a> Walk<'a> {
                 self.report(Diagnostic::error("scn::missing_key", message).at(span, "").help(key.doc));
             }
         }
-        Fields { spec, table, span, read_keys: RefCell::new(BTreeSet::new()) }
+        let fields = Fields { spec, table, span, read_keys: RefCell::new(BTreeSet::new()) };
+        if spec.key(ON_CLUSTER.name).is_some_and(|key| matches!(key.kind, Kind::Text))
+            && let Some(node) = fields.node(ON_CLUSTER.name)
+        {
+            self.cluster_name(node);
+        }
+        fields
     }
 
     /// Opens a value like [`Walk::open`], and reports an error if it is not a table.

@@ -30,7 +30,8 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     sizes(walk, scenario);
 }
 
-fn unique(walk: &mut Walk<'_>, root: &Table, key: &str, what: &str, id: &str) {
+/// Reports the tables of the list `key` that have the same value of `id`.
+pub(super) fn unique(walk: &mut Walk<'_>, root: &Table, key: &str, what: &str, id: &str) {
     let nodes = root.get(key).and_then(|entry| entry.node.as_array()).unwrap_or_default();
     let mut seen: BTreeMap<&str, Span> = BTreeMap::new();
     for node in nodes.iter().filter_map(|node| node.as_table()?.get(id)).map(|entry| &entry.node) {
@@ -62,6 +63,8 @@ fn unique_clients(walk: &mut Walk<'_>, scenario: &Scenario) {
         [stream.name.as_str()].into_iter().chain(queries).map(|name| (name, stream.span))
     });
     let applications = scenario.applications.iter().map(|one| (one.name.as_str(), one.span));
+    let applications =
+        applications.chain(scenario.sites.mirrors.iter().map(|one| (one.name.as_str(), one.span)));
     for (name, span) in
         producers.chain(consumers).chain(groups).chain(transforms).chain(streams).chain(applications)
     {
@@ -149,6 +152,10 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
         }
         match &reference {
             Reference::Topic(_) | Reference::Partition(_) if walk.has_invalid_sql => {}
+            Reference::Partition(partition)
+                if partitions(&partition.topic).is_none() && walk.sites.has_topic(&partition.topic) => {}
+            Reference::Topic(topic) if walk.sites.has_topic(topic) => {}
+            Reference::Group(id) | Reference::AnyGroup(id) if walk.sites.groups.contains(id) => {}
             Reference::Topic(_)
             | Reference::Partition(_)
             | Reference::Client(_)
@@ -310,6 +317,7 @@ pub(super) fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
         )
         .chain(scenario.groups.iter().map(|group| (group.name(), upper_bound(&group.members))))
         .chain(scenario.share_groups.iter().map(|group| (group.name(), upper_bound(&group.members))))
+        .chain(scenario.sites.mirrors.iter().map(|one| (one.name.as_str(), upper_bound(&one.nodes))))
         .chain(scenario.applications.iter().map(|one| (one.name.as_str(), upper_bound(&one.instances))))
         .chain(scenario.streams.iter().map(|stream| (stream.name.as_str(), upper_bound(&stream.instances))))
         .chain(

@@ -1,14 +1,14 @@
 //! Parsing of the top level of a scenario file.
 
-use super::{Walk, coordination, length, lint, names, params};
+use super::{Walk, coordination, length, lint, names, params, sites};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{
-    APPLICATION, BROKER, Broker, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK,
-    PRODUCER, RESTART_POLICY, SHARE_GROUP, SWARM, SWEEP, TRANSFORM, VARIANT,
+    APPLICATION, BROKER, Broker, CHAOS, CLUSTER, CLUSTER_LINK, CONSUMER, CONTROLLER, DATA, DISK, EXPECT,
+    GROUP, MIRROR, NETWORK, PRODUCER, RESTART_POLICY, SHARE_GROUP, SWARM, SWEEP, TRANSFORM, VARIANT,
 };
-use crate::model::{Micros, Scenario, Swarm};
+use crate::model::{Micros, Scenario, Sites, Swarm};
 use crate::spec;
-use crate::syntax::tree::{Node, Val};
+use crate::syntax::tree::{Node, Table as Tree, Val};
 use crate::table::Table;
 
 /// The only version of the scenario format.
@@ -16,9 +16,27 @@ const FORMAT: u64 = 1;
 
 /// Returns the scenario that `root` describes, as far as it can be read. The result is meaningful only if no
 /// error was reported.
-pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>) -> Option<Scenario> {
-    let Val::Table(table) = &mut root.value else { return None };
-    let params = params::resolve(walk, table);
+pub(crate) fn walk(walk: &mut Walk<'_>, root: Node, variant: Option<String>) -> Option<Scenario> {
+    let Val::Table(mut table) = root.value else { return None };
+    let params = params::resolve(walk, &mut table);
+    let trees = sites::split(walk, table);
+    let mut first = Scenario { params, ..one_cluster(walk, &trees[0], variant, None) };
+    for tree in &trees[1..] {
+        walk.configs.clear();
+        let other = one_cluster(walk, tree, None, Some(&first));
+        sites::add_cluster(walk, &mut first, other);
+    }
+    sites::check(walk, &first);
+    Some(first)
+}
+
+/// Reads the tree of one cluster. A further cluster has the phases of the `first`.
+fn one_cluster(
+    walk: &mut Walk<'_>,
+    table: &Tree,
+    variant: Option<String>,
+    first: Option<&Scenario>,
+) -> Scenario {
     let span = crate::model::Span::new(0, 0);
     let fields = walk.open(&spec::ROOT, table, span);
     fields.get("params");
@@ -30,8 +48,10 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         walk.report(finding.help("this program supports `format = 1`"));
     }
     let name = fields.node("name").and_then(|node| walk.scenario_name(node));
-    let Broker { config: broker_config, overrides: broker_overrides } =
+    let Broker { config: mut broker_config, overrides: broker_overrides } =
         walk.table_or_defaults(fields.node("broker"), &BROKER);
+    let cluster = walk.table_or_defaults(fields.node("cluster"), &CLUSTER);
+    broker_config.extend(cluster.config.clone());
     let each = |walk: &mut Walk<'_>, key, spec| walk.items(fields.node(key), spec);
     let topics = each(walk, "topic", &spec::TOPIC).iter();
     let topics: Vec<_> = topics.filter_map(|node| walk.topic(node, &broker_config)).collect();
@@ -64,8 +84,13 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
             .and_then(|node| walk.boolean(node))
             .unwrap_or(true),
         defects: fields.node("defects").map(|node| walk.defects(node)).unwrap_or_default(),
-        params,
-        cluster: walk.table_or_defaults(fields.node("cluster"), &CLUSTER),
+        params: Default::default(),
+        cluster,
+        sites: Sites {
+            others: Vec::new(),
+            links: fields.node("link").and_then(|node| walk.tables(node, &CLUSTER_LINK)).unwrap_or_default(),
+            mirrors: named(walk, fields.node("mirror"), &MIRROR, "mirror", |mirror| &mut mirror.name),
+        },
         broker_config,
         broker_overrides,
         controller_config: walk.table_or_defaults(fields.node("controller"), &CONTROLLER).config,
@@ -87,7 +112,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
             .and_then(|node| walk.tables(node, &APPLICATION))
             .unwrap_or_default(),
         stream_topics,
-        phases: walk.complete_phases(phases),
+        phases: walk.complete_phases(first.map_or(phases, sites::run_phases)),
         faults,
         restart_policies: fields
             .node("restart_policy")
@@ -109,7 +134,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
     lint::check(walk, &scenario, table);
     lint::allow(walk, fields.node("allow"));
     fields.close();
-    Some(scenario)
+    scenario
 }
 
 /// Reads an array of tables, and names the unnamed ones by position: `p`, `p2`, `p3`.

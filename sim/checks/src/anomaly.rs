@@ -139,6 +139,10 @@ pub enum Subject {
     Membership(Arc<str>),
     /// Trace event numbers at which the storing of this share group's state in a log began.
     ShareState(usize, Arc<str>),
+    /// Indexes of the records of the partition with this index in `SiteModel::copied`, as a flow copies them.
+    Copies(usize),
+    /// The same, as this group receives them after a failover.
+    MovedReads(usize, Arc<str>),
     /// The response that a client is receiving.
     /// It is affected as a whole, so [`Scope::range`] does not apply.
     Response(HostId),
@@ -255,6 +259,8 @@ pub enum Observer {
 pub enum RecordCount {
     /// A fixed number of records. The anomaly is explained as a whole or not at all.
     Fixed(u64),
+    /// One record for each unit of the first scope, at the anomaly's offsets. Each part is explained separately.
+    Each,
     /// The records in the anomaly's offsets that a reader with this isolation level receives. Each part of
     /// the offsets is explained separately.
     Readable { is_read_committed: bool },

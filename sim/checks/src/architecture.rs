@@ -14,6 +14,7 @@ const CHECK_MODULES: &[&str] = &[
     "liveness",
     "log",
     "metadata",
+    "mirror",
     "producer",
     "quorum",
     "quota",

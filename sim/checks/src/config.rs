@@ -39,6 +39,8 @@ pub struct PlannedSettings {
     /// The values of `min.insync.replicas` with which a coordinator's topic may be created: any broker may create it,
     /// with its own value. Source: `AutoTopicCreationManager`.
     pub initial_min_isr: BTreeMap<String, Vec<i32>>,
+    /// Whether MirrorMaker creates further topics. Their configs are taken from the committed metadata.
+    pub has_mirrored_topics: bool,
     /// The faults that change a configuration, by fault id.
     pub changes: BTreeMap<String, (AlterTarget, ConfigMap)>,
     /// The reassignments with a throttle, by fault id: the topic, and the rate in bytes per second.
@@ -386,6 +388,8 @@ pub struct CheckerConfig {
     /// Whether external clients take part. They may send any request, and the checker sees only their
     /// writes, reads and offset commits.
     pub has_external_clients: bool,
+    /// Whether this is the first of several clusters, whose checker also runs the checks across them.
+    pub has_mirrors: bool,
     /// `unclean.leader.election.enable` of topics that the plan does not have, such as `__consumer_offsets`.
     pub unclean_by_default: bool,
     /// Faults that request an unclean leader election: the topic, by fault id.

@@ -86,7 +86,7 @@ impl FromIterator<FinalRecord> for FinalLog {
 pub type FinalLogs = VecMap<TopicPartition, FinalLog>;
 
 /// How a run ended.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct EndOfRun {
     /// Number of the last event.
     pub event: u64,
@@ -108,6 +108,8 @@ pub struct EndOfRun {
     pub logs: Arc<FinalLogs>,
     /// The final records, with keys and values, of the topics that stream applications use.
     pub contents: Arc<crate::StreamContents>,
+    /// The model of all clusters, for the first of several.
+    pub sites: Option<Arc<crate::SiteModel>>,
 }
 
 impl EndOfRun {

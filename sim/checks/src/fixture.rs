@@ -143,6 +143,7 @@ pub fn config() -> CheckerConfig {
         group_operations: BTreeMap::new(),
         quotas: BTreeMap::new(),
         has_external_clients: false,
+        has_mirrors: false,
         has_compaction: false,
         has_tombstones: false,
         settings: PlannedSettings { nodes: vec![BrokerConfig::default()], ..PlannedSettings::default() },
@@ -711,6 +712,7 @@ impl TraceBuilder {
             reason: "ended".to_owned(),
             logs: Arc::new(self.final_logs.clone()),
             contents: Arc::default(),
+            sites: None,
         }
     }
 

@@ -72,6 +72,8 @@ impl Interest {
     pub const NOTHING: Interest = Interest(0);
     /// The set of all event kinds.
     pub const ALL: Interest = Interest(u64::MAX);
+    /// No event.
+    pub const NONE: Interest = Interest(0);
     /// Any replica of a partition appended a batch.
     pub const PARTITION_APPENDED: Interest = Interest::LEADER_APPENDED.and(Interest::FOLLOWER_APPENDED);
     /// A batch was appended to any log.

@@ -39,6 +39,7 @@
 //! | `model/` | [`Model`]: the shared cluster model; [`Step`]: the effect of one event on it |
 //! | `anomaly.rs` | what a check reports when some behaviour of Kafka might explain it |
 //! | `external/` | the part of the checks that concerns external clients |
+//! | `mirror/` | the checks across clusters |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations and permitted losses |
 //! | `remedy.rs`, `suggestion.rs` | [`Remedy`], [`Suggestion`]: advice as typed values |
@@ -104,6 +105,7 @@ mod log;
 mod measure;
 mod metadata;
 mod migration;
+mod mirror;
 mod model;
 mod outline;
 mod producer;
@@ -131,6 +133,7 @@ pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord};
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
 pub use measure::{Coverage, Measurements};
+pub use model::sites::{FinalCluster, SiteModel};
 pub use model::{ContributingEvent, EvidenceStep, Model, QuorumState, Step, StepState, TopicDeletion};
 pub use outline::PlanOutline;
 pub use remedy::{Change, OutageRemedy, Remedy, describe as describe_changes};

@@ -31,6 +31,8 @@ pub enum Change {
     Topics(&'static str, String),
     /// A config of all brokers.
     Brokers(&'static str, String),
+    /// A config of all MirrorMaker flows.
+    Mirrors(&'static str, &'static str),
     /// `retention.bytes` and `segment.bytes` of one topic.
     SizeLimit { topic: String, bytes: u64 },
     /// The minimum ISR of one topic.
@@ -156,6 +158,7 @@ impl fmt::Display for Change {
             Change::Clients(name, value) | Change::Topics(name, value) | Change::Brokers(name, value) => {
                 write!(f, "{name}={value}")
             }
+            Change::Mirrors(name, value) => write!(f, "{name}={value} in MirrorMaker"),
             Change::SizeLimit { topic, bytes } => {
                 write!(f, "retention.bytes={bytes} and segment.bytes={bytes} on {topic}")
             }

@@ -51,6 +51,24 @@ impl ExplainedAnomalies {
                         );
                     }
                 }
+                (RecordCount::Each, _) => {
+                    let shift = anomaly
+                        .offsets
+                        .as_ref()
+                        .map_or(0, |offsets| offsets.start - anomaly.scopes[0].range.start);
+                    let records = |range: &Range<i64>| {
+                        ((range.end - range.start) as u64, range.start + shift..range.end + shift)
+                    };
+                    for (part, (count, offsets)) in
+                        explanation.parts.iter().map(|part| (part, records(&part.range)))
+                    {
+                        self.add(&anomaly, part, (count, Some(&offsets)), event, model);
+                    }
+                    for (count, offsets) in explanation.unexplained.iter().map(records) {
+                        findings
+                            .violation_with_count(count, violation(&anomaly, Some(&offsets), event, model));
+                    }
+                }
                 (size, _) => {
                     let (count, offsets) = (
                         if let RecordCount::Fixed(count) = size { count } else { 1 },

@@ -153,6 +153,14 @@ pub const BENCHMARKS: &[Benchmark] = &[
         value: || cpu_percent(&workloads::QUICKSTART_ZOOKEEPER, &workloads::QUICKSTART, 20),
     },
     Benchmark {
+        name: "mirror_ratio",
+        unit: "percent",
+        definition: "CPU time of the quickstart with a second cluster and MirrorMaker, in percent of the same with one cluster; \
+                     20 seeds, measured in turn",
+        threshold: at_most(250),
+        value: || cpu_percent(&workloads::QUICKSTART_MIRRORED, &workloads::QUICKSTART, 20),
+    },
+    Benchmark {
         name: "share_group_ratio",
         unit: "percent",
         definition: "CPU time of 100,000 records that a share group of 3 members reads, in percent of the same with a consumer \

@@ -55,6 +55,12 @@ pub const QUICKSTART: BenchScenario = BenchScenario {
     text: include_str!("../../../scenarios/quickstart.toml"),
 };
 
+/// The quickstart, mirrored to a second cluster of the same size.
+pub const QUICKSTART_MIRRORED: BenchScenario = BenchScenario {
+    set: &[("cluster", "[{ name = 'a' }, { name = 'b' }]"), ("mirror", "[{ from = 'a', to = 'b' }]")],
+    ..QUICKSTART
+};
+
 /// The quickstart in ZooKeeper mode.
 pub const QUICKSTART_ZOOKEEPER: BenchScenario =
     BenchScenario { set: &[("cluster.coordination", "zookeeper")], ..QUICKSTART };

@@ -85,12 +85,15 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     if args.format == Format::Json {
         screen.print_document(&new)?;
     } else {
-        let events = outcome.trace.iter().flatten();
         // The last step may have produced later events; end the trace at the requested one.
         let last = if let Some(Until::Event(event)) = stop { event } else { u64::MAX };
-        let mut printer = TracePrinter::new(&plan, args.trace);
-        let shown = events.take_while(|event| event.event <= last);
-        let mut text: String = shown.filter_map(|event| printer.line(event)).collect();
+        let mut lines = Vec::from_iter(outcome.clusters().flat_map(|cluster| {
+            let mut printer = TracePrinter::new(&cluster.plan, args.trace);
+            let shown = cluster.trace.iter().flatten().take_while(|event| event.event <= last);
+            shown.filter_map(move |event| Some((event.event, printer.line(event)?)))
+        }));
+        lines.sort_by_key(|(event, _)| *event);
+        let mut text: String = lines.into_iter().map(|(_, line)| line).collect();
         if !text.is_empty() {
             text.push('\n');
         }

@@ -231,6 +231,10 @@ fn broker_count_overrides(brokers: u32) -> [String; 7] {
 
 fn plan(args: &ServeArgs, origin: &ScenarioSource, seed: u64) -> Result<Plan, Failure> {
     let mut plan = select::plan(origin, seed)?;
+    if plan.has_other_clusters() {
+        let message = "`serve` offers one cluster: start it once for each, and run MirrorMaker between them";
+        return Err(Failure::new(Exit::ScenarioInvalid, message));
+    }
     if args.speed_limit == SpeedLimit::None {
         remove_latency(&mut plan);
     }

@@ -11,6 +11,9 @@ pub fn unsupported_features(plan: &Plan) -> Vec<String> {
     if plan.members.iter().any(|member| member.stream.is_some()) {
         all.push("a [[stream]] needs a simulated cluster: leave it out".into());
     }
+    if plan.has_other_clusters() {
+        all.push("several [[cluster]] tables need a simulation: keep one".into());
+    }
     if !plan.share_groups.is_empty() {
         all.push("a [[share_group]] needs a simulated cluster: leave it out".into());
     }

@@ -3,7 +3,7 @@
 use broker::wire::ApiKey;
 use scenarios::faults::{self, admin};
 use scenarios::model::Target::{Brokers, Controllers};
-use scenarios::model::{DiskMode, FaultAction, Heal, Links, Operation, Target};
+use scenarios::model::{DiskMode, Failover, FaultAction, Heal, Links, Operation, SiteAction, Target};
 
 use super::targets::Role::{Any, Broker, Client, Consumer, Controller, Follower, Member, Observer, Voter};
 use super::targets::TargetPicker;
@@ -132,6 +132,15 @@ const ZOMBIES: &[ActionKind] = &[
     (1, &[CRASH, ISOLATE_FROM_NODES, DELAY_REPLICATION]),
 ];
 
+/// Actions that interrupt MirrorMaker, and move the clients between its clusters.
+const MIRRORS: &[ActionKind] = &[
+    (4, &[|pick| pick.mirror_node().map(faults::crash), |pick| pick.mirror_node().map(faults::pause)]),
+    (2, &[|pick| Some(FaultAction::Site(SiteAction::Partition(pick.flow()?)))]),
+    (2, &[|pick| pick.flow().map(|[_, to]| FaultAction::Site(SiteAction::Failover(Failover::to(&to))))]),
+    (1, &[|pick| pick.flow().map(|[from, _]| FaultAction::Site(SiteAction::Lose(from)))]),
+    (2, &[CRASH, MOVE_LEADER]),
+];
+
 /// Actions that make brokers recover their logs from what was durable.
 const RESTARTS: &[ActionKind] = &[
     (3, &[POWER_LOSS]),
@@ -230,6 +239,9 @@ impl ActionSet {
         }
         if plan.is_zookeeper_mode() {
             themes.extend([SESSIONS].repeat(6));
+        }
+        if plan.has_other_clusters() {
+            themes.extend([MIRRORS].repeat(16));
         }
         if plan.has_group_members() {
             themes.extend([CLIENTS, REBALANCES].repeat(4));

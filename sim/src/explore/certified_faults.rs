@@ -4,7 +4,7 @@ use broker::collections::{sort, sort_by_key};
 use broker::time::Duration;
 use broker::wire::ApiKey;
 use scenarios::faults::{self, HostFault};
-use scenarios::model::{FaultAction, Micros, PartitionIndex, Target};
+use scenarios::model::{FaultAction, Micros, PartitionIndex, SiteAction, Target};
 
 use super::base::{BaseScenario, BaseScenarioError};
 use super::script::Step;
@@ -115,6 +115,20 @@ impl FaultType {
             (true, "power loss of any 1 rack", Move, each_rack(faults::power_loss, false)),
             (true, "loss of any 1 rack's disks", Move, each_rack(faults::disk_loss, true)),
             (true, "power loss of all machines", Move, vec![all]),
+            (
+                true,
+                "any 1 link between sites down",
+                Stay,
+                of_sites(plan, duration, |first, other| {
+                    SiteAction::Partition([first, other].map(str::to_owned))
+                }),
+            ),
+            (
+                true,
+                "loss of the first site",
+                Stay,
+                of_sites(plan, None, |first, _| SiteAction::Lose(first.to_owned())),
+            ),
             (true, "any 1 Produce response lost", Stay, vec![dropped_response(ApiKey::Produce)]),
             (true, "any 1 response to a group member lost", Stay, dropped_member_responses(plan)),
             (true, "crash of any 1 application", Stay, each(&clients, faults::crash)),
@@ -164,6 +178,20 @@ fn racks(plan: &Plan, loses_disks: bool) -> impl Iterator<Item = Target> {
         true => Target::Rack(name.clone()) - Target::Controllers,
         false => Target::Rack(name.clone()),
     })
+}
+
+/// Returns the distinct faults that `action` makes of the names of the first cluster and of each other one.
+fn of_sites(plan: &Plan, duration: Option<Micros>, action: fn(&str, &str) -> SiteAction) -> Vec<Step> {
+    let Some((first, others)) = plan.sites.as_ref().and_then(|sites| sites.all.split_first()) else {
+        return Vec::new();
+    };
+    let mut steps = Vec::from_iter(
+        others
+            .iter()
+            .map(|other| Step { action: FaultAction::Site(action(&first.name, &other.name)), duration }),
+    );
+    steps.dedup();
+    steps
 }
 
 /// Returns whether a fault is not covered by the standard fault types, which each affect one machine.

@@ -47,6 +47,22 @@ pub(super) enum Role {
 }
 
 impl TargetPicker<'_> {
+    /// Chooses a flow from the first cluster, and returns the names of its source and target.
+    pub fn flow(&mut self) -> Option<[String; 2]> {
+        let sites = self.run_state.plan.sites.as_ref()?;
+        let targets =
+            Vec::from_iter(sites.mirrors.iter().filter(|mirror| mirror.from == 0).map(|mirror| mirror.to));
+        (!targets.is_empty())
+            .then(|| [0, self.rng.pick(&targets)].map(|cluster| sites.all[cluster].name.clone()))
+    }
+
+    /// Chooses a node of MirrorMaker.
+    pub fn mirror_node(&mut self) -> Option<Target> {
+        let plan = self.run_state.plan;
+        let nodes = Vec::from_iter(plan.sites.as_ref()?.mirrors.iter().flat_map(|mirror| &mirror.nodes));
+        host_target(plan, (!nodes.is_empty()).then(|| *self.rng.pick(&nodes))?)
+    }
+
     /// Samples a host with this role. Returns `None` if there is none now.
     pub fn host(&mut self, role: Role) -> Option<Target> {
         host_target(self.run_state.plan, self.choose_host(&self.hosts(role))?)

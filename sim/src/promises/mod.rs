@@ -12,6 +12,7 @@
 //! | `rules.rs` | the rules: failure modes, effect, setting responsible and source |
 //! | `storage.rs` | settings and rules for compaction, timestamps and disk space |
 //! | `shares.rs` | settings and rules for share groups |
+//! | `mirrors.rs` | settings and rules for MirrorMaker flows |
 //! | `racks.rs` | rules for the placement of replicas and controllers in racks |
 //! | `recovery.rs` | rules for restart policies, replication throttles and checkpoints |
 //! | `idle.rs` | rules for idle connections that the network drops |
@@ -21,6 +22,7 @@
 //! | `operator.rs` | the effect of admin operations on the configuration |
 
 mod idle;
+mod mirrors;
 mod operator;
 mod racks;
 mod recovery;
@@ -41,9 +43,9 @@ use rules::BrokenRule;
 use settings::{Group, Log, Quorum, Writer};
 use storage::Storage;
 
-/// Returns all guarantees of a plan, both kept and broken: topics first, then groups, then the cluster.
+/// Returns all guarantees of a plan, both kept and broken: flows, topics, groups, then the first cluster.
 pub fn promises(plan: &Plan) -> Vec<Guarantee> {
-    let mut all = of_initial_config(plan);
+    let mut all = [mirrors::promises(plan), of_initial_config(plan)].concat();
     let mut changed = plan.clone();
     for fault in &plan.faults {
         let is_changed = match &fault.action {

@@ -71,6 +71,7 @@ impl<'a> Editor<'a> {
                     .for_each(|one| self.set_in_all(&CLIENT_TABLES, one, &typed(value)))
             }
             Change::Clients(name, value) => self.set_in_all(&CLIENT_TABLES, name, &typed(value)),
+            Change::Mirrors(name, value) => self.set_in_all(&["mirror"], name, &typed(value)),
             Change::Topics(name, value) => {
                 self.set_in_all(&["topic"], name, &typed(value));
                 self.overwrite(&format!(".config.{name}"), &typed(value));

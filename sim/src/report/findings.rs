@@ -83,7 +83,16 @@ pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
 
 /// Returns the events that explain a finding, if the trace was kept and includes the finding.
 fn explanation(outcome: &Outcome, query: &ExplainQuery<'_>) -> Option<Explanation> {
-    explain(&outcome.plan, outcome.trace.as_deref()?, query)
+    let Some((index, sites)) =
+        outcome.other_cluster_of(query.check, query.event).zip(outcome.plan.sites.as_ref())
+    else {
+        return explain(&outcome.plan, outcome.trace.as_deref()?, query);
+    };
+    let ids = sites.all[index + 1].ids;
+    let query = ExplainQuery { host: query.host.map(|host| ids.to_cluster(host)), ..query.clone() };
+    let mut explained = explanation(&outcome.other_clusters[index], &query)?;
+    explained.steps.iter_mut().for_each(|step| step.host = step.host.map(|host| ids.to_world(host)));
+    Some(explained)
 }
 
 /// Returns the name of a host, or `world` for an event that belongs to no host.

@@ -81,6 +81,7 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.clients = clients(outcome);
     report.groups = measured.groups.clone();
     report.share_groups = measured.share_groups.clone();
+    report.mirroring = measured.mirroring.clone();
     report.streams = measured.streams.clone();
     report.coverage = findings::coverage(outcome);
     report.config = config(origin);

@@ -107,6 +107,7 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
         WorldEvent::Configured { mode: NodeMode::Migrating } => "boots in migration mode".to_owned(),
         WorldEvent::Configured { mode: NodeMode::KRaft } => "boots in KRaft mode".to_owned(),
         WorldEvent::MigrationStep { step } => return (Debug, format!("migration step {step:?}")),
+        WorldEvent::GroupMoved { group } => format!("group {group} leaves the cluster"),
         WorldEvent::Paused => "paused".to_owned(),
         WorldEvent::Resumed => "resumed".to_owned(),
         WorldEvent::FaultFired { id, n, what, targets, .. } if targets.is_empty() => {

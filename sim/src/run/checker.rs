@@ -87,7 +87,8 @@ impl RunChecker for KafkaChecker {
     fn finish(&mut self, ending: &FinalState) -> CheckResults {
         let Some(checker) = self.checker.take() else { return CheckResults::default() };
         checker.finish(&EndOfRun {
-            event: self.last_event,
+            event: ending.sites.as_ref().map_or(self.last_event, |(_, event)| *event),
+            sites: ending.sites.as_ref().map(|(model, _)| model.clone()),
             at: ending.at,
             settle_started: ending.settle_started,
             settled: ending.is_settled,
@@ -150,6 +151,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         group_operations: operations(plan, group_operation),
         quotas: operations(plan, quota),
         has_external_clients,
+        has_mirrors: plan.sites.is_some(),
         settings: settings(plan),
         max_clock_skew: clocks.max_skew,
         max_clock_gain: clocks.gain,
@@ -159,7 +161,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         first_fetch_delays: btree_map(plan.first_fetch_delays()),
         client_ids: btree_map(plan.client_ids()),
         bootstrap_lists: btree_map(plan.partial_bootstrap_lists()),
-        has_compaction: has_external_clients || has_compaction(plan),
+        has_compaction: has_external_clients || plan.has_other_clusters() || has_compaction(plan),
         has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
             || plan.members.iter().any(|member| member.stream.is_some()),
         unclean_by_default: TopicConfig::resolve(controller, &ConfigMap::new())
@@ -433,6 +435,7 @@ fn settings(plan: &Plan) -> PlannedSettings {
     PlannedSettings {
         nodes,
         topics: btree_map(internal.into_iter().chain(shares).chain(planned)),
+        has_mirrored_topics: plan.has_other_clusters(),
         initial_min_isr: initial_min_isr(plan),
         changes,
         throttled_reassignments,

@@ -30,7 +30,7 @@ pub trait RunChecker: Send {
 }
 
 /// How the run ended, for the checks that run at the end.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct FinalState {
     /// Whether the cluster recovered and the clients caught up within the run's final (settle) phase.
     pub is_settled: bool,
@@ -50,6 +50,8 @@ pub struct FinalState {
     pub logs: Arc<FinalLogs>,
     /// The records of the stream applications' topics, with their keys and values.
     pub contents: Arc<crate::checks::StreamContents>,
+    /// For the first of several clusters: the model of all of them, and the number of the run's last event.
+    pub sites: Option<(Arc<crate::checks::SiteModel>, u64)>,
 }
 
 /// A checker that checks nothing, so its runs are always inconclusive.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::ids::NodeId;
 use broker::io::{Address, Listener};
-use broker::metadata::find_feature;
 use broker::time::{Duration, Instant};
 use scenarios::model::{ClientLibrary, Keys, Target};
 
@@ -20,8 +19,8 @@ use crate::plan::{
     PlannedStream, PlannedTopic, PlannedTransform,
 };
 use crate::workload::{
-    self, ConsumeLoad, Gauge, OperatorProgram, ProduceLoad, Setup, ShareLoad, StreamLoad, SubscribeLoad,
-    ThreadOfInstance, TransformLoad,
+    self, ConsumeLoad, Gauge, MirrorEndpoint, MirrorLoad, OperatorProgram, ProduceLoad, Setup, ShareLoad,
+    StreamLoad, SubscribeLoad, ThreadOfInstance, TransformLoad,
 };
 use crate::world::Program;
 
@@ -106,6 +105,9 @@ impl ProgramFactory for KafkaPrograms {
         }
         if let Some((group, member)) = plan.share_members().find(|(_, member)| member.host == host) {
             return Ok(Box::new(share_load(plan, group, member, seen)));
+        }
+        if let Some(node) = mirror_node(plan, host) {
+            return Ok(Box::new(node));
         }
         node_program(plan, host, None, None)
     }
@@ -249,15 +251,9 @@ fn share_load(plan: &Plan, group: &str, member: &PlannedShareMember, seen: &Slow
     }
 }
 
-/// Returns the level of a feature at cluster start.
-fn level(plan: &Plan, feature: &str) -> i16 {
-    let initial = || find_feature(feature).map_or(0, |feature| feature.initial);
-    plan.features.get(feature).copied().unwrap_or_else(initial)
-}
-
 /// Returns the `transaction.version` that a member's producer uses. librdkafka does not implement KIP-890.
 pub(super) fn transaction_version(plan: &Plan, member: &PlannedMember) -> i16 {
-    if member.client.is_java() { level(plan, "transaction.version") } else { 0 }
+    if member.client.is_java() { plan.initial_level("transaction.version") } else { 0 }
 }
 
 fn transform_load(
@@ -333,6 +329,26 @@ fn pull_client(plan: &Plan, client: &PlannedPullClient) -> Result<PullClientConf
         partitions: PullClientConfig::partitions_of(&topology, &partitions),
         interval: Duration::from_micros(client.interval_us),
         timeout: Duration::from_micros(client.timeout_us),
+    })
+}
+
+/// Returns the program of a host if it is a node of MirrorMaker.
+fn mirror_node(plan: &Plan, host: HostId) -> Option<MirrorLoad> {
+    let sites = plan.sites.as_ref()?;
+    let mirror = sites.mirrors.iter().find(|mirror| mirror.nodes.contains(&host))?;
+    let endpoint = |index: usize| {
+        plan.clusters().nth(index).map(|cluster| MirrorEndpoint {
+            alias: sites.all[index].name.clone(),
+            bootstrap: addresses(cluster, cluster.brokers()),
+            transaction_version: cluster.initial_level("transaction.version"),
+        })
+    };
+    Some(MirrorLoad {
+        name: plan.host_name(host).to_owned(),
+        source: endpoint(mirror.from)?,
+        target: endpoint(mirror.to)?,
+        config: mirror.config.typed().clone(),
+        defects: plan.defect_set(),
     })
 }
 

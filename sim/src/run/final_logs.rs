@@ -60,6 +60,16 @@ pub(super) fn logs(
     (held.into_iter().collect(), contents)
 }
 
+/// Returns the plan's topics with the records of its own clients, without copies and the records of moved producers.
+pub(super) fn of_own_clients(plan: &Plan, logs: &FinalLogs) -> FinalLogs {
+    let own =
+        logs.iter().filter(|(partition, _)| plan.topics.iter().any(|topic| topic.name == *partition.topic));
+    own.map(|(partition, log)| {
+        (partition.clone(), log.iter().filter(|record| is_simulated(plan, record.value)).collect())
+    })
+    .collect()
+}
+
 /// Returns whether one of the plan's own clients may have written a record with this id.
 fn is_simulated(plan: &Plan, value: Value) -> bool {
     plan.producers.iter().any(|one| one.number == value.load())

@@ -10,6 +10,7 @@
 //! | `serve.rs` | [`serve`]: runs a plan in real time, for external clients |
 //! | `session.rs` | [`Session`]: the observer of a served run, which a test steers |
 //! | `recorder.rs` | the observer that feeds the fingerprint, view, nemesis and checker |
+//! | `clusters/` | the observer of a run with several clusters |
 //! | `monitor.rs` | shows the progress of a long run, and stops it at the memory budget |
 //! | `strategy.rs` | [`SearchStrategy`]: a search strategy that steers a run in progress |
 //! | `branch_point.rs` | [`BranchPoint`]: a new seed and fewer faults from a given event on |
@@ -35,6 +36,7 @@ mod branch_point;
 mod campaign;
 mod checker;
 mod checking;
+mod clusters;
 mod delays;
 mod delivery_latency;
 pub mod determinism;

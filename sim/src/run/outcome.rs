@@ -59,12 +59,30 @@ pub struct Outcome {
     pub warnings: Vec<String>,
     /// All events in order, if a trace was requested.
     pub trace: Option<Vec<TraceEvent>>,
+    /// The outcome of each further cluster, with its own plan and trace. The results above include theirs.
+    pub other_clusters: Vec<Outcome>,
 }
 
 /// The checks that count records lost by producers. With `acks=0` they know no offsets.
 const PRODUCER_LOSS_CHECKS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
 
 impl Outcome {
+    /// Returns the outcome of each cluster, beginning with this one.
+    pub fn clusters(&self) -> impl Iterator<Item = &Outcome> {
+        std::iter::once(self).chain(&self.other_clusters)
+    }
+
+    /// Returns the index of the further cluster in which a check has made a finding at this event, if it is not the first.
+    pub fn other_cluster_of(&self, check: &str, event: u64) -> Option<usize> {
+        self.other_clusters.iter().position(|other| {
+            let mut findings = other.check_results.findings.iter().filter(|finding| finding.check == check);
+            findings.any(|own| {
+                own.violations.iter().any(|one| one.event == event)
+                    || own.permitted.iter().any(|one| one.event == event)
+            })
+        })
+    }
+
     /// Returns the anomalies that the configuration permits, as found by checks of level `error`,
     /// deduplicated, each with the check that found it.
     pub fn losses(&self) -> Vec<(&str, &PermittedLoss)> {

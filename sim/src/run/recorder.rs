@@ -53,7 +53,7 @@ pub(super) struct RecorderOptions {
 /// The observer of a run, holding everything that is recorded about it.
 pub(super) struct Recorder {
     pub plan: Plan,
-    pub fingerprint: Fingerprint,
+    pub fingerprint: Box<Fingerprint>,
     pub view: ClusterView,
     pub nemesis: Director,
     pub checker: Box<dyn RunChecker>,
@@ -62,6 +62,10 @@ pub(super) struct Recorder {
     pub lines: Vec<EventLine>,
     /// Whether the run was stopped early on request.
     pub stopped_early: bool,
+    /// When the cluster's site was lost. Its checker sees no later event.
+    pub lost_at: Option<Instant>,
+    /// The director's events since they were last taken, if the run has several clusters.
+    pub directed: Option<Vec<TraceEvent>>,
     /// The branch point that has not been reached yet.
     branch_point: Option<BranchPoint>,
     /// Events that have not been passed to the checker yet.
@@ -72,7 +76,7 @@ pub(super) struct Recorder {
     last_blocked: Option<Instant>,
     /// Whether anything was blocked permanently at the last poll.
     is_any_blocked: bool,
-    options: RecorderOptions,
+    pub options: RecorderOptions,
     strategy: Option<Box<dyn SearchStrategy>>,
     /// The decoder of the frames of external clients, if the plan has any.
     decoder: Option<FrameDecoder>,
@@ -97,7 +101,7 @@ impl Recorder {
         options: RecorderOptions,
     ) -> Recorder {
         Recorder {
-            fingerprint: Fingerprint::default(),
+            fingerprint: Box::default(),
             view: ClusterView::new(&plan),
             nemesis: Director::new(&plan, is_inert),
             checker,
@@ -105,6 +109,8 @@ impl Recorder {
             trace: Vec::new(),
             lines: Vec::new(),
             stopped_early: false,
+            lost_at: None,
+            directed: None,
             branch_point: None,
             pending: Vec::new(),
             last_poll: 0,
@@ -155,6 +161,24 @@ impl Recorder {
         }
     }
 
+    /// Records an event that is outside of what the view and the checker know, such as one of a moved client.
+    pub fn record_unchecked(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+        self.check_pending();
+        let event = TraceEvent { event: self.fingerprint.event(at, host, &data), at, host, data };
+        self.line(event.event, at, host, || format!("{:?}", event.data));
+        self.stats.observe(&self.plan, &event);
+        if self.options.trace_until >= Some(event.event) {
+            self.trace.push(event);
+        }
+    }
+
+    /// Ends the checks of a cluster whose site is lost.
+    pub fn lose_site(&mut self, at: Instant) {
+        self.check_pending();
+        self.lost_at.get_or_insert(at);
+        self.nemesis.lose_site();
+    }
+
     /// Records the events that the decoder derives, if the host is one of external clients.
     fn decode(
         &mut self,
@@ -181,7 +205,7 @@ impl Recorder {
     /// Passes the pending events to the checker, the statistics and the trace.
     pub fn check_pending(&mut self) {
         self.pending.iter().for_each(|event| self.stats.observe(&self.plan, event));
-        self.pending.iter().for_each(|event| self.checker.observe(event));
+        self.pending.iter().filter(|_| self.lost_at.is_none()).for_each(|event| self.checker.observe(event));
         match self.options.trace_until {
             Some(until) => self.trace.extend(self.pending.drain(..).filter(|event| event.event <= until)),
             None => self.pending.clear(),
@@ -246,6 +270,14 @@ impl Recorder {
             }
             let at = control.now();
             for data in events {
+                if let Some(directed) = &mut self.directed {
+                    directed.push(TraceEvent {
+                        event: self.fingerprint.events() + 1,
+                        at,
+                        host: None,
+                        data: EventData::World(data.clone()),
+                    });
+                }
                 self.record(at, event_host(&data), EventData::World(data));
             }
             self.view.refresh_host_states(control);

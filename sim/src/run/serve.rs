@@ -64,7 +64,7 @@ pub fn serve(
     }
     let keep = RecorderOptions { trace_until, ..RecorderOptions::default() };
     let mut recorder = Recorder::new(plan.clone(), false, KafkaChecker::boxed(plan), keep);
-    recorder.fingerprint = Fingerprint::counting();
+    *recorder.fingerprint = Fingerprint::counting();
     let (session, hosts) = (Box::new(Session::new(recorder)), plan.external_hosts.clone());
     let mut live = Live::new(spec, session, hosts, &external.advertised, external.disks, external.arrivals);
     let readiness = |observer: &dyn Observer| {

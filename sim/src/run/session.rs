@@ -8,7 +8,7 @@ use reports::model::Fault;
 use scenarios::model::Condition;
 
 use super::recorder::Recorder;
-use super::simulate::{SimulationEnd, conclude};
+use super::simulate::{FinalData, SimulationEnd, conclude};
 use super::{KafkaChecker, Outcome, PlanUpdate, RunChecker};
 use crate::history::{ExternalEvent, HistoryEvent};
 use crate::host::EndReason;
@@ -147,7 +147,7 @@ impl Session {
         let end = SimulationEnd { reason, at: now, skipped_us: 0, inputs: 0, frames: 0, traffic, disks };
         Outcome {
             trace: Some(recorder.trace.clone()),
-            ..conclude(recorder, &mut checker, recorder.stats.clone(), end)
+            ..conclude(recorder, &mut checker, recorder.stats.clone(), end, FinalData::default())
         }
     }
 

@@ -1,5 +1,6 @@
 //! Runs a plan.
 
+use std::any::Any;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::io::Disk;
@@ -8,14 +9,15 @@ use reports::model::{EndReason, Goal, ProcessExit};
 use scenarios::model::PhaseKind;
 
 use super::checking::{FinalState, NoChecker, RunChecker};
+use super::clusters::{self, ClusterSet};
 use super::final_logs;
 use super::monitor::Monitor;
 use super::outcome::Outcome;
 use super::recorder::{EventLine, Recorder, RecorderOptions, Until};
-use super::verdict::{Evidence, check_run};
+use super::verdict::{Conclusion, Evidence, check_run};
 use super::world_spec::{approximation_warnings, world_spec};
 use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, RunStats, SearchStrategy};
-use crate::checks::{CheckResults, ExplainedExit, Finding};
+use crate::checks::{CheckResults, ExplainedExit, FinalLogs, Finding, SiteModel, StreamContents};
 use crate::host;
 use crate::plan::Plan;
 use crate::world::{Observer, Traffic, WorldSpec};
@@ -145,7 +147,15 @@ fn run_recorded(
             return build_outcome(recorder, end, options);
         }
     };
-    let mut run = run(spec, Box::new(recorder));
+    let keep = recorder.options;
+    let recorder_of = |other: Plan| {
+        let checker = (setup.checker)(&other);
+        Recorder::new(other, options.inert_faults, checker, keep)
+    };
+    let mut run = match &plan.sites {
+        Some(sites) => run(spec, Box::new(ClusterSet::new(recorder, sites, recorder_of))),
+        None => run(spec, Box::new(recorder)),
+    };
     let (reason, disks) = (run.reason.clone(), std::mem::take(&mut run.disks));
     let traffic = std::mem::take(&mut run.traffic);
     let end = SimulationEnd {
@@ -157,9 +167,11 @@ fn run_recorded(
         traffic,
         disks,
     };
-    match run.observer_as::<Recorder>() {
-        Some(recorder) => build_outcome(*recorder, end, options),
-        None => {
+    let observer: Box<dyn Any> = run.observer;
+    match observer.downcast::<Recorder>().map_err(|other| other.downcast::<ClusterSet>()) {
+        Ok(recorder) => build_outcome(*recorder, end, options),
+        Err(Ok(clusters)) => clusters.build_outcome(end, options),
+        Err(Err(_)) => {
             let message = "the simulation did not return the recorder".to_owned();
             let recorder =
                 Recorder::new(plan.clone(), false, (setup.checker)(&plan), RecorderOptions::default());
@@ -197,7 +209,7 @@ pub(super) struct SimulationEnd {
     pub disks: Vec<Box<dyn Disk>>,
 }
 
-fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Option<String>) {
+pub(super) fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Option<String>) {
     match reason {
         host::EndReason::Ended if recorder.nemesis.hit_time_limit() => (EndReason::TimeLimit, None),
         host::EndReason::Ended if recorder.stopped_early => (EndReason::StopRequested, None),
@@ -212,16 +224,45 @@ fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Opti
     }
 }
 
-/// Builds the outcome of a finished run.
+/// What a cluster's checker and outcome need apart from its events.
+#[derive(Default)]
+pub(super) struct FinalData {
+    pub logs: FinalLogs,
+    pub contents: StreamContents,
+    /// The model of all clusters, for the first of several.
+    pub sites: Option<Arc<SiteModel>>,
+    pub other_clusters: Vec<Outcome>,
+}
+
+impl FinalData {
+    /// Reads the leaders' logs from the disks of a cluster's hosts.
+    pub fn read(recorder: &Recorder, disks: Vec<Box<dyn Disk>>) -> FinalData {
+        let (logs, contents) = final_logs::logs(&recorder.plan, &recorder.view, disks);
+        FinalData { logs, contents, ..FinalData::default() }
+    }
+}
+
+/// Builds the outcome of a finished run with one cluster.
 pub(super) fn build_outcome(
+    recorder: Recorder,
+    mut end: SimulationEnd,
+    options: RunOptions,
+) -> (Outcome, Vec<EventLine>) {
+    let data = FinalData::read(&recorder, std::mem::take(&mut end.disks));
+    build_outcome_with(recorder, end, data, options)
+}
+
+/// Builds the outcome of one cluster of a finished run.
+pub(super) fn build_outcome_with(
     mut recorder: Recorder,
     end: SimulationEnd,
+    data: FinalData,
     options: RunOptions,
 ) -> (Outcome, Vec<EventLine>) {
     recorder.check_pending();
     let mut checker = std::mem::replace(&mut recorder.checker, Box::new(NoChecker));
     let stats = std::mem::take(&mut recorder.stats);
-    let outcome = conclude(&recorder, &mut *checker, stats, end);
+    let outcome = conclude(&recorder, &mut *checker, stats, end, data);
     (Outcome { trace: options.trace_until.map(|_| recorder.trace), ..outcome }, recorder.lines)
 }
 
@@ -231,59 +272,21 @@ pub(super) fn conclude(
     checker: &mut dyn RunChecker,
     mut stats: RunStats,
     end: SimulationEnd,
+    mut data: FinalData,
 ) -> Outcome {
     let (end_reason, failure) = end_reason(recorder, &end.reason);
-    let (logs, contents) = final_logs::logs(&recorder.plan, &recorder.view, end.disks);
-    stats.finish(&logs);
-    let phases = recorder.nemesis.phases().to_vec();
-    let settle = phases.iter().find(|phase| phase.kind == PhaseKind::Settle);
-    let is_settled = recorder.nemesis.is_settled();
-    let unsettled = recorder.nemesis.unsettled(&recorder.view);
-    let is_cut_short = recorder.nemesis.ended_while_progressing()
-        || end_reason == EndReason::StopRequested
-        || matches!(end.reason, host::EndReason::LimitExceeded { .. });
-    let is_quorum_lost = recorder.view.is_quorum_lost();
-    let check_results = checker.finish(&FinalState {
-        is_settled,
-        is_unsettled_by_cause: recorder.nemesis.is_unsettled_by_cause(),
-        is_drained: end_reason == EndReason::Settled
-            && (is_settled || recorder.nemesis.is_unsettled_by_cause())
-            && recorder.view.drained_except_blocked(),
-        settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
-        at: end.at,
-        reason: unsettled.first().cloned().unwrap_or_else(|| end_reason.to_string()),
-        logs: Arc::new(logs),
-        contents: Arc::new(contents),
-    });
+    stats.finish(&data.logs);
+    let other_clusters = std::mem::take(&mut data.other_clusters);
+    let check_results = checker.finish(&final_state(recorder, &end, data));
     if let Some(event) = check_results.stopped_at.filter(|_| check_results.is_metadata_lost) {
         stats.on_metadata_lost(event);
     }
-    let unfired = recorder.nemesis.unfired(&recorder.view);
+    let (plan, unsettled) = (recorder.plan.clone(), recorder.nemesis.unsettled(&recorder.view));
     let mut operations = recorder.nemesis.operations(&recorder.view);
-    let plan = recorder.plan.clone();
     explain_exits(&mut operations.exits, &check_results, &plan);
     let mut warnings = approximation_warnings(&plan);
-    warnings.extend(is_quorum_lost.then(|| liveness_warning(&plan, unsettled.first())));
-    let reach: Vec<Goal> = goals(&plan, &check_results);
-    let conclusion = check_run(&Evidence {
-        expect: &plan.expect,
-        named_checks: &plan.named_checks,
-        findings: &check_results.findings,
-        unfired: &unfired,
-        cut_short: &operations.cut_short,
-        reach: &reach,
-        // Diverged replicas may never settle, and the checks have said so.
-        phases: if check_results.stopped_at.is_some() && !check_results.is_metadata_lost {
-            &[]
-        } else {
-            &phases
-        },
-        panics: &stats.panics,
-        end_reason,
-        unsettled: failure.as_ref().or(unsettled.first()).map(String::as_str),
-        is_internal_error: matches!(end.reason, host::EndReason::Failed { .. }),
-    });
-    Outcome {
+    warnings.extend(recorder.view.is_quorum_lost().then(|| liveness_warning(&plan, unsettled.first())));
+    let mut outcome = Outcome {
         fingerprint: recorder.fingerprint.digest(),
         events: recorder.fingerprint.events(),
         checkpoints: recorder.fingerprint.checkpoints().to_vec(),
@@ -294,19 +297,70 @@ pub(super) fn conclude(
         inputs: end.inputs,
         frames: end.frames,
         traffic: end.traffic,
-        phases,
+        phases: recorder.nemesis.phases().to_vec(),
         unsettled,
-        unfired,
+        unfired: recorder.nemesis.unfired(&recorder.view),
         operations,
         skipped_faults: recorder.nemesis.skipped(),
         stats,
+        reach: goals(&plan, &check_results),
         check_results,
-        reach,
-        conclusion,
+        conclusion: Conclusion::UNDECIDED,
         warnings,
         trace: None,
+        other_clusters,
         plan,
+    };
+    clusters::merge(&mut outcome);
+    outcome.conclusion = decide(&outcome, matches!(end.reason, host::EndReason::Failed { .. }));
+    outcome
+}
+
+/// Returns how the run ended for a cluster. For a lost site it ended, without settling, at the time of the loss.
+fn final_state(recorder: &Recorder, end: &SimulationEnd, data: FinalData) -> FinalState {
+    let (nemesis, (end_reason, _)) = (&recorder.nemesis, end_reason(recorder, &end.reason));
+    let settle = nemesis.phases().iter().find(|phase| phase.kind == PhaseKind::Settle);
+    let is_lost = recorder.lost_at.is_some();
+    let is_settled = nemesis.is_settled() && !is_lost;
+    let is_cut_short = is_lost
+        || nemesis.ended_while_progressing()
+        || end_reason == EndReason::StopRequested
+        || matches!(end.reason, host::EndReason::LimitExceeded { .. });
+    FinalState {
+        is_settled,
+        is_unsettled_by_cause: nemesis.is_unsettled_by_cause(),
+        is_drained: end_reason == EndReason::Settled
+            && (is_settled || nemesis.is_unsettled_by_cause())
+            && recorder.view.drained_except_blocked(),
+        settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
+        at: recorder.lost_at.unwrap_or(end.at),
+        reason: nemesis
+            .unsettled(&recorder.view)
+            .into_iter()
+            .next()
+            .unwrap_or_else(|| end_reason.to_string()),
+        logs: Arc::new(data.logs),
+        contents: Arc::new(data.contents),
+        sites: data.sites.map(|model| (model, recorder.fingerprint.events())),
     }
+}
+
+fn decide(outcome: &Outcome, is_internal_error: bool) -> Conclusion {
+    let results = &outcome.check_results;
+    check_run(&Evidence {
+        expect: &outcome.plan.expect,
+        named_checks: &outcome.plan.named_checks,
+        findings: &results.findings,
+        unfired: &outcome.unfired,
+        cut_short: &outcome.operations.cut_short,
+        reach: &outcome.reach,
+        // Diverged replicas may never settle, and the checks have said so.
+        phases: if results.stopped_at.is_some() && !results.is_metadata_lost { &[] } else { &outcome.phases },
+        panics: &outcome.stats.panics,
+        end_reason: outcome.end_reason,
+        unsettled: outcome.failure.as_ref().or(outcome.unsettled.first()).map(String::as_str),
+        is_internal_error,
+    })
 }
 
 fn liveness_warning(plan: &Plan, unsettled: Option<&String>) -> String {

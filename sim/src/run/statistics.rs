@@ -76,6 +76,24 @@ impl RunStats {
         }
     }
 
+    /// Adds the faults, panics and totals of another cluster of the same run.
+    pub(super) fn add(&mut self, other: &RunStats) {
+        self.faults.extend_from_slice(&other.faults);
+        broker::collections::sort_by_key(&mut self.faults, |fault| fault.event);
+        self.panics.extend_from_slice(&other.panics);
+        self.halts.extend_from_slice(&other.halts);
+        self.produced += other.produced;
+        self.acked += other.acked;
+        self.failed += other.failed;
+        self.indeterminate += other.indeterminate;
+        self.unsent += other.unsent;
+        self.consumed += other.consumed;
+        other
+            .errors
+            .iter()
+            .for_each(|(error, count)| *self.errors.entry(error.clone()).or_default() += count);
+    }
+
     /// Returns the delays of a run that ended at `end`, in chronological order.
     pub fn delays(&self, plan: &Plan, end: Instant) -> Vec<Delay> {
         let mut all = self.delays.clone().finish(end);

@@ -49,6 +49,17 @@ pub struct Conclusion {
     pub lacks_expected_finding: bool,
 }
 
+impl Conclusion {
+    /// The conclusion of a run whose verdict is not decided yet. It cannot pass.
+    pub(super) const UNDECIDED: Conclusion = Conclusion {
+        verdict: Verdict::Inconclusive,
+        outcome: Outcome::Inconclusive,
+        exit_code: INCONCLUSIVE,
+        reasons: Vec::new(),
+        lacks_expected_finding: false,
+    };
+}
+
 /// Exit code for an internal error, or a panic that was not raised by an invariant.
 const INTERNAL: u8 = 70;
 /// Exit code for two runs of one plan that differ.

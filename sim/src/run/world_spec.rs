@@ -8,7 +8,7 @@ use scenarios::model::Distribution;
 use super::ProgramFactory;
 use super::RunError;
 use crate::client::SlowRecordsSeen;
-use crate::plan::Plan;
+use crate::plan::{HostId, Plan};
 use crate::world::{ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, Timing, WorldSpec};
 
 /// Builds the world in which a plan runs. Clients do not start by themselves: the first run phase starts
@@ -22,10 +22,31 @@ pub(super) fn world_spec(
     factory: &dyn ProgramFactory,
     wall_watchdog: Duration,
 ) -> Result<WorldSpec, RunError> {
+    let mut hosts = host_specs(plan, factory, |host| !plan.is_foreign(host))?;
+    if let Some(sites) = &plan.sites {
+        super::clusters::add_other_hosts(&mut hosts, plan, sites, factory)?;
+    }
+    Ok(WorldSpec {
+        seed: plan.seed,
+        hosts,
+        net: net(plan),
+        timing: Timing::of(plan.machine),
+        disk: DiskSpec { write: LatencyDist::of(&plan.disk.write), fsync: LatencyDist::of(&plan.disk.fsync) },
+        event_budget: plan.event_budget,
+        wall_watchdog,
+    })
+}
+
+/// Builds the selected hosts of a plan.
+pub(super) fn host_specs(
+    plan: &Plan,
+    factory: &dyn ProgramFactory,
+    is_selected: impl Fn(HostId) -> bool,
+) -> Result<Vec<HostSpec>, RunError> {
     let (mut hosts, seen) = (Vec::new(), SlowRecordsSeen::default());
     let provisioned_later = plan.migration_controllers();
     let mut applications = factory.application_programs(plan);
-    for (id, host) in plan.hosts() {
+    for (id, host) in plan.hosts().filter(|(id, _)| is_selected(*id)) {
         let is_node = host.kind.is_server();
         hosts.push(HostSpec {
             id,
@@ -39,15 +60,7 @@ pub(super) fn world_spec(
             clock: ClockSpec::default(),
         });
     }
-    Ok(WorldSpec {
-        seed: plan.seed,
-        hosts,
-        net: net(plan),
-        timing: Timing::of(plan.machine),
-        disk: DiskSpec { write: LatencyDist::of(&plan.disk.write), fsync: LatencyDist::of(&plan.disk.fsync) },
-        event_budget: plan.event_budget,
-        wall_watchdog,
-    })
+    Ok(hosts)
 }
 
 fn net(plan: &Plan) -> NetSpec {

@@ -15,6 +15,7 @@
 //! | `deployments.rs` | the plans of [`Kind::Deployments`] |
 //! | `zookeeper.rs` | the cluster and the faults of [`Kind::ZooKeeper`] |
 //! | `migration.rs` | the operator's actions of [`Kind::Migration`] |
+//! | `mirrors.rs` | the plans of [`Kind::Mirrors`] |
 //! | `queries.rs` | the plans of [`Kind::Queries`] |
 //! | `shares.rs` | the share group of [`Kind::Shares`] |
 //! | `targets.rs` | targets and conditions |
@@ -31,6 +32,7 @@ mod data;
 mod deployments;
 mod errors;
 mod migration;
+mod mirrors;
 mod queries;
 pub mod quiet;
 mod rng;
@@ -72,6 +74,8 @@ pub enum Kind {
     ZooKeeper,
     /// Like `ZooKeeper`, with a migration to KRaft and sometimes a rollback. Neither quorum loses a disk.
     Migration,
+    /// Two clusters with MirrorMaker between them, the loss of a site, and failovers. Every anomaly must have a cause.
+    Mirrors,
     /// Random valid SQL with `exactly_once_v2` on a safe cluster under chaos. Its results must equal the plain
     /// evaluation.
     Queries,
@@ -87,6 +91,7 @@ impl fmt::Display for Kind {
             Kind::Deployments => "deployments",
             Kind::ZooKeeper => "zookeeper",
             Kind::Migration => "migration",
+            Kind::Mirrors => "mirrors",
             Kind::Queries => "queries",
             Kind::Shares => "shares",
         })
@@ -115,6 +120,7 @@ fn generate(kind: Kind, seed: u64) -> RandomScenario {
             with_cluster_faults(kind, seed)
         }
         Kind::Deployments => deployments::generate(seed),
+        Kind::Mirrors => mirrors::generate(seed),
         Kind::Queries => queries::generate(seed),
     };
     let minutes = if kind == Kind::Migration { 30 } else { 10 };

@@ -117,6 +117,10 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
         | CauseKind::OffsetsReset
         | CauseKind::StateExpired
         | CauseKind::NoEligibleLeader
+        | CauseKind::NotMirrored
+        | CauseKind::MirrorGap
+        | CauseKind::MirroredAgain
+        | CauseKind::GroupMoved
         | CauseKind::DiskDamaged => false,
     };
     CauseKind::ALL.iter().filter(is_accepted).map(|cause| cause.name()).collect()

@@ -8,7 +8,7 @@ use super::{Kind, RandomScenario, file, generate, second_opinion};
 use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::Plan;
 use crate::remedies;
-use crate::run::Outcome;
+use crate::run::{Outcome, RunOptions, RunSetup, simulate};
 use crate::seed::Seed;
 
 /// The result of running one random plan.
@@ -97,7 +97,12 @@ impl Trial {
     /// Generates the plan for this kind and seed, and runs it. If it passes, runs it again with each
     /// remedy and each suggested setting that it prints.
     pub fn run(kind: Kind, seed: u64) -> Result<Trial, ScenarioError> {
-        let (outcome, disagreement) = second_opinion::run(&plan(kind, seed)?);
+        let plan = plan(kind, seed)?;
+        // The independent checker knows only one cluster.
+        let (outcome, disagreement) = match plan.has_other_clusters() {
+            true => (simulate(&plan, &RunSetup::kafka(), RunOptions::default()), None),
+            false => second_opinion::run(&plan),
+        };
         let exit_code = if has_stopped_early(&outcome) { 0 } else { outcome.conclusion.exit_code };
         let problem = Problem::of(&outcome);
         let problem = problem.clone().filter(Problem::is_violation).or(disagreement).or(problem);

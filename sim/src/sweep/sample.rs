@@ -176,6 +176,29 @@ pub(super) const MEASURES: &[Row] = &[
         },
     },
     Row {
+        name: "recovery_point_us",
+        title: "recovery point",
+        definition: "the age of the oldest record that the new cluster lacked at a failover",
+        unit: Unit::UnavailableUs,
+        value: |report, _| site_failovers(report).map(|one| one.recovery_point.age_us).max(),
+    },
+    Row {
+        name: "recovery_time_us",
+        title: "recovery time",
+        definition: "the longest interruption of the clients that a failover moved",
+        unit: Unit::UnavailableUs,
+        value: |report, _| site_failovers(report).filter_map(|one| one.recovery_time_us).max(),
+    },
+    Row {
+        name: "read_again",
+        title: "read again",
+        definition: "records that groups received both before and after a failover to another cluster",
+        unit: Unit::Count,
+        value: |report, _| {
+            total(site_failovers(report).flat_map(|one| one.groups.values()).map(|group| group.read_again))
+        },
+    },
+    Row {
         name: "dead_letters",
         title: "dead letters",
         definition: "records of a share group that have a dead letter",
@@ -340,4 +363,8 @@ fn cross_zone_bytes(report: &Report, outcome: &Outcome) -> Option<u64> {
         Some(if zones.get(&one.from)? == zones.get(&one.to)? { 0 } else { one.bytes })
     };
     total(outcome.traffic.iter().filter_map(crossed))?.checked_div(report.clients.acked)
+}
+
+fn site_failovers(report: &Report) -> impl Iterator<Item = &reports::model::SiteFailover> {
+    report.mirroring.iter().flat_map(|mirroring| &mirroring.failovers)
 }

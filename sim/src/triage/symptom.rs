@@ -66,6 +66,18 @@ impl Symptom {
         }
     }
 
+    /// Returns the events that the check or the cause has named, oldest first.
+    pub(super) fn named_events(&self) -> Vec<(u64, Instant, &str)> {
+        match &self.seen {
+            SymptomKind::Violated(violation) => {
+                violation.steps.iter().map(|one| (one.event, one.at, &*one.description)).collect()
+            }
+            SymptomKind::Permitted(loss) => {
+                loss.responsible.iter().map(|one| (one.event, one.at, &*one.description)).collect()
+            }
+        }
+    }
+
     pub(super) fn of_finding(finding: &Finding) -> impl Iterator<Item = Symptom> {
         let violated = finding.violations.first().cloned().map(SymptomKind::Violated);
         let permitted = finding.permitted.iter().cloned().map(SymptomKind::Permitted);

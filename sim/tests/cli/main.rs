@@ -20,6 +20,7 @@ mod jobs;
 mod librdkafka;
 mod long_waits;
 mod migration;
+mod mirroring;
 mod museum;
 mod notices;
 mod offset_resets;

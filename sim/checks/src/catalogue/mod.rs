@@ -5,6 +5,7 @@ mod clients;
 mod cluster;
 mod ensemble;
 mod migration;
+mod mirrors;
 mod recovery;
 mod shares;
 mod zk_mode;
@@ -95,6 +96,7 @@ pub static CHECKS: LazyLock<Vec<CheckDefinition>> = LazyLock::new(|| {
         cluster::ROWS,
         ensemble::ROWS,
         zk_mode::ROWS,
+        mirrors::ROWS,
         migration::ROWS,
         recovery::ROWS,
     ]

@@ -82,6 +82,13 @@ impl Causes {
     pub(super) fn blocks(&self, model: &Model) -> Vec<Blocking> {
         let config = model.config();
         let mut all = permanent::partition_blocks(model);
+        for (group, moved) in &model.moved_groups {
+            let (cause, scope) = (
+                Cause::Mirror(super::mirror::MirrorCause::GroupMoved),
+                Subject::Group(group.as_str().into()).whole(),
+            );
+            all.push(Blocking::permanent(Taint::caused_by(cause, scope, moved.clone())));
+        }
         all.extend(zk_defects::blocks(model));
         if !model.has_had_controller() {
             all.extend(blocked_by_setting(&config.quorum_blocking_setting, Subject::Quorum));

@@ -186,7 +186,7 @@ pub const CAUSES: &[CauseRow] = &[
     },
     CauseRow {
         kind: ClientSetting,
-        recorded_when: "A consumer has `isolation.level=read_uncommitted`, or a share group the same `share.isolation.level`.",
+        recorded_when: "A consumer or MirrorMaker has `isolation.level=read_uncommitted`, or a share group the same `share.isolation.level`.",
         scope: "That client or group.",
         closes: "Never.",
         explains: "Aborted reads",
@@ -417,6 +417,44 @@ pub const CAUSES: &[CauseRow] = &[
         explains: "Records of one key in several partitions, unassigned partitions, the exit of a stream \
             application for missing topics or wrong partition counts",
         source: "`KafkaController.onControllerFailover`, `ZkMetadataCache`",
+    },
+    CauseRow {
+        kind: NotMirrored,
+        recorded_when: "A site is lost; a source task fails at a record that is too large or invalid; no node of a flow \
+            runs at the end, or one of its clusters stays impaired; or no flow leads to where a topic is needed.",
+        scope: "The records after the last one that was copied, stored as copied or delivered. Without a flow: the topic.",
+        closes: "Never.",
+        explains: "Records that the target lacks, or that a moved group never receives",
+        source: "KIP-382",
+    },
+    CauseRow {
+        kind: MirrorGap,
+        recorded_when: "The source deletes records that a flow has not passed; it reuses offsets in a re-created topic or \
+            after a lost commit; or the target loses acknowledged copies or the state of the flow.",
+        scope: "The deleted records; those at the reused offsets; those whose copies were lost, or that were read again.",
+        closes: "Never.",
+        explains: "Missing, duplicated and reordered copies; translations that skip them",
+        source: "`MirrorSourceTask`",
+    },
+    CauseRow {
+        kind: MirroredAgain,
+        recorded_when: "Without exactly-once mode, a source task starts again or its producer retries. In any mode, the \
+            task's consumer is reset.",
+        scope: "The records that were read or sent twice and, with one node, were not stored as copied. For a translation: the \
+            records whose last copy precedes a repeated copy of an older one.",
+        closes: "Never.",
+        explains: "Duplicated copies; translations that skip records",
+        source: "`offset.flush.interval.ms`, KIP-618",
+    },
+    CauseRow {
+        kind: GroupMoved,
+        recorded_when: "A failover moves a group. It applies `auto.offset.reset` there, an operator has reset it, or its new \
+            cluster deletes records.",
+        scope: "On the old cluster, what the group had not passed. On the new one, the records below the position, the \
+            records to replay, or the deleted ones.",
+        closes: "Never.",
+        explains: "Unread records",
+        source: "KIP-545",
     },
     CauseRow {
         kind: ShareStartReset,

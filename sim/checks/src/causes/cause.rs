@@ -58,6 +58,8 @@ pub enum Cause {
     /// The ZooKeeper controller treats its applied write of a partition's first state, or of an ISR, as
     /// failed.
     ResentWrite { is_first_state: bool },
+    /// A behaviour of MirrorMaker 2 or of a failover to another cluster (KIP-382).
+    Mirror(super::mirror::MirrorCause),
     /// A broker in ZooKeeper mode has listed too few partitions of this topic.
     PartialMetadata(Arc<str>),
     /// A behaviour of share groups (KIP-932).
@@ -501,6 +503,7 @@ impl Cause {
             Cause::MetadataLost { .. } | Cause::MigrationBrokeDown(_) => CauseKind::MetadataLost,
             Cause::OffsetsReset(..) => CauseKind::OffsetsReset,
             Cause::ResentWrite { .. } => CauseKind::ResentWrite,
+            Cause::Mirror(cause) => cause.kind(),
             Cause::PartialMetadata(_) => CauseKind::PartialMetadata,
             Cause::ShareGroup(cause) => match cause {
                 ShareCause::StartReset { .. } => CauseKind::ShareStartReset,

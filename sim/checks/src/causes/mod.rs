@@ -39,6 +39,7 @@
 //! | `shares/` | the stored state, the delivery limit and the dead letters of share groups |
 //! | `permanent.rs` | what cannot recover because hosts stay out of service |
 //! | `migration.rs` | the breakdowns of a migration to KRaft |
+//! | `mirror/` | what MirrorMaker skips or repeats, and what a failover costs |
 //! | `bootstrap.rs` | clients that reach no broker of their `bootstrap.servers` |
 //! | `zk_defects.rs` | resent writes of the ZooKeeper controller, and metadata that lacks partitions |
 //! | `blocked.rs` | clients that cannot make progress |
@@ -59,6 +60,7 @@ mod forks;
 mod groups;
 mod late_requests;
 mod migration;
+mod mirror;
 mod offset_resets;
 mod outages;
 mod oversized;
@@ -252,6 +254,7 @@ impl Causes {
     pub fn finish(&mut self, end: &EndOfRun, model: &Model) {
         self.record_blocks(end.settled, model);
         self.forks.finish(end, model, &mut self.taints);
+        end.sites.iter().for_each(|sites| mirror::record(sites, &mut self.taints));
         weak_acks::finish(model, &mut self.taints);
         external::finish(model, &mut self.taints);
         self.groups.finish(model, &mut self.taints);

@@ -25,6 +25,7 @@ impl Cause {
             (Cause::ClientSetting(a), Cause::ClientSetting(b)) => similar_settings(a, b),
             (Cause::SendFailed(a), Cause::SendFailed(b)) => similar_failures(a, b),
             (Cause::StateExpired(a), Cause::StateExpired(b)) => same_variant(a, b),
+            (Cause::Mirror(a), Cause::Mirror(b)) => same_variant(a, b),
             (Cause::Blocked(a), Cause::Blocked(b)) => similar_blocks(a, b),
             (
                 Cause::ShareGroup(ShareCause::DeliveryLimit { attempts: a, .. }),

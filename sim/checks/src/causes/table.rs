@@ -6,6 +6,7 @@ use super::cause::{
     AbortReason, BlockReason, Carryover, Cause, ClientSetting, Expiry, OffsetChange, QueryRule, ShareCause,
     StaleRole,
 };
+use super::mirror::MirrorCause;
 use crate::anomaly::AnomalyKind::{self, *};
 
 /// A kind of anomaly, and how a report lists it. `None`: it is only counted, because it harms no application
@@ -103,6 +104,7 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
         Cause::StaleAuthority(StaleRole::UnpersistedMember | StaleRole::LateJoin) => {
             &[&[(Exited, None)], NO_PROGRESS]
         }
+        Cause::Mirror(cause) => of_mirror(cause),
         Cause::SequenceReset(_) => &[RETRY_APPENDED],
         Cause::ClientSetting(setting) => of_setting(setting),
         Cause::SendFailed(_) => &[&[(Failed, FAILED), (Rejected, None), (Exited, None)], NO_PROGRESS],
@@ -165,6 +167,27 @@ fn of_setting(setting: &ClientSetting) -> &'static [&'static [Entry]] {
         ClientSetting::ZombieWrite { is_in_changelog: true } => {
             &[&[(StaleResult, LOST), (MissingResult, LOST)]]
         }
+    }
+}
+
+fn of_mirror(cause: &MirrorCause) -> &'static [&'static [Entry]] {
+    use MirrorCause::*;
+    match cause {
+        SiteLost(_) | SourceDeleted | TaskFailed(_) => &[&[(Lost, LOST)]],
+        NotMirrored(_) | Blocked(_) => &[&[(Lost, LOST), (Unread, UNREAD)]],
+        OffsetsReused { .. } => &[&[(Lost, LOST), (Reordered, REORDERED), (Skipped, None), (Unread, UNREAD)]],
+        TargetLost => &[&[
+            (Lost, LOST),
+            (Duplicate, DUPLICATED),
+            (Reordered, REORDERED),
+            (Skipped, None),
+            (Unread, UNREAD),
+        ]],
+        Restarted { .. } | Retried | Reset => &[&[(Duplicate, DUPLICATED)]],
+        Overtaken => &[&[(Skipped, None), (Unread, UNREAD)]],
+        ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
+        NoOffset { .. } | GroupReset { .. } | GoneBeforeRead(_) => &[&[(Unread, UNREAD)]],
+        GroupMoved => &[&[(Stalled, None), (Unassigned, None), (Unread, None)]],
     }
 }
 

@@ -72,6 +72,7 @@ impl Cause {
                 plain(format!("deletion of {topic} by request"))
             }
             Cause::TopicReplaced(topic, carryover) => replaced(topic, *carryover),
+            Cause::Mirror(cause) => cause.text(),
             Cause::StaleAuthority(authority) => stale(*authority),
             Cause::SequenceReset(trigger) => reset(trigger),
             Cause::ClientSetting(setting) => client_setting(setting),

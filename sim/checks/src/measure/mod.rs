@@ -41,6 +41,7 @@ mod dropped;
 mod groups;
 mod metadata_loss;
 mod migration;
+mod mirrors;
 mod notices;
 mod producer_waits;
 mod progress;
@@ -90,6 +91,8 @@ pub struct Measurements {
     pub availability: BTreeMap<String, Availability>,
     /// The totals of external clients.
     pub external: reports::model::ExternalClients,
+    /// The flows, lost sites and failovers of a run with several clusters.
+    pub mirroring: Option<reports::model::Mirroring>,
     /// The effects above that a suggestion can reduce. Reports do not list them.
     pub symptoms: Vec<Symptom>,
 }
@@ -525,6 +528,7 @@ impl Meter {
         self.measured.streams = std::mem::take(&mut self.streams).finish(end, model);
         self.measured.share_groups = self.shares.finish(model);
         self.measured.external = model.external().totals();
+        self.measured.mirroring = end.sites.as_deref().map(mirrors::measure);
         self.measured.recreated_topics = recreated::topics(model);
         self.measured.groups = self.groups.finish(&mut self.measured.symptoms, end.at, model);
         for (partition, mut current) in self.partitions {
@@ -533,7 +537,9 @@ impl Meter {
         }
         self.progress.finish(&mut self.measured, end.at, model);
         // These measurements see only simulated members.
-        self.measured.groups.retain(|id, _| !model.is_mixed_group(id));
+        self.measured
+            .groups
+            .retain(|id, _| !model.is_mixed_group(id) && !model.moved_groups.contains_key(id));
         self.notices.finish(&mut self.measured, &self.commit_times, end, model);
         let of_brokers = self.broker_notices.finish(end.at, model);
         self.measured.notices.extend(of_brokers.into_iter().chain(self.migration_notices.finish()));

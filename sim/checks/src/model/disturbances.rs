@@ -126,6 +126,8 @@ impl Model {
         let config = &self.config;
         match kind {
             "crash" | "restart" | "pause" | "heal" | "none" | "backup_zookeeper" => false,
+            // These affect no link within a cluster.
+            "lose_site" | "partition_sites" | "failover" => false,
             // A broker stops serving requests before it exits.
             "shutdown" => has_node,
             "alter" => config

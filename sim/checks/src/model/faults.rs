@@ -30,6 +30,9 @@ pub fn is_instant(fault_type: &str) -> bool {
         "backup_zookeeper",
         "restore_zookeeper",
         "migrate",
+        "lose_site",
+        "partition_sites",
+        "failover",
         "znode",
     ]
     .contains(&fault_type)
@@ -72,6 +75,10 @@ impl Model {
                         (self.faults.node_clock_drift.0.max(gain), self.faults.node_clock_drift.1.max(loss));
                     self.faults.changed_at = event.at;
                 }
+            }
+            WorldEvent::GroupMoved { group } => {
+                let moved = super::ContributingEvent::event(event, format!("a failover moves group {group}"));
+                self.moved_groups.insert(group.clone(), moved);
             }
             WorldEvent::FaultHealed { id, n } if self.faults.active.remove(&(id.clone(), *n)) => {
                 self.faults.changed_at = event.at

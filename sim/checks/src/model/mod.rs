@@ -47,6 +47,7 @@ mod resent_writes;
 mod reset_policy;
 mod settings;
 mod shares;
+pub(crate) mod sites;
 mod step;
 mod summary;
 mod throttles;
@@ -119,6 +120,8 @@ pub struct Model {
     throttles: throttles::ThrottleConfigs,
     faults: Faults,
     impairments: impairments::Impairments,
+    /// The groups that a failover has moved to another cluster, each with that event.
+    pub(crate) moved_groups: VecMap<String, ContributingEvent>,
     out_of_service: VecMap<HostId, OutOfService>,
     data_work: data_work::DataWork,
     disturbances: disturbances::Disturbances,
@@ -167,6 +170,7 @@ impl Model {
             min_isr_changed: None,
             faults: Faults::default(),
             impairments: VecMap::new(),
+            moved_groups: VecMap::new(),
             out_of_service: VecMap::new(),
             data_work: data_work::DataWork::default(),
             disturbances: disturbances::Disturbances::default(),

@@ -30,6 +30,8 @@ struct DynamicConfigs {
 enum ConfigChange {
     /// An operator's request, identified by its fault. `is_done` is set once the operator has the response.
     Alter { fault: String, of: AlterTarget, values: ConfigMap, is_done: bool },
+    /// An override of a topic of MirrorMaker was set or deleted.
+    Committed { topic: String, name: String, value: Option<String> },
     /// A topic was re-created with these overrides.
     Create { topic: String, values: ConfigMap },
 }
@@ -66,6 +68,11 @@ impl DynamicConfigs {
                 AlterTarget::Brokers => &mut self.brokers,
             }
             .extend(values.clone()),
+            ConfigChange::Committed { topic, name, value } => {
+                let own = self.topics.entry(topic.clone()).or_default();
+                own.remove(name);
+                own.extend(value.clone().map(|value| (name.clone(), value)));
+            }
             ConfigChange::Create { topic, values } => _ = self.topics.insert(topic.clone(), values.clone()),
         }
     }
@@ -139,6 +146,19 @@ impl Settings {
                     ConfigChange::Alter { is_done, .. } if refused.is_none() => *is_done = true,
                     _ => _ = self.pending.remove(index),
                 }
+            }
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::ConfigChanged { resource, name, value },
+                ..
+            }) if let Some(topic) = resource.strip_prefix("topic ")
+                && planned.has_mirrored_topics
+                && !planned.topics.contains_key(topic) =>
+            {
+                self.pending.push(ConfigChange::Committed {
+                    topic: topic.to_owned(),
+                    name: name.clone(),
+                    value: value.clone(),
+                })
             }
             // A client may have created it, without overrides. The operator's overrides follow in the same
             // batch.

@@ -174,7 +174,10 @@ impl NoDuplicates {
         let summarised = log.map_or(0, |log| model.log(log).summary.end);
         // The values of external clients are not ids, and may be equal.
         let config = model.config();
-        let is_id = |value: &Value| !config.has_external_clients || config.producer_of(*value).is_some();
+        let is_id = |value: &Value| {
+            !(config.has_external_clients || config.settings.has_mirrored_topics)
+                || config.producer_of(*value).is_some()
+        };
         for (offset, value) in records.filter(|(_, value)| is_id(value)) {
             if offset < summarised {
                 findings.skip(1, SUMMARISED);

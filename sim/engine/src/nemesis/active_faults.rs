@@ -53,7 +53,8 @@ pub struct ActiveFaults {
     supervised: VecSet<HostId>,
     /// Standby machines that have never run or were replaced, and stay down until a fault starts them.
     standby: Vec<HostId>,
-    /// The controllers of a migration that are not provisioned. No fault starts them.
+    /// The controllers of a migration that are not provisioned, and hosts that are foreign or retired. No fault starts
+    /// them.
     absent: VecSet<HostId>,
     /// Machines that are shutting down and will be restarted once they are down.
     pending_restarts: Vec<HostId>,
@@ -68,7 +69,8 @@ pub struct ActiveFaults {
 impl ActiveFaults {
     /// Creates a state without active faults, in which the plan's standby machines are down.
     pub(super) fn new(plan: &Plan) -> ActiveFaults {
-        let absent = plan.migration_controllers().into_iter().collect();
+        let foreign = plan.hosts().map(|(host, _)| host).filter(|host| plan.is_foreign(*host));
+        let absent = plan.migration_controllers().into_iter().chain(foreign).collect();
         ActiveFaults { standby: plan.standby.clone(), absent, ..ActiveFaults::default() }
     }
 

@@ -1,6 +1,7 @@
 //! Advances a run through its phases and injects faults when they are due.
 
 mod backoffs;
+mod clusters;
 mod migration;
 mod phases;
 mod processing;
@@ -17,7 +18,7 @@ mod unfinished;
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use reports::model::{Operations, UnfiredReason};
-use scenarios::model::{FaultAction, Heal, Operation, PhaseEnd, PhaseKind};
+use scenarios::model::{FaultAction, Heal, Operation, PhaseEnd, PhaseKind, SiteAction};
 
 pub use self::requests::FaultStatus;
 use super::active_faults::ActiveFaults;
@@ -65,6 +66,9 @@ pub struct Director {
     /// Until when the default run phase, which is otherwise over, waits for producers to send their `records`.
     awaits_producers_until: Option<Instant>,
     phases: Vec<PhaseRecord>,
+    /// Whether the current phase has met its condition, if it is over and waits for other clusters.
+    phase_result: Option<bool>,
+    is_site_lost: bool,
     first_run: Option<Instant>,
     /// The longest time that a group's application takes to process one poll.
     max_processing_time: Duration,
@@ -132,6 +136,8 @@ impl Director {
             operations: Operations::default(),
             awaits_producers_until: None,
             phases: Vec::new(),
+            phase_result: None,
+            is_site_lost: false,
             first_run: None,
             max_processing_time: max_processing_time(plan),
             processing: processing::ProcessingWait::new(plan),
@@ -423,7 +429,13 @@ impl Director {
                     Some(hold) if !undo.is_empty() => {
                         self.expiries.push((now + Duration::from_micros(hold), index, n));
                     }
-                    _ if matches!(fault.action, FaultAction::Operate { .. } | FaultAction::Znode(_)) => {
+                    _ if matches!(
+                        fault.action,
+                        FaultAction::Operate { .. }
+                            | FaultAction::Znode(_)
+                            | FaultAction::Site(SiteAction::Failover(_))
+                    ) =>
+                    {
                         self.pending_operations.push(index)
                     }
                     _ => watch.completed = watch.completed.or(Some(now)),

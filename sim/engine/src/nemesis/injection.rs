@@ -182,6 +182,7 @@ impl Injection<'_> {
             FaultAction::ExpireSession { target } => zookeeper::expire_session(self, target),
             FaultAction::BackupZookeeper { target } => zookeeper::backup(self, target),
             FaultAction::RestoreZookeeper { target } => zookeeper::restore(self, target),
+            FaultAction::Site(action) => super::sites::inject(self, action),
             FaultAction::Znode(edit) => zookeeper::edit_znodes(self, edit),
             FaultAction::Migrate(_) => InjectionOutcome::MigrationRequested,
             FaultAction::Disk(fault) => hardware::disk(self, fault),

@@ -21,7 +21,7 @@
 //! | `rolling.rs` | `Rolling`: a rolling restart |
 //! | `migration/` | the operator of a migration from ZooKeeper to KRaft |
 //! | `update.rs` | `RollingUpdate`: replaces the members of a group |
-//! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `expiry.rs`, `zookeeper.rs`, `heal.rs` | the fault families |
+//! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `expiry.rs`, `zookeeper.rs`, `sites.rs`, `heal.rs` | the fault families |
 //!
 //! To add a fault type, add a variant of [`scenarios::model::FaultAction`] with its row, a function in this
 //! module, and a match arm in `injection.rs`; the compiler points out each place.
@@ -43,6 +43,7 @@ mod points;
 mod process;
 mod record;
 mod rolling;
+mod sites;
 mod supervisor;
 mod target;
 mod throttles;

@@ -683,6 +683,7 @@ impl ClusterView {
             | WorldEvent::PhaseStarted { .. }
             | WorldEvent::Configured { .. }
             | WorldEvent::MigrationStep { .. }
+            | WorldEvent::GroupMoved { .. }
             | WorldEvent::DiskLost { .. }
             | WorldEvent::SyncsLost
             | WorldEvent::SyncsLostOf { .. }

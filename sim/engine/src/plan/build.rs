@@ -86,6 +86,9 @@ pub enum PlanError {
     /// A client cannot run as the scenario describes it.
     #[error("client {name}: {reason}")]
     Client { name: String, reason: String },
+    /// A MirrorMaker flow cannot run between the sampled clusters.
+    #[error("mirror {flow}: {reason}")]
+    Mirror { flow: String, reason: String },
     /// A config value is invalid.
     #[error("{place}: {source}")]
     Config {
@@ -121,13 +124,27 @@ impl Plan {
     ///
     /// See `build`.
     pub fn from_scenario(scenario: &Scenario, source_digest: &str, seed: Seed) -> Result<Plan, PlanError> {
+        let mut plan = Plan::of_one_cluster(scenario, source_digest, seed, 1)?;
+        if !scenario.sites.is_empty() {
+            plan.add_sites(scenario)?;
+        }
+        Ok(plan)
+    }
+
+    /// Builds the plan of a scenario's first cluster, whose producers are numbered from `first_producer`.
+    pub(super) fn of_one_cluster(
+        scenario: &Scenario,
+        source_digest: &str,
+        seed: Seed,
+        first_producer: u32,
+    ) -> Result<Plan, PlanError> {
         let Nodes { mut hosts, standby, observers } = nodes(scenario, seed)?;
         let brokers =
             hosts.iter().filter(|h| matches!(h.kind, HostKind::Node { is_broker: true, .. })).count();
         let brokers = (brokers - standby.len()) as u32;
         let mut topics = topics(scenario, brokers, seed)?;
         let setup = push_client(&mut hosts, "setup".into());
-        let producers = producers(scenario, seed, &mut hosts)?;
+        let producers = producers(scenario, seed, first_producer, &mut hosts)?;
         let consumers = consumers(scenario, seed, &mut hosts)?;
         let mut members = members(scenario, seed, &producers, &mut hosts)?;
         members.extend(transforms(scenario, seed, &producers, &mut hosts)?);
@@ -152,6 +169,8 @@ impl Plan {
             source_digest: source_digest.to_owned(),
             defects: defects(scenario)?,
             hosts,
+            foreign_hosts: 0,
+            sites: None,
             racks: BTreeMap::new(),
             topics,
             machine: scenario.cluster.machine,
@@ -426,6 +445,7 @@ pub(super) fn known_topic(scenario: &Scenario, client: &str, topic: &str) -> Res
 fn producers(
     scenario: &Scenario,
     seed: Seed,
+    first: u32,
     hosts: &mut Vec<PlannedHost>,
 ) -> Result<Vec<PlannedProducer>, PlanError> {
     let mut all = Vec::new();
@@ -436,7 +456,7 @@ fn producers(
         for n in 0..count {
             let name = format!("{}-{n}", table.name);
             let host = push_client(hosts, name.clone());
-            all.push(producer(scenario, table, &name, host, all.len() as u32 + 1, seed)?);
+            all.push(producer(scenario, table, &name, host, first + all.len() as u32, seed)?);
         }
     }
     Ok(all)

@@ -23,6 +23,7 @@
 //! | `bootstrap.rs` | the brokers in each client's `bootstrap.servers` |
 //! | `misconfiguration.rs` | [`Misconfiguration`]: a config that prevents progress, and its remedy |
 //! | `auto_creation.rs` | the deleted topics that clients create again |
+//! | `sites.rs` | [`Sites`]: several clusters, MirrorMaker flows, and the clients that a failover starts |
 //! | `chaos.rs` | random faults: swarm subset, rates, times |
 //! | `external_clients.rs` | [`Plan::with_external_clients`]: a plan for external clients |
 //! | `sample.rs` | integer sampling of ranges and distributions |
@@ -42,6 +43,7 @@ mod own_code;
 mod replication_keys;
 mod sample;
 mod share;
+mod sites;
 mod stream;
 mod transform;
 mod waits;
@@ -63,6 +65,7 @@ pub use own_code::PlannedApplication;
 pub use replication_keys::ReplicationKeys;
 pub use sample::{below, pareto_quantiles, sample, usual_range};
 pub use share::{PlannedShareGroup, PlannedShareMember, ShareWork};
+pub use sites::{HostIds, PlannedMirror, Site, Sites};
 pub use stream::{
     PlannedGlobalTables, PlannedPullClient, PlannedStream, PlannedStreamProcessing, random_json_value,
     topic_configs,

@@ -32,6 +32,12 @@ pub struct Plan {
     /// All machines, indexed by [`HostId`]: brokers first, then ZooKeeper servers, then dedicated
     /// controllers, then clients.
     pub hosts: Vec<PlannedHost>,
+    /// The number of hosts, at the end of `hosts`, that belong to other clusters or that a failover starts.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub foreign_hosts: u32,
+    /// The other clusters, in the plan of the first of several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sites: Option<Box<super::Sites>>,
     /// Rack name to the hosts in it.
     pub racks: BTreeMap<String, Vec<HostId>>,
     /// The topics, created in this order before the clients start.
@@ -112,6 +118,10 @@ pub struct Plan {
     pub event_budget: u64,
     /// How long the cluster may take to recover after the faults are healed, in microseconds.
     pub settle_within_us: u64,
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 /// One machine of a plan.
@@ -374,6 +384,12 @@ impl Plan {
         format!("kafkasim-{}", self.seed)
     }
 
+    /// Returns the level of a feature at cluster start.
+    pub fn initial_level(&self, feature: &str) -> i16 {
+        let initial = || broker::metadata::find_feature(feature).map_or(0, |feature| feature.initial);
+        self.features.get(feature).copied().unwrap_or_else(initial)
+    }
+
     /// Returns every host with its id.
     pub fn hosts(&self) -> impl Iterator<Item = (HostId, &PlannedHost)> {
         self.hosts.iter().enumerate().map(|(index, host)| (HostId(index as u32), host))
@@ -492,11 +508,12 @@ impl Plan {
         self.controllers().into_iter().filter(|host| !self.observers.contains(host)).collect()
     }
 
-    /// Returns whether a host is a client that the scenario does not declare: the setup client, the operator or a
-    /// verifier.
+    /// Returns whether a host is a client that the scenario does not declare: the setup client, the operator, a
+    /// verifier or a foreign host.
     pub fn is_internal(&self, host: HostId) -> bool {
         host == self.setup
             || Some(host) == self.operator
+            || self.is_foreign(host)
             || self.is_spare(host)
             || self.consumers.iter().any(|one| one.host == host && one.is_verifier)
     }
@@ -507,6 +524,7 @@ impl Plan {
         let is_own = |id: HostId| {
             id == self.setup
                 || Some(id) == self.operator
+                || self.is_foreign(id)
                 || self.is_spare(id)
                 || self.threads.contains_key(&id)
         };

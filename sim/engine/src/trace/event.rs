@@ -136,6 +136,8 @@ pub enum WorldEvent {
     Configured { mode: NodeMode },
     /// The operator begins a step of a migration or of its rollback.
     MigrationStep { step: MigrationStep },
+    /// A failover has stopped the members of this group for good.
+    GroupMoved { group: String },
 }
 
 /// One event of a run.

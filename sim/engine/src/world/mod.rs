@@ -18,6 +18,7 @@
 //! | `plugin.rs` | the world as a madsim plugin |
 
 mod clock;
+mod cluster_control;
 mod control;
 pub(crate) mod core;
 mod disk;
@@ -32,6 +33,7 @@ mod skip;
 mod spec;
 mod task_waker;
 
+pub use self::cluster_control::ClusterControl;
 pub use self::control::{
     Control, DiskImpairment, EffectId, ErrorRule, InFlightMessage, Intercept, InterceptAction, LinkEffect,
     NetworkPartition, Observer, TrafficClass,

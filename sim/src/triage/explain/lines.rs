@@ -40,6 +40,7 @@ pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[Ex
         needed(context, faults, cause),
         of(&evidence_steps, &[EvidenceKind::Share]),
         of(&evidence_steps, &[EvidenceKind::Truncation, EvidenceKind::Lost]),
+        steps_across_clusters(context),
         client_steps(context),
         of(&of_cause, &[EvidenceKind::Change, EvidenceKind::Proposal, EvidenceKind::Quorum]),
     ];
@@ -61,6 +62,27 @@ fn needed(context: &ExplainContext<'_>, faults: &[Experiment], cause: &Symptom) 
         |one: &Fault| one.kind == "hold" || one.mode.as_ref().is_some_and(|mode| mode != "process");
     sort_by_key(&mut needed, |one| (one.event > cause.event(), !is_informative(one), one.kind == "restart"));
     needed.into_iter().map(fault_step).collect()
+}
+
+/// Returns the events that a finding names, latest first, if they may be outside of the first cluster's trace.
+fn steps_across_clusters(context: &ExplainContext<'_>) -> Vec<Step> {
+    let (outcome, symptom) = (context.outcome, context.symptom);
+    let is_shown =
+        |event| event == symptom.event() || context.firings().iter().any(|firing| firing.event == event);
+    let named = symptom
+        .named_events()
+        .into_iter()
+        .rev()
+        .filter(|(event, ..)| outcome.plan.has_other_clusters() && !is_shown(*event));
+    let host = |event| {
+        outcome.clusters().find_map(|cluster| {
+            let trace = cluster.trace.as_deref()?;
+            Some(node(&cluster.plan, trace[trace.binary_search_by_key(&event, |one| one.event).ok()?].host))
+        })
+    };
+    named
+        .filter_map(|(event, at, description)| Some(Step::new(event, at.0, &host(event)?, description)))
+        .collect()
 }
 
 /// Adds a step, merging steps on the same node at the same time into one line.
@@ -98,6 +120,9 @@ fn evidence_steps(
     report: &Report,
 ) -> Vec<(EvidenceKind, Step)> {
     let plan = &context.outcome.plan;
+    if context.outcome.other_cluster_of(symptom.check, symptom.event()).is_some() {
+        return Vec::new();
+    }
     let evidence = checks::evidence(plan, context.trace(), &symptom.explain_query()).unwrap_or_default();
     let with_reason = |(kind, evidence)| {
         let mut step = step(plan, &evidence);

@@ -52,6 +52,9 @@ pub(super) fn alternatives(scenario: &Scenario, plan: &Plan, check: &str) -> Vec
             all.add("without group.instance.id", format!("stream.{n}.static"), false);
         }
     }
+    for (n, mirror) in plan.sites.iter().flat_map(|sites| &sites.mirrors).enumerate() {
+        all.of_mirror(&format!("mirror.{n}"), mirror.config.typed());
+    }
     all.of_restarts(plan);
     all.of_idle_timeout(scenario);
     all.of_cluster(plan, check);
@@ -108,6 +111,18 @@ impl ConfigChanges {
         }
         if !producer.client.is_java() {
             self.config(table, "partitioner", quoted("murmur2_random"));
+        }
+    }
+
+    fn of_mirror(&mut self, table: &str, config: &engine::config::MirrorConfig) {
+        if !config.is_exactly_once {
+            self.config(table, "exactly.once.source.support", quoted("enabled"));
+        }
+        if !config.syncs_group_offsets {
+            self.config(table, "sync.group.offsets.enabled", true);
+        }
+        if !config.consumer.is_read_committed {
+            self.config(table, "consumer.isolation.level", quoted("read_committed"));
         }
     }
 

@@ -97,6 +97,7 @@ impl<'a> Remedies<'a> {
                 Some(self.of_cause(&Cause::SendFailed(failure), output))
             }
             Cause::CommittedSuffixLost(reason) => self.of_loss_affecting(*reason, topic),
+            Cause::Mirror(cause) => cause.remedy(),
             Cause::WeakAck(_) => Some(self.of_weak_ack(topic)),
             Cause::SentOnDroppedConnection(_) => self.shorter_idle_time(),
             Cause::MetadataLost { quorum, .. } if self.model.config().outline.has_wiping_roll => {

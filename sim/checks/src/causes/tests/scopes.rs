@@ -19,6 +19,7 @@ use self::Case::{After, Inside, Outside};
 use super::{assert_explained, assert_violated, under_replicated};
 use crate::fixture::*;
 use crate::group::fixture::{GROUP, group_config};
+use crate::mirror::fixture::Trace as MirrorTrace;
 use crate::share::fixture::{DEAD_LETTERS, DELIVERS_ALL, Trace};
 use crate::zk_mode::tests as zk_mode;
 use crate::{CheckerConfig, EndOfRun, Finding, ProducerSpec, StreamContents, StreamSpec};
@@ -85,6 +86,10 @@ cases! {
     OffsetsReset => offsets_reset,
     ResentWrite => resent_write,
     PartialMetadata => partial_metadata,
+    NotMirrored => not_mirrored,
+    MirrorGap => mirror_gap,
+    MirroredAgain => mirrored_again,
+    GroupMoved => group_moved,
     ShareStartReset => share_start_reset,
     DeliveryLimit => delivery_limit,
     DeadLetterDropped => dead_letter_dropped,
@@ -420,6 +425,42 @@ fn partial_metadata(case: Case) -> Finding {
     }
     trace.add_final_records(0, Some(7), values(0..3)).add_final_records(1, Some(7), values(3..5));
     trace.verdict("key-order")
+}
+
+/// The source is lost when 0..6 are copied. `Outside`: offset 3 is missing too. `After`: a record is duplicated.
+fn not_mirrored(case: Case) -> Finding {
+    let mut trace = MirrorTrace::new();
+    trace.copy(0..3).copy(if case == Outside { 4..6 } else { 3..6 }).lose_source();
+    if case == After {
+        trace.write(5..6).finding("mirror-copies-once")
+    } else {
+        trace.finding("mirror-copies-all")
+    }
+}
+
+/// The source deletes 0..4 before they are copied. `After`: the flow had read and dropped them.
+fn mirror_gap(case: Case) -> Finding {
+    let mut trace = MirrorTrace::new();
+    match case {
+        Inside => trace.delete_below(4).copy(4..10),
+        Outside => trace.delete_below(4).copy(5..10),
+        After => trace.read(0..4).store(3).restart().copy(4..10).delete_below(4),
+    };
+    trace.finding("mirror-copies-all")
+}
+
+/// A task restarts when 0..6 are copied and 0..3 are stored. `After`: it writes a later record twice.
+fn mirrored_again(case: Case) -> Finding {
+    let mut trace = MirrorTrace::new();
+    trace.copy(0..6).store(2).restart().copy(if case == Outside { 2..10 } else { 3..10 });
+    trace.write(if case == After { 9..10 } else { 0..0 }).finding("mirror-copies-once")
+}
+
+/// `latest` starts the moved group at offset 6. `After`: that offset was committed for it.
+fn group_moved(case: Case) -> Finding {
+    let reason = if case == After { PositionReason::Committed } else { PositionReason::Start };
+    let received = if case == Outside { 7..10 } else { 6..10 };
+    MirrorTrace::new().copy(0..10).fail_over((6, reason), received).finding("failover-reads-all")
 }
 
 /// `latest` is resolved again, as offset 4. `After`: an acknowledgement has stored the start offset.

@@ -62,7 +62,12 @@ impl Director {
     }
 
     fn start_clients(&self, control: &mut dyn Control) {
-        for host in self.plan.clients().into_iter().filter(|host| !self.plan.standby.contains(host)) {
+        for host in self
+            .plan
+            .clients()
+            .into_iter()
+            .filter(|host| !self.plan.standby.contains(host) && !self.active_faults.is_absent(*host))
+        {
             control.start(host);
         }
     }
@@ -73,6 +78,7 @@ impl Director {
         };
         if phase.kind == PhaseKind::Settle {
             self.is_delivering = self.plan.producers.iter().any(|one| view.is_delivering(one.host));
+            self.wait_for_other_clusters(now);
             self.wait_for_backoffs(view, record.start, now);
             self.wait_for_aborts(view, record.start, control);
             self.wait_for_metadata_refresh(view, record.start, now);
@@ -119,9 +125,21 @@ impl Director {
         {
             self.healthy_at = Some(now);
         }
-        if !is_over {
-            return;
+        self.phase_result = is_over.then_some(is_met);
+        if is_over && !self.plan.has_other_clusters() {
+            self.end_phase(is_met, view, now, control);
         }
+    }
+
+    pub(super) fn end_phase(
+        &mut self,
+        is_met: bool,
+        view: &ClusterView,
+        now: Instant,
+        control: &mut dyn Control,
+    ) {
+        let is_settle = self.is_settling();
+        self.phase_result = None;
         let was_healthy = self.healthy_at.is_some_and(|at| now - at <= Duration::from_secs(1));
         (self.is_settled, self.is_unsettled_by_cause) =
             (is_settle && is_met, is_settle && !is_met && was_healthy);

@@ -1,0 +1,105 @@
+//! Describes the flows between clusters, lost sites and failovers.
+
+use super::style::counted;
+use crate::model::{ConfigDifference, MirrorFlow, MirrorLag, Report, SiteFailover, TranslatedOffset};
+use crate::time::seconds;
+
+/// The most offsets that are listed for one group.
+const MAX_OFFSETS: usize = 3;
+
+/// Returns the lines of the summary, each with its label.
+pub(crate) fn lines(report: &Report) -> Vec<(&'static str, String)> {
+    let Some(mirroring) = &report.mirroring else { return Vec::new() };
+    let mut lines = Vec::from_iter(mirroring.flows.iter().flat_map(flow).map(|text| ("mirror", text)));
+    for site in &mirroring.lost_sites {
+        let text = format!(
+            "{} was lost at {}; recovery point: {}",
+            site.cluster,
+            seconds(site.t_us),
+            missing(&site.recovery_point)
+        );
+        lines.push(("site", text));
+    }
+    lines.extend(mirroring.failovers.iter().flat_map(failover).map(|text| ("failover", text)));
+    lines
+}
+
+/// Describes the records that groups have received again after failovers, if there are any.
+pub(super) fn redeliveries(report: &Report) -> Option<String> {
+    let groups = report.mirroring.iter().flat_map(|all| &all.failovers).flat_map(|one| one.groups.values());
+    let records: u64 = groups.map(|group| group.read_again).sum();
+    (records > 0).then(|| format!("groups read {} again after a failover", counted(records, "record")))
+}
+
+fn missing(lag: &MirrorLag) -> String {
+    match lag.records {
+        0 => "no acknowledged record was missing".to_owned(),
+        count => {
+            format!("{} missing, up to {} old", counted(count, "acknowledged record"), seconds(lag.age_us))
+        }
+    }
+}
+
+fn flow(flow: &MirrorFlow) -> Vec<String> {
+    let mut first = format!("{}->{} copied {}", flow.from, flow.to, counted(flow.copied, "record"));
+    if flow.duplicates > 0 {
+        first += &format!(", with {}", counted(flow.duplicates, "duplicate"));
+    }
+    if let MirrorLag { records: records @ 1.., age_us } = flow.max_lag {
+        first += &format!("; at most {records} were missing on {}, for up to {}", flow.to, seconds(age_us));
+    }
+    let groups =
+        flow.offsets.iter().map(|(id, offsets)| match offsets.iter().any(|one| one.translated.is_some()) {
+            true => {
+                let repeats = counted(offsets.iter().map(|one| one.repeats).sum(), "record");
+                format!("group {id} would read {repeats} again on {}: {}", flow.to, translations(offsets))
+            }
+            false => format!(
+                "group {id} would start by auto.offset.reset on {}: {}",
+                flow.to,
+                translations(offsets)
+            ),
+        });
+    let differences = flow.config_differences.iter().map(difference);
+    [first].into_iter().chain(flow.errors.iter().cloned()).chain(groups).chain(differences).collect()
+}
+
+fn translations(offsets: &[TranslatedOffset]) -> String {
+    let mut parts = Vec::from_iter(offsets.iter().take(MAX_OFFSETS).map(|one| {
+        let translated = one.translated.map_or("no offset".to_owned(), |offset| offset.0.to_string());
+        format!("{} {} -> {translated}", one.partition, one.committed.0)
+    }));
+    parts.extend((offsets.len() > MAX_OFFSETS).then(|| format!("and {} more", offsets.len() - MAX_OFFSETS)));
+    let reason = offsets.iter().find_map(|one| one.reason.as_ref());
+    parts.join(", ") + &reason.map(|reason| format!(" ({reason})")).unwrap_or_default()
+}
+
+fn difference(ConfigDifference { topic, name, source, target, deleted }: &ConfigDifference) -> String {
+    let [source, target] = [source, target].map(|value| value.as_deref().unwrap_or("the default"));
+    match deleted {
+        Some(value) => format!(
+            "a config sync deleted {name}={value} from {topic}; config.properties.exclude prevents that"
+        ),
+        None => format!("{name} of {topic} is {target}, and {source} on its source"),
+    }
+}
+
+fn failover(failover: &SiteFailover) -> Vec<String> {
+    let SiteFailover { from, to, .. } = failover;
+    let mut first = format!(
+        "from {from} to {to} at {}; recovery point: {}; ",
+        seconds(failover.t_us),
+        missing(&failover.recovery_point)
+    );
+    first += &failover
+        .recovery_time_us
+        .map_or("no client resumed".to_owned(), |us| format!("recovery time: {}", seconds(us)));
+    first.extend(failover.writes_unavailable_us.map(|us| format!(" ({} for writes)", seconds(us))));
+    let groups = failover.groups.iter().map(|(id, group)| {
+        let mut text = format!("group {id} read {} again on {to}", counted(group.read_again, "record"));
+        text.extend(group.skipped.map(|count| format!(" and skipped {count}")));
+        text.extend((!group.offsets.is_empty()).then(|| format!(": {}", translations(&group.offsets))));
+        text
+    });
+    [first].into_iter().chain(groups).collect()
+}

@@ -1,0 +1,196 @@
+//! Splits a file with several `[[cluster]]` tables into one tree for each cluster, and checks what spans clusters.
+
+use super::Walk;
+use crate::diagnostic::Diagnostic;
+use crate::model::{FaultAction, Micros, Phase, PhaseEnd, PhaseKind, Scenario, SiteAction};
+use crate::overrides::element_name;
+use crate::syntax::tree::{Entry, Node, Table, Val};
+
+/// The lists whose tables may name their cluster, each with the key that has a default by position.
+const DIVIDED: [(&str, Option<&str>); 5] = [
+    ("topic", None),
+    ("producer", Some("name")),
+    ("consumer", Some("name")),
+    ("group", None),
+    ("fault", Some("id")),
+];
+/// The top-level keys that every cluster reads. The first cluster reads the others.
+const SHARED: [&str; 8] = ["format", "name", "defects", "allow", "broker", "controller", "data", "checks"];
+
+/// The names that a cluster's faults may use although it does not declare them.
+#[derive(Debug, Default)]
+pub(super) struct SiteNames {
+    clusters: Vec<String>,
+    topics: Vec<String>,
+    pub groups: Vec<String>,
+}
+
+impl SiteNames {
+    /// Returns whether any cluster has a topic with this name, or it names a copy of one.
+    pub fn has_topic(&self, name: &str) -> bool {
+        let is_copy = |cluster: &String| {
+            name.strip_prefix(cluster)
+                .and_then(|rest| rest.strip_prefix('.'))
+                .is_some_and(|rest| self.has_topic(rest))
+        };
+        self.topics.iter().any(|topic| topic == name) || self.clusters.iter().any(is_copy)
+    }
+}
+
+fn list<'t>(root: &'t Table, key: &str) -> &'t [Node] {
+    root.get(key).and_then(|entry| entry.node.as_array()).unwrap_or_default()
+}
+
+fn text<'t>(node: &'t Node, key: &str) -> Option<&'t str> {
+    node.as_table()?.get(key)?.node.as_str()
+}
+
+/// Returns the tree of each cluster, as a file with only that cluster would have it. There is at least one.
+pub(super) fn split(walk: &mut Walk<'_>, root: Table) -> Vec<Table> {
+    let clusters = list(&root, "cluster");
+    if clusters.is_empty() {
+        return vec![root];
+    }
+    super::names::unique(walk, &root, "cluster", "cluster", "name");
+    super::names::unique(walk, &root, "fault", "fault", "id");
+    for unnamed in clusters.iter().filter(|node| text(node, "name").is_none()) {
+        let finding = Diagnostic::error("scn::missing_key", "[[cluster]] is missing the required key `name`");
+        walk.report(
+            finding.at(walk.first_line(unnamed.span), "").help("MirrorMaker uses it as the cluster's alias"),
+        );
+    }
+    let names =
+        |key, name| list(&root, key).iter().filter_map(|node| text(node, name)).map(str::to_owned).collect();
+    walk.sites = SiteNames {
+        clusters: names("cluster", "name"),
+        topics: names("topic", "name"),
+        groups: names("group", "id"),
+    };
+    let known = &walk.sites.clusters;
+    clusters.iter().enumerate().map(|(index, cluster)| tree_of(&root, cluster, index == 0, known)).collect()
+}
+
+fn tree_of(root: &Table, cluster: &Node, is_first: bool, known: &[String]) -> Table {
+    // The first cluster reports an unknown name.
+    let is_own = |node: &Node| match text(node, "cluster").filter(|name| known.iter().any(|one| one == name))
+    {
+        None => is_first,
+        name => name == text(cluster, "name"),
+    };
+    let entry = |entry: &Entry| {
+        let value = match (DIVIDED.iter().find(|(key, _)| *key == entry.key), entry.node.as_array()) {
+            (Some((key, id)), Some(items)) => {
+                let own = items.iter().enumerate().filter(|(_, node)| is_own(node));
+                Val::Array(
+                    own.map(|(index, node)| with_default(node, *id, element_name(node, key, index)))
+                        .collect(),
+                )
+            }
+            _ if entry.key == "cluster" => return Some(Entry { node: cluster.clone(), ..entry.clone() }),
+            _ if is_first || SHARED.contains(&entry.key.as_str()) => entry.node.value.clone(),
+            _ => return None,
+        };
+        Some(Entry { node: Node { span: entry.node.span, value }, ..entry.clone() })
+    };
+    Table { entries: root.entries.iter().filter_map(entry).collect() }
+}
+
+/// Returns a table with this value for a key that it lacks.
+fn with_default(node: &Node, key: Option<&str>, value: String) -> Node {
+    let mut node = node.clone();
+    if let (Val::Table(table), Some(key)) = (&mut node.value, key)
+        && table.get(key).is_none()
+    {
+        let value = Node { span: node.span, value: Val::Str(value) };
+        table.entries.push(Entry { key: key.to_owned(), key_span: node.span, node: value });
+    }
+    node
+}
+
+/// Returns the run phases of a further cluster. A phase ends when it is over in every cluster, and its condition is
+/// about the first.
+pub(super) fn run_phases(first: &Scenario) -> Vec<Phase> {
+    let own = |phase: &Phase| match phase.end {
+        PhaseEnd::Until { .. } => Phase { end: PhaseEnd::For { length: Micros(0) }, ..phase.clone() },
+        _ => phase.clone(),
+    };
+    first.phases.iter().filter(|phase| phase.kind == PhaseKind::Run).map(own).collect()
+}
+
+/// Adds a further cluster to the scenario of the first, which gives it the settings of the whole run.
+pub(super) fn add_cluster(walk: &mut Walk<'_>, first: &mut Scenario, mut other: Scenario) {
+    for fault in other.faults.iter().filter(|fault| matches!(fault.action, FaultAction::Site(_))) {
+        let message =
+            format!("`{}` names its own clusters: remove the fault's `cluster`", fault.action.keyword());
+        walk.bad_value(fault.action_span, message);
+    }
+    (other.network, other.disk) = (first.network.clone(), first.disk.clone());
+    (other.chaos, other.swarm) = (first.chaos.clone(), first.swarm.clone());
+    other.network.links.clear();
+    for (own, phase) in other.phases.iter_mut().zip(&first.phases) {
+        own.heal.clone_from(&phase.heal);
+    }
+    first.sites.others.push(other);
+}
+
+/// Checks the flows, and that one leads to the target of each failover.
+pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
+    let (mirrors, first) = (&scenario.sites.mirrors, scenario.cluster.name.as_deref().unwrap_or_default());
+    for (index, mirror) in mirrors.iter().enumerate() {
+        let span = walk.first_line(mirror.span);
+        if mirror.from == mirror.to {
+            walk.bad_value(span, "`from` and `to` must be different clusters");
+        } else if mirrors[..index].iter().any(|other| (&other.from, &other.to) == (&mirror.from, &mirror.to))
+        {
+            walk.bad_value(
+                span,
+                format!("there is already a flow from `{}` to `{}`: merge the two", mirror.from, mirror.to),
+            );
+        }
+    }
+    for fault in &scenario.faults {
+        let FaultAction::Site(SiteAction::Failover(failover)) = &fault.action else { continue };
+        let to = &failover.to;
+        if to != first && !mirrors.iter().any(|mirror| mirror.from == first && mirror.to == *to) {
+            let finding =
+                Diagnostic::error("scn::bad_value", format!("nothing is mirrored from `{first}` to `{to}`"));
+            let help = format!("add a [[mirror]] with from = \"{first}\" and to = \"{to}\"");
+            walk.report(finding.at(fault.action_span, "").help(help));
+        }
+    }
+}
+
+impl Walk<'_> {
+    /// Reads the name of one of several clusters.
+    pub(crate) fn cluster_name(&mut self, node: &Node) -> Option<String> {
+        let (name, known) = (self.text(node)?, self.sites.clusters.clone());
+        if known.len() < 2 {
+            let finding = Diagnostic::error("scn::unknown_cluster", "the file has only one cluster");
+            self.report(
+                finding.at(node.span, "").help("declare each cluster in a [[cluster]] table with a `name`"),
+            );
+        } else if known.contains(&name) {
+            return Some(name);
+        } else {
+            let known = Vec::from_iter(known.iter().map(String::as_str));
+            self.unknown_word("scn::unknown_cluster", "cluster", &name, &known, node.span);
+        }
+        None
+    }
+
+    /// Reads the names of two different clusters.
+    pub(crate) fn two_clusters(&mut self, node: &Node) -> Option<[String; 2]> {
+        match node.as_array() {
+            Some([one, other]) if one.value != other.value => {
+                Some([self.cluster_name(one)?, self.cluster_name(other)?])
+            }
+            _ => {
+                self.bad_value(
+                    node.span,
+                    "expected the names of two clusters, such as [\"primary\", \"backup\"]",
+                );
+                None
+            }
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! The behaviours of MirrorMaker 2 and of failovers, with their descriptions and remedies.
+
+use std::sync::Arc;
+
+use reports::model::CauseKind;
+
+use crate::causes::text::CauseDescription;
+use crate::model::sites::MissingOffset;
+use crate::{Change, Remedy};
+
+/// A documented behaviour of a deployment with several clusters.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MirrorCause {
+    /// This site was lost with records beyond the position of its flow.
+    SiteLost(String),
+    /// No flow copies the records from this cluster to where they are needed.
+    NotMirrored(String),
+    /// A source task has failed with this error.
+    TaskFailed(String),
+    /// The flow or the group cannot make progress, for this reason.
+    Blocked(String),
+    /// The source deleted the records before they were copied.
+    SourceDeleted,
+    /// The source topic was re-created, or lost committed records, and the flow kept its position.
+    OffsetsReused { is_recreated: bool },
+    /// The target has lost acknowledged copies, or the state of the flow.
+    TargetLost,
+    /// A task has started from the position of the last offset flush, whose interval has this many milliseconds.
+    Restarted { flush_ms: u128 },
+    /// The producer, which is not idempotent, has sent a batch again.
+    Retried,
+    /// The consumer was reset to an earlier offset.
+    Reset,
+    /// Older records were copied again after these, and a translation may refer to such a copy.
+    Overtaken,
+    /// The consumer has `isolation.level=read_uncommitted`.
+    ReadUncommitted,
+    /// A moved group had no offset, and applied this `auto.offset.reset`.
+    NoOffset { group: Arc<str>, policy: String, why: MissingOffset },
+    /// An operator had reset the offsets of a moved group.
+    GroupReset { group: Arc<str>, is_rewind: bool },
+    /// The group's new cluster deleted or truncated records before the group had read them.
+    GoneBeforeRead(Arc<str>),
+    /// A failover has moved the group away from the cluster.
+    GroupMoved,
+}
+
+impl MirrorCause {
+    pub(in crate::causes) fn kind(&self) -> CauseKind {
+        use MirrorCause::*;
+        match self {
+            SiteLost(_) | NotMirrored(_) | TaskFailed(_) | Blocked(_) => CauseKind::NotMirrored,
+            SourceDeleted | OffsetsReused { .. } | TargetLost => CauseKind::MirrorGap,
+            Restarted { .. } | Retried | Reset | Overtaken => CauseKind::MirroredAgain,
+            ReadUncommitted => CauseKind::ClientSetting,
+            NoOffset { .. } | GroupReset { .. } | GoneBeforeRead(_) | GroupMoved => CauseKind::GroupMoved,
+        }
+    }
+
+    pub(in crate::causes) fn text(&self) -> CauseDescription {
+        use MirrorCause::*;
+        let (reason, suggestion) = match self {
+            SiteLost(site) => (
+                format!(
+                    "the site {site} was lost before MirrorMaker, which is asynchronous, had copied them"
+                ),
+                None,
+            ),
+            NotMirrored(cluster) => (
+                format!("they exist only on {cluster}"),
+                Some("a [[mirror]] from that cluster that includes the topic"),
+            ),
+            TaskFailed(error) => (
+                format!("MirrorMaker's source task failed with {error}, which stops all its partitions"),
+                Some(
+                    "size and timestamp limits on MirrorMaker's producer and on the copy that admit every record of the source",
+                ),
+            ),
+            Blocked(reason) => (reason.clone(), None),
+            SourceDeleted => (
+                "the source deleted them before MirrorMaker had copied them".to_owned(),
+                Some("a retention that outlasts any outage of MirrorMaker"),
+            ),
+            OffsetsReused { is_recreated: true } => (
+                "the source topic was re-created, and MirrorMaker kept its offsets in the old one".to_owned(),
+                Some("a new topic name, or resetting the connector's offsets"),
+            ),
+            OffsetsReused { .. } => (
+                "the source lost committed records, and MirrorMaker had already passed their offsets"
+                    .to_owned(),
+                None,
+            ),
+            TargetLost => (
+                "the target lost or deleted what MirrorMaker had written".to_owned(),
+                Some(
+                    "replication.factor=3 in MirrorMaker with min.insync.replicas=2 on the target's brokers: neither is copied from the source",
+                ),
+            ),
+            Restarted { flush_ms } => (
+                format!(
+                    "a task of MirrorMaker started from its last flushed position (offset.flush.interval.ms={flush_ms})"
+                ),
+                None,
+            ),
+            Retried => {
+                ("MirrorMaker's producer, which is not idempotent, sent a batch again".to_owned(), None)
+            }
+            Reset => ("MirrorMaker's consumer was reset to an earlier offset".to_owned(), None),
+            Overtaken => (
+                "the group's offset was translated while MirrorMaker was copying older records again"
+                    .to_owned(),
+                Some("a planned failover"),
+            ),
+            ReadUncommitted => (
+                "MirrorMaker reads with isolation.level=read_uncommitted, and its copies are never aborted"
+                    .to_owned(),
+                None,
+            ),
+            NoOffset { group, policy, why } => (
+                format!(
+                    "group {group} had no offset after the failover ({why}), and auto.offset.reset={policy}"
+                ),
+                None,
+            ),
+            GroupReset { group, is_rewind: true } => (
+                format!(
+                    "group {group} was rewound on the source, and MirrorMaker never lowers an offset on the target"
+                ),
+                Some("resetting the group on the target too"),
+            ),
+            GroupReset { group, .. } => {
+                (format!("an operator moved the offsets of group {group} past them"), None)
+            }
+            GoneBeforeRead(group) => (
+                format!(
+                    "the new cluster of group {group} deleted them, or reused their offsets, before the group had read them"
+                ),
+                None,
+            ),
+            GroupMoved => ("a failover moved the group to another cluster".to_owned(), None),
+        };
+        CauseDescription { reason, suggestion: suggestion.map(str::to_owned) }
+    }
+
+    pub(in crate::causes) fn remedy(&self) -> Option<Remedy> {
+        let (change, trade_off) = match self {
+            MirrorCause::SiteLost(_) | MirrorCause::GroupReset { is_rewind: false, .. } => {
+                return Some(Remedy::Unavoidable);
+            }
+            MirrorCause::Restarted { .. } | MirrorCause::Retried => (
+                Change::Mirrors("exactly.once.source.support", "enabled"),
+                Some("only for consumers with isolation.level=read_committed"),
+            ),
+            MirrorCause::ReadUncommitted => {
+                (Change::Mirrors("consumer.isolation.level", "read_committed"), None)
+            }
+            MirrorCause::NoOffset { .. } => (
+                Change::Clients("auto.offset.reset", "earliest".to_owned()),
+                Some("a group without an offset reads every record again"),
+            ),
+            _ => return None,
+        };
+        Some(Remedy::Changes { changes: vec![change], trade_off: trade_off.map(str::to_owned) })
+    }
+}

@@ -1,0 +1,278 @@
+//! Causes across clusters (KIP-382). They are recorded at the end of a run, each for the records that it concerns.
+
+mod cause;
+
+use std::sync::Arc;
+
+use broker::ids::Offset;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+
+pub use cause::MirrorCause;
+
+use super::{Cause, Taint, Taints};
+use crate::ContributingEvent;
+use crate::anomaly::Subject;
+use crate::model::sites::{
+    CopiedPartition, Flow, FlowPartition, Jump, MissingOffset, MovableGroup, Record, SiteModel,
+};
+
+/// The errors with which a record that the source has accepted can fail a source task.
+const REJECTIONS: [&str; 5] = [
+    "RecordTooLargeException",
+    "MESSAGE_TOO_LARGE",
+    "RECORD_LIST_TOO_LARGE",
+    "INVALID_TIMESTAMP",
+    "INVALID_RECORD",
+];
+
+/// Records the causes of one subject. Of two that cover a record, the one that is added first explains it.
+struct Detector<'a> {
+    sites: &'a SiteModel,
+    copied: &'a CopiedPartition,
+    subject: Subject,
+    taints: &'a mut Taints,
+}
+
+/// Records all causes across clusters.
+pub(super) fn record(sites: &SiteModel, taints: &mut Taints) {
+    for (index, copied) in sites.copied.iter().enumerate() {
+        let mut detector = Detector { sites, copied, subject: Subject::Copies(index), taints };
+        let Some(flow) = copied.flow.map(|flow| &sites.flows[flow]) else {
+            detector.add(
+                MirrorCause::NotMirrored(sites.name(copied.cluster).to_owned()),
+                sites.lost.get(&copied.cluster),
+                |_, _| true,
+            );
+            continue;
+        };
+        let none = FlowPartition::default();
+        let history = flow.partitions.get(&copied.partition).unwrap_or(&none);
+        detector.of_repetitions(flow, history);
+        detector.of_gaps(flow, history);
+        detector.of_lag(flow, history);
+        detector.of_translations(history);
+    }
+    for (id, group) in &sites.groups {
+        for (index, copied) in sites.inputs_of(group) {
+            Detector { sites, copied, subject: Subject::MovedReads(index, id.clone()), taints }
+                .of_group(id, group);
+        }
+    }
+}
+
+impl Detector<'_> {
+    fn add(
+        &mut self,
+        cause: MirrorCause,
+        event: Option<&ContributingEvent>,
+        is_covered: impl FnMut(usize, &Record) -> bool,
+    ) {
+        for range in self.copied.select(is_covered) {
+            let scope = self.subject.clone().over(range.start as i64..range.end as i64);
+            self.taints
+                .add(Taint::new(Cause::Mirror(cause.clone()), scope, 0).with_responsible(event.cloned()));
+        }
+    }
+
+    /// Returns whether the target has lost committed positions of the flow or, in exactly-once mode, its transactions.
+    fn has_lost_state(&self, flow: &Flow) -> bool {
+        let logs = self.sites.logs.iter().enumerate();
+        logs.filter(|(_, log)| log.cluster == flow.planned.to && log.has_lost_commits).any(|(index, log)| {
+            let topic = &*log.id.partition.topic;
+            topic.starts_with("mm2-offsets.")
+                || flow.config().is_exactly_once
+                    && (topic == TRANSACTION_STATE_TOPIC || Some(index) == self.copied.target)
+        })
+    }
+
+    /// Records why records were copied more than once, or although they were aborted.
+    fn of_repetitions(&mut self, flow: &Flow, history: &FlowPartition) {
+        let config = flow.config();
+        for (index, pass) in history.passes.iter().enumerate().skip(1) {
+            if let Some(offset) = pass.reset_to {
+                let was_read =
+                    |one: &Record| one.first_read.is_some_and(|read| history.reads[read].pass < index);
+                self.add(MirrorCause::Reset, Some(&pass.began), |_, one| {
+                    one.offset >= offset && was_read(one) && one.read_again_by >= Some(index)
+                });
+            }
+            // A replaced task on another node can still store an older position.
+            let stored = pass.stored.filter(|_| flow.planned.nodes.len() == 1);
+            let is_unflushed =
+                |one: &Record| Some(one.other_offsets.iter().copied().fold(one.offset, Offset::max)) > stored;
+            if !config.is_exactly_once {
+                let cause = MirrorCause::Restarted { flush_ms: config.offset_flush_interval.as_millis() };
+                self.add(cause, Some(&pass.began), |_, one| {
+                    one.read_again_by == Some(index) && is_unflushed(one)
+                });
+            }
+        }
+        if !config.is_exactly_once {
+            let is_retried = |offset| history.retries.iter().any(|batch| batch.contains(&offset));
+            let offsets = |one: &Record| [vec![one.offset], one.other_offsets.clone()].concat();
+            self.add(MirrorCause::Retried, None, |_, one| {
+                one.copies.len() > 1 && offsets(one).into_iter().any(is_retried)
+            });
+        }
+        if !config.consumer.is_read_committed {
+            self.add(MirrorCause::ReadUncommitted, None, |_, _| true);
+        }
+    }
+
+    /// Records why the flow has passed records without leaving a copy.
+    fn of_gaps(&mut self, flow: &Flow, history: &FlowPartition) {
+        let (logs, position) = (&self.sites.logs, self.copied.position());
+        let (has_lost_state, is_exactly_once) = (self.has_lost_state(flow), flow.config().is_exactly_once);
+        let is_affected = |one: &Record| {
+            one.read_again_by.is_some()
+                || is_exactly_once && one.first_read.is_some() && one.copies.len() != 1
+        };
+        self.add(MirrorCause::TargetLost, None, |_, one| {
+            one.has_lost_copy || has_lost_state && is_affected(one)
+        });
+        let reset = history.passes.iter().rfind(|pass| pass.reset_to.is_some());
+        // A task has not dropped a record that it had read, unless it stored a position beyond it.
+        let was_pending = |one: &Record| {
+            let next = one.first_read.and_then(|read| history.passes.get(history.reads[read].pass + 1));
+            next.map_or(one.first_read.is_none(), |next| next.stored < Some(one.offset))
+        };
+        self.add(MirrorCause::SourceDeleted, reset.map(|pass| &pass.began), |n, one| {
+            one.copies.is_empty()
+                && logs[one.log].is_removed(one.offset)
+                && (n >= position || logs[one.log].is_deleted || was_pending(one))
+        });
+    }
+
+    /// Records why the records beyond the position of the flow were not copied.
+    fn of_lag(&mut self, flow: &Flow, history: &FlowPartition) {
+        let (sites, position) = (self.sites, self.copied.position());
+        let (from, to) = (flow.planned.from, flow.planned.to);
+        if let Some((error, event)) =
+            history.failure().filter(|(error, _)| REJECTIONS.iter().any(|known| error.contains(known)))
+        {
+            self.add(MirrorCause::TaskFailed(error.clone()), Some(event), |_, one| {
+                Some(one.offset) > history.stored
+            });
+        }
+        if let Some(loss) = sites.lost.get(&from) {
+            self.add(MirrorCause::SiteLost(sites.name(from).to_owned()), Some(loss), |n, _| {
+                n >= position || sites.is_lost(to)
+            });
+        }
+        let lacks_topics = history.copies.is_empty()
+            && [from, to].iter().any(|cluster| sites.clusters[*cluster].lacks_broker);
+        let reason =
+            match [from, to, 0].into_iter().find_map(|cluster| sites.clusters[cluster].impairment.clone()) {
+                _ if flow.running.is_empty() => Some("none of its nodes is running".to_owned()),
+                None if lacks_topics => Some("too few brokers are left to create its topics".to_owned()),
+                reason => reason,
+            };
+        if let Some(reason) = reason {
+            self.add(
+                MirrorCause::Blocked(format!("{} cannot copy them: {reason}", flow.name)),
+                None,
+                |n, _| n >= position,
+            );
+        }
+    }
+
+    /// Records why an offset of the source or of the target does not mean what MirrorMaker takes it for.
+    fn of_translations(&mut self, history: &FlowPartition) {
+        let (logs, copied) = (&self.sites.logs, self.copied);
+        let old = copied.records.iter().filter(|one| logs[one.log].is_deleted && one.first_read.is_some());
+        let old_end = old
+            .map(|one| one.offset + 1)
+            .max()
+            .filter(|_| copied.records.last().is_some_and(|last| last.log != copied.records[0].log));
+        self.add(MirrorCause::OffsetsReused { is_recreated: true }, None, |_, one| {
+            Some(one.offset) < old_end && (logs[one.log].is_deleted || one.first_read.is_none())
+        });
+        self.add(MirrorCause::OffsetsReused { is_recreated: false }, None, |_, one| {
+            logs[one.log].is_rewritten(one.offset)
+        });
+        let lost = history.copies.iter().filter(|copy| {
+            logs[copy.log].is_deleted || !logs[copy.log].has_kept(copy.record.downstream, copy.record.value)
+        });
+        let lost = Vec::from_iter(lost.map(|copy| copy.record));
+        let is_passed_by = |one: &Record, upstream, downstream| {
+            upstream <= one.offset && one.copies.last().is_some_and(|last| *last <= downstream)
+        };
+        let ends = Vec::from_iter(
+            lost.chunk_by(|one, next| one.downstream < next.downstream)
+                .map(|run| (run[0].upstream, run[run.len() - 1].downstream)),
+        );
+        self.add(MirrorCause::TargetLost, None, |_, one| {
+            ends.iter().any(|&(upstream, downstream)| is_passed_by(one, upstream, downstream))
+        });
+        let mut newest = None;
+        self.add(MirrorCause::Overtaken, None, |_, one| {
+            let last = one.copies.last().copied();
+            newest =
+                newest.max(last.filter(|_| {
+                    one.copies.len() > 1 + one.other_offsets.len() || one.read_again_by.is_some()
+                }));
+            last.is_some() && last < newest
+        });
+    }
+
+    /// Records why a moved group has not received records.
+    fn of_group(&mut self, id: &Arc<str>, group: &MovableGroup) {
+        let (sites, copied) = (self.sites, self.copied);
+        let flow = copied.flow.map(|flow| &sites.flows[flow]);
+        if flow.is_none() && sites.groups_at != Some(copied.cluster) {
+            return self.add(
+                MirrorCause::NotMirrored(sites.name(copied.cluster).to_owned()),
+                None,
+                |_, _| true,
+            );
+        }
+        let places =
+            |one: &Record| [Some((one.log, one.offset)), copied.target.zip(one.copies.last().copied())];
+        let is_below = |one: &Record, jump: &Jump| {
+            places(one).into_iter().flatten().any(|(log, offset)| log == jump.log && offset < jump.offset)
+        };
+        self.add(MirrorCause::GoneBeforeRead(id.clone()), None, |_, one| {
+            let [source, copy] = places(one);
+            copy.or(source).is_some_and(|(log, offset)| {
+                sites.logs[log].is_removed(offset) || sites.logs[log].is_rewritten(offset)
+            })
+        });
+        let no_offset = |policy: &str, flow: Option<&Flow>, at| {
+            let why = flow
+                .map_or(MissingOffset::OwnTopic, |flow| sites.why_no_offset(flow, id, &copied.partition, at));
+            MirrorCause::NoOffset { group: id.clone(), policy: policy.to_owned(), why }
+        };
+        for (policy, jump) in
+            group.reset_policy.iter().flat_map(|policy| group.resets.iter().map(move |jump| (policy, jump)))
+        {
+            let cause = no_offset(policy, flow.filter(|_| Some(jump.log) == copied.target), jump.event.at);
+            self.add(cause, Some(&jump.event), |_, one| is_below(one, jump));
+        }
+        for jump in &group.requested_resets {
+            let cause = |is_rewind| MirrorCause::GroupReset { group: id.clone(), is_rewind };
+            self.add(cause(true), Some(&jump.event), |_, one| {
+                one.log == jump.log && group.replays.contains(&one.value())
+            });
+            self.add(cause(false), Some(&jump.event), |_, one| is_below(one, jump));
+        }
+        flow.and_then(|flow| flow.partitions.get(&copied.partition))
+            .into_iter()
+            .for_each(|history| self.of_translations(history));
+        let delivered = group.delivered(..);
+        let position = copied.records.iter().rposition(|one| delivered.contains(&one.value()));
+        let impairment = sites.groups_at.and_then(|cluster| sites.clusters[cluster].impairment.clone());
+        let without_offset = group
+            .needs_offsets
+            .then(|| "it has no offset for some of its partitions, and auto.offset.reset=none".to_owned());
+        if let Some(reason) = impairment
+            .or(without_offset)
+            .or(group.exit.as_ref().map(|error| format!("a member exited ({error})")))
+        {
+            self.add(
+                MirrorCause::Blocked(format!("group {id} cannot read after the failover: {reason}")),
+                None,
+                |n, _| Some(n) > position,
+            );
+        }
+    }
+}

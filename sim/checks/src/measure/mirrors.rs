@@ -1,0 +1,232 @@
+//! Measures the flows between clusters, the loss of sites, and failovers.
+
+use std::collections::BTreeMap;
+
+use broker::time::Instant;
+use engine::history::{HistoryEvent, MirrorEvent};
+use engine::trace::EventData;
+use reports::model::{self as m, ConfigDifference, MirrorLag, Mirroring, TranslatedOffset};
+
+use crate::model::sites::{CopiedPartition, Flow, GroupOffsets, Record, SiteFailover, SiteModel};
+
+const NEVER: Instant = Instant(u64::MAX);
+
+/// Returns the measurements across clusters.
+pub(super) fn measure(sites: &SiteModel) -> Mirroring {
+    let lost = sites.lost.iter().map(|(cluster, loss)| {
+        let is_only = |one: &CopiedPartition| one.flow == sites.flows_of(one.cluster, &one.partition).next();
+        let own = durable(sites, |one| one.cluster == *cluster && is_only(one));
+        let recovery_point = lag(own.filter(|one| one.copies.is_empty()), loss.at);
+        m::LostSite { cluster: sites.name(*cluster).to_owned(), t_us: loss.at.0, recovery_point }
+    });
+    Mirroring {
+        flows: (0..sites.flows.len()).map(|index| flow(sites, index)).collect(),
+        lost_sites: lost.collect(),
+        failovers: (0..sites.failovers.len()).map(|index| failover(sites, index)).collect(),
+    }
+}
+
+fn durable(
+    sites: &SiteModel,
+    is_selected: impl Fn(&CopiedPartition) -> bool,
+) -> impl Iterator<Item = &Record> {
+    sites
+        .copied
+        .iter()
+        .filter(move |one| is_selected(one))
+        .flat_map(|one| &one.records)
+        .filter(|one| one.is_durable)
+}
+
+/// Returns the number of these records, and the age of the oldest at a time.
+fn lag<'a>(records: impl Iterator<Item = &'a Record>, at: Instant) -> MirrorLag {
+    let ages = records.filter_map(|one| Some(at.0.saturating_sub(one.acked_at?.0)));
+    ages.fold(MirrorLag::default(), |lag, age| MirrorLag {
+        records: lag.records + 1,
+        age_us: lag.age_us.max(age),
+    })
+}
+
+/// Returns the most records that were waiting for their copy at once, and the longest wait, after the flow had started.
+fn max_lag(sites: &SiteModel, flow: usize) -> MirrorLag {
+    let waits = Vec::from_iter(
+        durable(sites, |one| one.flow == Some(flow)).filter_map(|one| one.acked_at.zip(one.copied_at)),
+    );
+    let started = waits.iter().map(|(_, copied)| *copied).min().unwrap_or(NEVER);
+    let (mut acks, mut copies): (Vec<_>, Vec<_>) =
+        waits.into_iter().filter(|(acked, _)| *acked >= started).unzip();
+    let age_us =
+        acks.iter().zip(&copies).map(|(acked, copied)| copied.0.saturating_sub(acked.0)).max().unwrap_or(0);
+    acks.sort_unstable();
+    copies.sort_unstable();
+    let waiting = acks
+        .iter()
+        .enumerate()
+        .map(|(n, at)| (n + 1).saturating_sub(copies.partition_point(|copied| copied <= at)));
+    MirrorLag { records: waiting.max().unwrap_or(0) as u64, age_us }
+}
+
+fn flow(sites: &SiteModel, index: usize) -> m::MirrorFlow {
+    let flow = &sites.flows[index];
+    let records = || sites.copied.iter().filter(|one| one.flow == Some(index)).flat_map(|one| &one.records);
+    let mut errors =
+        Vec::from_iter(flow.partitions.values().filter_map(|own| Some(own.failure()?.1.description.clone())));
+    errors.extend(flow.requests.iter().filter_map(|event| match &event.data {
+        EventData::Client(HistoryEvent::Mirror(MirrorEvent::TopicConfigsRefused { topic, error }))
+            if error == "INVALID_CONFIG" =>
+        {
+            Some(format!("{} refuses the configs of {topic} with {error}", sites.name(flow.planned.to)))
+        }
+        _ => None,
+    }));
+    errors.sort();
+    errors.dedup();
+    let mut offsets = translations(sites, index, &sites.offsets, NEVER);
+    offsets.retain(|group, _| sites.groups_at.is_none() || !sites.groups.contains_key(group.as_str()));
+    m::MirrorFlow {
+        from: sites.name(flow.planned.from).to_owned(),
+        to: sites.name(flow.planned.to).to_owned(),
+        copied: records().filter(|one| !one.copies.is_empty()).count() as u64,
+        duplicates: records()
+            .map(|one| one.copies.len().saturating_sub(1 + one.other_offsets.len()) as u64)
+            .sum(),
+        max_lag: max_lag(sites, index),
+        offsets,
+        config_differences: config_differences(sites, flow),
+        errors,
+    }
+}
+
+/// Returns the offsets of each group on the source of a flow, with those on the target.
+fn translations(
+    sites: &SiteModel,
+    index: usize,
+    offsets: &GroupOffsets,
+    at: Instant,
+) -> BTreeMap<String, Vec<TranslatedOffset>> {
+    let (flow, mut all) = (&sites.flows[index], BTreeMap::<_, Vec<_>>::new());
+    for ((cluster, group, partition), &(committed, _)) in offsets {
+        let is_own = |one: &&CopiedPartition| {
+            (one.flow, one.cluster, &one.partition) == (Some(index), *cluster, partition)
+        };
+        let Some((copied, copy)) = sites.copied.iter().find(is_own).zip(flow.copy_of(partition)) else {
+            continue;
+        };
+        let translated = offsets.get(&(flow.planned.to, group.clone(), copy)).map(|(offset, _)| *offset);
+        let is_repeated = |one: &&Record| {
+            one.offset < committed && translated.is_some() && one.copies.last().copied() >= translated
+        };
+        all.entry(group.to_string()).or_default().push(TranslatedOffset {
+            partition: partition.to_string(),
+            committed: m::Offset(committed),
+            translated: translated.map(m::Offset),
+            reason: translated.is_none().then(|| sites.why_no_offset(flow, group, partition, at).to_string()),
+            repeats: copied.records.iter().filter(is_repeated).count() as u64,
+        });
+    }
+    all
+}
+
+fn config_differences(sites: &SiteModel, flow: &Flow) -> Vec<ConfigDifference> {
+    let mut all = Vec::new();
+    for (topic, copy) in
+        flow.topics.iter().filter(|(topic, _)| flow.partitions.keys().any(|one| one.topic == **topic))
+    {
+        let configs = |cluster, name: &str| sites.configs.get(&(cluster, name.to_owned()));
+        let Some((source, target)) = configs(flow.planned.from, topic).zip(configs(flow.planned.to, copy))
+        else {
+            continue;
+        };
+        for name in std::collections::BTreeSet::from_iter(
+            source.current.keys().chain(target.current.keys()).chain(target.deleted.keys()),
+        ) {
+            let [source, target, deleted] =
+                [&source.current, &target.current, &target.deleted].map(|values| values.get(name).cloned());
+            let deleted = deleted.filter(|_| target.is_none());
+            if source != target || deleted.is_some() {
+                all.push(ConfigDifference {
+                    topic: copy.to_string(),
+                    name: name.clone(),
+                    source,
+                    target,
+                    deleted,
+                });
+            }
+        }
+    }
+    all
+}
+
+/// Returns the time from the last of these events before `resumed`, or else from `began`, to the first after it.
+fn interruption(
+    times: impl Iterator<Item = Instant> + Clone,
+    began: Instant,
+    resumed: Instant,
+    next: Instant,
+) -> Option<u64> {
+    let first = times.clone().filter(|at| resumed < *at && *at <= next).min()?;
+    Some(first.0 - times.filter(|at| *at <= resumed).max().unwrap_or(began).0)
+}
+
+fn failover(sites: &SiteModel, index: usize) -> m::SiteFailover {
+    let SiteFailover { action, from, began, producers_started, groups_started } = &sites.failovers[index];
+    let (to, later) = (sites.sites.index_of(&action.to), &sites.failovers[index + 1..]);
+    let flow = sites.flows.iter().position(|flow| (flow.planned.from, flow.planned.to) == (*from, to));
+    let switched = producers_started.or(groups_started.as_ref().map(|(at, _)| *at)).unwrap_or(began.at);
+    let is_missing = |one: &&Record| {
+        one.acked_at <= Some(switched) && (one.copies.is_empty() || one.copied_at > Some(switched))
+    };
+    let missing = durable(sites, |one| (one.cluster, one.flow) == (*from, flow)).filter(is_missing);
+    let acks = sites
+        .logs
+        .iter()
+        .flat_map(|log| &log.acks)
+        .filter(|ack| !ack.is_copy && sites.movable_producers.contains(&ack.value.load()));
+    let next = later.iter().find_map(|one| one.producers_started).unwrap_or(NEVER);
+    let writes_unavailable_us =
+        producers_started.and_then(|at| interruption(acks.map(|ack| ack.at), began.at, at, next));
+    let groups = moved_groups(sites, index, flow);
+    m::SiteFailover {
+        t_us: began.at.0,
+        from: sites.name(*from).to_owned(),
+        to: action.to.clone(),
+        is_planned: action.planned,
+        recovery_point: lag(missing, sites.lost.get(from).map_or(switched, |loss| loss.at.min(switched))),
+        recovery_time_us: groups
+            .values()
+            .map(|group| group.unavailable_us)
+            .fold(writes_unavailable_us, Option::max),
+        writes_unavailable_us,
+        groups,
+    }
+}
+
+fn moved_groups(sites: &SiteModel, index: usize, flow: Option<usize>) -> BTreeMap<String, m::MovedGroup> {
+    let failover = &sites.failovers[index];
+    let Some(&(started, ref offsets)) = failover.groups_started.as_ref() else { return BTreeMap::new() };
+    let next = sites.failovers[index + 1..]
+        .iter()
+        .find_map(|one| Some(one.groups_started.as_ref()?.0))
+        .unwrap_or(NEVER);
+    let mut offsets = flow.map(|flow| translations(sites, flow, offsets, started)).unwrap_or_default();
+    let groups = sites.groups.iter().map(|(id, group)| {
+        let (before, after) = (group.delivered(..=started), group.delivered(Instant(started.0 + 1)..=next));
+        let is_unread = |one: &&Record| !before.contains(&one.value()) && !after.contains(&one.value());
+        let due = sites
+            .inputs_of(group)
+            .flat_map(|(_, input)| input.records.iter().filter(|one| sites.is_due(group, input, one)));
+        let measured = m::MovedGroup {
+            read_again: after.intersection(&before).count() as u64,
+            skipped: (next == NEVER).then(|| due.filter(is_unread).count() as u64),
+            unavailable_us: interruption(
+                group.deliveries.iter().map(|one| one.at),
+                failover.began.at,
+                started,
+                next,
+            ),
+            offsets: offsets.remove(&**id).unwrap_or_default(),
+        };
+        (id.to_string(), measured)
+    });
+    groups.collect()
+}

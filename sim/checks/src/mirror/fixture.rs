@@ -1,0 +1,193 @@
+//! Hand-written traces of two clusters, `a` and `b`, with one flow, the topic `t` and the group `g`.
+
+use std::ops::Range;
+use std::sync::{Arc, LazyLock};
+
+use broker::ids::{LogId, Offset, TopicId, TopicPartition};
+use broker::time::Instant;
+use broker::trace::{AppendRole, MetadataEvent, Observation};
+use engine::history::{Acks, CopiedRecord, HistoryEvent, MirrorEvent, PositionReason, Value};
+use engine::plan::{HostId, Plan};
+use engine::seed::Seed;
+use engine::trace::{EventData, TraceEvent, WorldEvent};
+use scenarios::Language;
+use scenarios::model::Failover;
+
+use crate::fixture::{TraceBuilder, batch};
+use crate::group::fixture::group_config;
+use crate::{
+    CheckerConfig, ContributingEvent, EndOfRun, FinalCluster, FinalLog, FinalRecord, Finding, SiteModel,
+};
+
+const SCENARIO: &str = "format = 1\nname = 'x'\ncluster = [{ name = 'a' }, { name = 'b' }]
+    mirror = [{ from = 'a', to = 'b' }]\ntopic = [{ name = 't' }]\ngroup = [{ id = 'g', topics = ['t'] }]";
+
+/// Returns the log of `t/0` on the first cluster, or of its copy on the second.
+fn log(cluster: usize) -> LogId {
+    LogId { partition: TopicPartition::new(["t", "a.t"][cluster], 0), topic_id: TopicId::from_u128(7) }
+}
+
+pub fn source() -> TopicPartition {
+    log(0).partition
+}
+
+fn value(offset: Offset) -> Value {
+    Value::new(Value::INCARNATIONS, offset as u64)
+}
+
+/// A trace in which `a` has acknowledged the offsets 0..10, and a source task has started.
+pub struct Trace {
+    model: SiteModel,
+    last: TraceEvent,
+    /// The source offset of each record of the copy.
+    copies: Vec<Offset>,
+}
+
+impl Trace {
+    pub fn new() -> Trace {
+        static LANGUAGE: LazyLock<Language> = LazyLock::new(Language::default);
+        let plan = Plan::build(&LANGUAGE.parse("x.toml", SCENARIO).unwrap(), Seed(1)).unwrap();
+        let model = SiteModel::new(&plan, plan.sites.as_ref().unwrap());
+        let record = MetadataEvent::TopicCreated { topic: "t".to_owned(), topic_id: log(0).topic_id };
+        let data = EventData::Node(Observation::MetadataCommitted { offset: 0, record });
+        let mut trace = Trace {
+            model,
+            last: TraceEvent { event: 0, at: Instant::ZERO, host: None, data },
+            copies: Vec::new(),
+        };
+        trace.model.observe_metadata(0, &trace.last);
+        trace.append(0, 0..10);
+        let values = (0..10).map(value).collect();
+        let acked = HistoryEvent::Acked {
+            partition: source(),
+            acks: Acks::All,
+            is_idempotent: true,
+            base_offset: Some(0),
+            values,
+        };
+        trace.event(0, plan.setup, EventData::Client(acked));
+        trace
+            .event(
+                0,
+                trace.model.sites.mirrors[0].nodes[0],
+                EventData::World(WorldEvent::Started { incarnation: 0 }),
+            )
+            .restart();
+        trace
+    }
+
+    fn event(&mut self, cluster: usize, host: HostId, data: EventData) -> &mut Trace {
+        self.last = TraceEvent {
+            event: self.last.event + 1,
+            at: Instant(self.last.at.0 + 1),
+            host: Some(host),
+            data,
+        };
+        self.model.observe(cluster, &self.last);
+        self
+    }
+
+    fn append(&mut self, cluster: usize, offsets: Range<Offset>) -> &mut Trace {
+        let batch = batch(offsets.start, offsets.end - offsets.start, 0, 0);
+        self.event(
+            cluster,
+            HostId(0),
+            EventData::Node(Observation::Appended { log: log(cluster), role: AppendRole::Leader(0), batch }),
+        )
+    }
+
+    pub fn mirror(&mut self, event: MirrorEvent) -> &mut Trace {
+        self.event(0, self.model.sites.mirrors[0].nodes[0], EventData::Client(HistoryEvent::Mirror(event)))
+    }
+
+    pub fn restart(&mut self) -> &mut Trace {
+        self.mirror(MirrorEvent::TaskStarted { task: 0, partitions: vec![(source(), None)] })
+    }
+
+    pub fn store(&mut self, offset: Offset) -> &mut Trace {
+        self.mirror(MirrorEvent::PositionStored { partition: source(), offset })
+    }
+
+    pub fn read(&mut self, offsets: Range<Offset>) -> &mut Trace {
+        self.mirror(MirrorEvent::Read {
+            partition: source(),
+            records: offsets.map(|offset| (offset, value(offset))).collect(),
+        })
+    }
+
+    pub fn write(&mut self, offsets: Range<Offset>) -> &mut Trace {
+        let first = self.copies.len() as Offset;
+        self.copies.extend(offsets.clone());
+        let records = offsets.zip(first..).map(|(upstream, downstream)| CopiedRecord {
+            upstream,
+            downstream,
+            value: value(upstream),
+        });
+        self.append(1, first..self.copies.len() as Offset)
+            .mirror(MirrorEvent::Copied { partition: source(), records: records.collect() })
+    }
+
+    pub fn copy(&mut self, offsets: Range<Offset>) -> &mut Trace {
+        self.read(offsets.clone()).write(offsets)
+    }
+
+    pub fn checkpoint(&mut self, upstream: Offset, downstream: Offset) -> &mut Trace {
+        self.mirror(MirrorEvent::Checkpointed {
+            group: "g".into(),
+            partition: source(),
+            upstream,
+            downstream,
+        })
+    }
+
+    pub fn delete_below(&mut self, to: Offset) -> &mut Trace {
+        self.event(0, HostId(0), EventData::Node(Observation::LogStartAdvanced { log: log(0), from: 0, to }))
+    }
+
+    pub fn lose_source(&mut self) -> &mut Trace {
+        self.model.lose_site(0, ContributingEvent::event(&self.last, "loss".to_owned()));
+        self
+    }
+
+    /// Moves the group to `b`, where it gets this position in the copy and then receives these offsets.
+    pub fn fail_over(
+        &mut self,
+        (offset, reason): (Offset, PositionReason),
+        received: Range<Offset>,
+    ) -> &mut Trace {
+        self.model.begin_failover(
+            Failover::to("b"),
+            0,
+            ContributingEvent::event(&self.last, "failover".to_owned()),
+        );
+        self.model.start_groups(1, self.last.at);
+        let member = self.model.sites.all[1].standby_members[0].host;
+        let records = received.map(|offset| (offset, value(self.copies[offset as usize]))).collect();
+        self.event(
+            1,
+            member,
+            EventData::Client(HistoryEvent::Positioned { partition: log(1).partition, offset, reason }),
+        );
+        self.event(
+            1,
+            member,
+            EventData::Client(HistoryEvent::Polled { partition: log(1).partition, records }),
+        )
+    }
+
+    pub fn finding(&mut self, check: &str) -> Finding {
+        let held = (0..).zip(&self.copies).map(|(offset, upstream)| FinalRecord {
+            offset,
+            value: value(*upstream),
+            key: None,
+        });
+        let target = FinalCluster {
+            logs: [(log(1).partition, FinalLog::from_iter(held))].into_iter().collect(),
+            ..FinalCluster::default()
+        };
+        self.model.finish(vec![FinalCluster::default(), target], Some(self.last.at));
+        let first = TraceBuilder::started(CheckerConfig { has_mirrors: true, ..group_config() });
+        let end = EndOfRun { sites: Some(Arc::new(self.model.clone())), ..first.end() };
+        first.verdict_at(&end, check)
+    }
+}

@@ -1,0 +1,152 @@
+//! The checks that follow each record to the other cluster, and to the groups that have moved there.
+
+use super::{SiteCheck, of_records, violation};
+use crate::Findings;
+use crate::anomaly::{AnomalyKind, Subject};
+use crate::model::sites::{CopiedPartition, SiteModel};
+
+/// Every record that a source cluster has acknowledged has a copy on the target, and every record of a lost site has
+/// one somewhere.
+#[derive(Debug, Default)]
+pub struct CopiesAll;
+
+impl SiteCheck for CopiesAll {
+    fn check(sites: &SiteModel, findings: &mut Findings) {
+        for (index, copied) in sites.copied.iter().enumerate() {
+            let (source, is_lost) = (sites.name(copied.cluster), sites.is_lost(copied.cluster));
+            let flow = copied.flow.map(|flow| &sites.flows[flow]);
+            if flow.is_none()
+                && (!is_lost || sites.flows_of(copied.cluster, &copied.partition).next().is_some())
+            {
+                continue;
+            }
+            let is_target_lost = flow.is_some_and(|flow| sites.is_lost(flow.planned.to));
+            let could_finish = is_lost || sites.completed_at.is_some() && !is_target_lost;
+            let end = if could_finish { copied.records.len() } else { copied.position() };
+            findings.count_comparison(end as u64);
+            findings.skip(
+                (copied.records.len() - end) as u64,
+                "the run ended, or the target was lost, before they were copied",
+            );
+            let target = flow.map_or("another cluster", |flow| sites.name(flow.planned.to));
+            let is_wanted = |log: usize, offset| flow.is_some() || !sites.logs[log].is_removed(offset);
+            for missing in copied.select(|n, one| {
+                n < end
+                    && one.is_durable
+                    && is_wanted(one.log, one.offset)
+                    && (one.copies.is_empty() || is_lost && is_target_lost)
+            }) {
+                let describe = |records| format!("{source} acknowledged {records}, but {target} has no copy");
+                let history = flow.and_then(|flow| flow.partitions.get(&copied.partition));
+                let anomaly =
+                    of_records(AnomalyKind::Lost, (Subject::Copies(index), copied), missing, describe);
+                findings.anomaly(
+                    anomaly.with_evidence(history.and_then(|own| Some(own.passes.last()?.began.clone()))),
+                );
+            }
+        }
+    }
+}
+
+/// A copy has the committed records that MirrorMaker has read, once and in that order.
+#[derive(Debug, Default)]
+pub struct CopiesOnce;
+
+impl SiteCheck for CopiesOnce {
+    fn check(sites: &SiteModel, findings: &mut Findings) {
+        for (index, copied, flow, _) in sites.mirrored() {
+            findings.count_comparison(copied.position() as u64);
+            let late = copied_late(copied);
+            let is_aborted = |log: usize, offset, value| {
+                sites.logs[log].is_aborted(offset) && sites.logs[log].has_kept(offset, value)
+            };
+            for (kind, what, ranges) in [
+                (
+                    AnomalyKind::Duplicate,
+                    "more than once",
+                    copied.select(|_, one| one.copies.len() > 1 + one.other_offsets.len()),
+                ),
+                (AnomalyKind::Reordered, "after records that it read later", copied.select(|n, _| late[n])),
+                (
+                    AnomalyKind::AbortedRead,
+                    "although their transaction was aborted",
+                    copied.select(|_, one| {
+                        !one.copies.is_empty() && is_aborted(one.log, one.offset, one.value())
+                    }),
+                ),
+            ] {
+                for range in ranges {
+                    let describe = |records| format!("{} copied {records} {what}", flow.name);
+                    findings.anomaly(of_records(kind, (Subject::Copies(index), copied), range, describe));
+                }
+            }
+            // Under its original name, a copy may have other writers.
+            if let Some(offset) = copied.unknown_copies.first().filter(|_| !flow.config().is_identity_policy)
+            {
+                let summary = format!(
+                    "offset {offset} of the copy of {} has a record that {} never read",
+                    copied.partition, flow.name
+                );
+                findings.anomaly(violation(summary, []));
+            }
+        }
+    }
+}
+
+/// Returns for each record whether its first copy comes after that of a record that was read later.
+fn copied_late(copied: &CopiedPartition) -> Vec<bool> {
+    let firsts = copied
+        .records
+        .iter()
+        .enumerate()
+        .filter_map(|(n, one)| Some((*one.copies.first()?, one.first_read, n)));
+    let mut firsts = Vec::from_iter(firsts);
+    firsts.sort_unstable();
+    let (mut late, mut newest) = (vec![false; copied.records.len()], None);
+    for (_, read, n) in firsts {
+        late[n] = read < newest;
+        newest = newest.max(read);
+    }
+    late
+}
+
+/// A group that a failover has moved receives every record that it had not passed before, on one cluster or another.
+#[derive(Debug, Default)]
+pub struct FailoverReadsAll;
+
+impl SiteCheck for FailoverReadsAll {
+    fn check(sites: &SiteModel, findings: &mut Findings) {
+        let Some(cluster) = sites.groups_at else { return };
+        if sites.completed_at.is_none() || sites.is_lost(cluster) {
+            return findings.skip(
+                sites.groups.len() as u64,
+                "the run ended, or their site was lost, before the groups had caught up",
+            );
+        }
+        for (id, group) in &sites.groups {
+            let delivered = group.delivered(..);
+            for (index, input) in sites.inputs_of(group) {
+                findings.count_comparison(input.records.len() as u64);
+                for unread in input
+                    .select(|_, one| sites.is_due(group, input, one) && !delivered.contains(&one.value()))
+                {
+                    let (source, target) = (sites.name(input.cluster), sites.name(cluster));
+                    let describe = |records| {
+                        format!("group {id} moved to {target}, and never received {records} of {source}")
+                    };
+                    let anomaly = of_records(
+                        AnomalyKind::Unread,
+                        (Subject::MovedReads(index, id.clone()), input),
+                        unread,
+                        describe,
+                    );
+                    findings.anomaly(
+                        anomaly
+                            .in_group(id)
+                            .with_evidence(sites.failovers.last().map(|last| last.began.clone())),
+                    );
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! Joins the records of each source partition with their copies, at the end of a run.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use engine::history::Value;
+
+use super::flow::FlowPartition;
+use super::{Flow, SiteModel};
+
+/// One record of a source partition, and what a flow has done with it.
+#[derive(Debug, Clone, Default)]
+pub struct Record {
+    /// The record's id, as a number.
+    id: u64,
+    /// The index of the source log.
+    pub log: usize,
+    pub offset: Offset,
+    /// The further offsets at which the flow has read it, because its producer wrote it again.
+    pub other_offsets: Vec<Offset>,
+    pub acked_at: Option<Instant>,
+    /// Whether the source has acknowledged and committed it, and neither a leader change nor compaction has removed it.
+    pub is_durable: bool,
+    /// The index of its first read in the flow.
+    pub first_read: Option<usize>,
+    /// The index of the newest pass that has read it, if it was read more than once.
+    pub read_again_by: Option<usize>,
+    /// When the target first acknowledged a copy that it has kept.
+    pub copied_at: Option<Instant>,
+    /// The offsets of the copies that a `read_committed` consumer could get, in ascending order.
+    pub copies: Vec<Offset>,
+    /// Whether the target has acknowledged a copy and then lost it.
+    pub has_lost_copy: bool,
+}
+
+impl Record {
+    /// Returns the record's id.
+    pub fn value(&self) -> Value {
+        Value(self.id)
+    }
+}
+
+/// The records of one partition of one cluster, with their copies by one flow.
+#[derive(Debug, Clone)]
+pub struct CopiedPartition {
+    pub cluster: usize,
+    pub partition: TopicPartition,
+    /// The index of the flow; `None` for the records as their producers wrote them, without any copies.
+    pub flow: Option<usize>,
+    /// The index of the log with the copies, if it exists.
+    pub target: Option<usize>,
+    /// The records, in the order of the source.
+    pub records: Vec<Record>,
+    /// The offsets of the target whose records the flow has never read.
+    pub unknown_copies: Vec<Offset>,
+}
+
+impl CopiedPartition {
+    /// Returns the indexes of the selected records, as ranges with consecutive offsets.
+    pub fn select(&self, mut is_selected: impl FnMut(usize, &Record) -> bool) -> Vec<Range<usize>> {
+        let mut ranges: Vec<Range<usize>> = Vec::new();
+        for (index, record) in
+            self.records.iter().enumerate().filter(|(index, record)| is_selected(*index, record))
+        {
+            match ranges.last_mut() {
+                Some(last) if last.end == index && self.records[index - 1].offset + 1 == record.offset => {
+                    last.end += 1
+                }
+                _ => ranges.push(index..index + 1),
+            }
+        }
+        ranges
+    }
+
+    /// Returns the index after the last record that has a copy: the position of the flow.
+    pub fn position(&self) -> usize {
+        self.records.iter().rposition(|record| !record.copies.is_empty()).map_or(0, |last| last + 1)
+    }
+}
+
+type Records = BTreeMap<Value, Record>;
+
+impl SiteModel {
+    /// Returns a partition's records with their copies by a flow.
+    pub(super) fn join(
+        &self,
+        cluster: usize,
+        partition: &TopicPartition,
+        flow: Option<usize>,
+    ) -> CopiedPartition {
+        let mut records = self.acked_records(cluster, partition, flow.is_some());
+        let (mut target, mut unknown_copies) = (None, Vec::new());
+        if let Some(flow) = flow.map(|flow| &self.flows[flow]) {
+            target = self.target_log(flow, partition);
+            if let Some(history) = flow.partitions.get(partition) {
+                add_reads(&mut records, history);
+                unknown_copies = self.add_copies(&mut records, flow, history, target);
+            }
+        }
+        let mut records = Vec::from_iter(records.into_values());
+        records.sort_by_key(|record| (record.log, record.offset));
+        CopiedPartition { cluster, partition: partition.clone(), flow, target, records, unknown_copies }
+    }
+
+    fn acked_records(&self, cluster: usize, partition: &TopicPartition, with_copies: bool) -> Records {
+        let logs = self
+            .logs
+            .iter()
+            .enumerate()
+            .filter(|(_, log)| log.cluster == cluster && log.id.partition == *partition);
+        let acks = logs.flat_map(|(index, log)| log.acks.iter().map(move |ack| (index, log, ack)));
+        let records = acks.filter(|(.., ack)| with_copies || !ack.is_copy).map(|(index, log, ack)| {
+            let is_durable = log.has_kept(ack.offset, ack.value)
+                && !log.is_compacted_at(ack.offset)
+                && (!ack.is_transactional || log.is_committed(ack.offset));
+            let (id, offset, acked_at) = (ack.value.0, ack.offset, Some(ack.at));
+            (ack.value, Record { id, log: index, offset, acked_at, is_durable, ..Record::default() })
+        });
+        records.collect()
+    }
+
+    /// Adds the copies that the target has at the end, or had until they were deleted. Returns the offsets of its other
+    /// records.
+    fn add_copies(
+        &self,
+        records: &mut Records,
+        flow: &Flow,
+        history: &FlowPartition,
+        target: Option<usize>,
+    ) -> Vec<Offset> {
+        let is_visible =
+            |log: usize, offset| !flow.config().is_exactly_once || self.logs[log].is_committed(offset);
+        for copy in &history.copies {
+            let (log, offset) = (&self.logs[copy.log], copy.record.downstream);
+            let Some(record) = records.get_mut(&copy.record.value) else { continue };
+            if log.is_deleted || !log.has_kept(offset, copy.record.value) {
+                record.has_lost_copy = true;
+            } else if is_visible(copy.log, offset) {
+                record.copied_at.get_or_insert(copy.at);
+                record.copies.extend(log.value_at(offset).is_none().then_some(offset));
+            }
+        }
+        let mut unknown = Vec::new();
+        let Some(target) = target else { return unknown };
+        for held in self.logs[target].contents.iter().flat_map(|log| log.iter()) {
+            match records.get_mut(&held.value).filter(|record| record.first_read.is_some()) {
+                Some(record) if is_visible(target, held.offset) => record.copies.push(held.offset),
+                Some(_) => {}
+                None => unknown.push(held.offset),
+            }
+        }
+        records.values_mut().for_each(|record| record.copies.sort_unstable());
+        unknown
+    }
+}
+
+fn add_reads(records: &mut Records, history: &FlowPartition) {
+    for (index, read) in history.reads.iter().enumerate() {
+        let record = records.entry(read.value).or_insert_with(|| Record {
+            id: read.value.0,
+            log: read.log,
+            ..Record::default()
+        });
+        if record.first_read.is_none() {
+            (record.first_read, record.offset) = (Some(index), read.offset);
+        } else if record.offset == read.offset || record.other_offsets.contains(&read.offset) {
+            record.read_again_by = record
+                .read_again_by
+                .max(Some(read.pass))
+                .max(record.first_read.map(|first| history.reads[first].pass));
+        } else {
+            record.other_offsets.push(read.offset);
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! What the nodes of one MirrorMaker flow have done.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use engine::config::MirrorConfig;
+use engine::history::{CopiedRecord, MirrorEvent, PositionReason, Value};
+use engine::plan::{HostId, PlannedMirror};
+use engine::trace::TraceEvent;
+
+use crate::ContributingEvent;
+
+/// One uninterrupted pass of a source task over a partition.
+#[derive(Debug, Clone)]
+pub struct Pass {
+    pub host: Option<HostId>,
+    pub task: u32,
+    pub began: ContributingEvent,
+    /// The last offset that the flow had stored as copied when the pass began.
+    pub stored: Option<Offset>,
+    /// The offset to which the consumer was reset, if it did not continue after a stored offset.
+    pub reset_to: Option<Offset>,
+    pub is_running: bool,
+    /// The error with which the task has failed.
+    pub failure: Option<(String, ContributingEvent)>,
+}
+
+/// A record that a source task has read.
+#[derive(Debug, Clone, Copy)]
+pub struct Read {
+    pub offset: Offset,
+    pub value: Value,
+    /// The index of the source log.
+    pub log: usize,
+    /// The index of the pass.
+    pub pass: usize,
+}
+
+/// A copy that the target has acknowledged.
+#[derive(Debug, Clone, Copy)]
+pub struct AckedCopy {
+    pub record: CopiedRecord,
+    /// The index of the target log.
+    pub log: usize,
+    pub at: Instant,
+}
+
+/// An offset of the source and its counterpart on the target: an offset sync or a checkpoint.
+#[derive(Debug, Clone, Copy)]
+pub struct OffsetPair {
+    pub upstream: Offset,
+    pub downstream: Offset,
+    pub event: u64,
+    pub at: Instant,
+}
+
+/// The history of one source partition in one flow. Every list is in the order of the run.
+#[derive(Debug, Clone, Default)]
+pub struct FlowPartition {
+    pub passes: Vec<Pass>,
+    pub reads: Vec<Read>,
+    /// The source offsets of the batches that were sent again.
+    pub retries: Vec<RangeInclusive<Offset>>,
+    pub copies: Vec<AckedCopy>,
+    /// The last offset that is stored as copied.
+    pub stored: Option<Offset>,
+    pub syncs: Vec<OffsetPair>,
+    /// The checkpoints of each group.
+    pub checkpoints: VecMap<Arc<str>, Vec<OffsetPair>>,
+}
+
+impl FlowPartition {
+    /// Returns the error and the event with which the partition's task has failed, unless another task has taken over.
+    pub fn failure(&self) -> Option<&(String, ContributingEvent)> {
+        self.passes.last()?.failure.as_ref().filter(|_| self.passes.iter().all(|pass| !pass.is_running))
+    }
+}
+
+/// One flow.
+#[derive(Debug, Clone)]
+pub struct Flow {
+    /// The name, as in `primary->backup`.
+    pub name: String,
+    pub planned: PlannedMirror,
+    /// The name of the copy of each topic of the source that the flow includes.
+    pub topics: VecMap<Arc<str>, Arc<str>>,
+    pub partitions: VecMap<TopicPartition, FlowPartition>,
+    /// The events about the offsets of groups and the configs of topics that were sent to the target.
+    pub requests: Vec<TraceEvent>,
+    /// The nodes that are running.
+    pub running: VecSet<HostId>,
+}
+
+impl Flow {
+    /// Returns MirrorMaker's configs.
+    pub fn config(&self) -> &MirrorConfig {
+        self.planned.config.typed()
+    }
+
+    /// Returns the partition of the target that holds the copies of a source partition.
+    pub fn copy_of(&self, partition: &TopicPartition) -> Option<TopicPartition> {
+        Some(TopicPartition {
+            topic: self.topics.get(&partition.topic)?.clone(),
+            partition: partition.partition,
+        })
+    }
+
+    pub(super) fn partition(&mut self, partition: &TopicPartition) -> &mut FlowPartition {
+        self.partitions.get_or_insert_with(partition, FlowPartition::default)
+    }
+
+    /// Ends the passes of a node, or of one of its tasks.
+    pub(super) fn stop(&mut self, event: &TraceEvent, task: Option<u32>, error: Option<&String>) {
+        let passes = self.partitions.values_mut().flat_map(|partition| &mut partition.passes);
+        for pass in passes.filter(|pass| {
+            pass.is_running && pass.host == event.host && task.is_none_or(|task| task == pass.task)
+        }) {
+            let describe = |error| format!("source task {} of {} fails with {error}", pass.task, self.name);
+            pass.failure =
+                error.map(|error| (error.clone(), ContributingEvent::event(event, describe(error))));
+            pass.is_running = false;
+        }
+    }
+
+    /// Processes an event other than [`MirrorEvent::Read`] and [`MirrorEvent::Copied`].
+    pub(super) fn observe(&mut self, event: &TraceEvent, data: &MirrorEvent) {
+        let pair = |upstream: &Offset, downstream: &Offset| OffsetPair {
+            upstream: *upstream,
+            downstream: *downstream,
+            event: event.event,
+            at: event.at,
+        };
+        match data {
+            MirrorEvent::TaskStarted { task, partitions } => {
+                for (partition, stored) in partitions {
+                    let from = stored.map_or("without a stored position".to_owned(), |last| {
+                        format!("after offset {last}")
+                    });
+                    let began = ContributingEvent::event(
+                        event,
+                        format!("{} starts to copy {partition} {from}", self.name),
+                    );
+                    let own = self.partition(partition);
+                    let (host, task, stored) = (event.host, *task, own.stored);
+                    own.passes.push(Pass {
+                        host,
+                        task,
+                        began,
+                        stored,
+                        reset_to: None,
+                        is_running: true,
+                        failure: None,
+                    });
+                }
+            }
+            MirrorEvent::TaskStopped { task, error } => self.stop(event, Some(*task), error.as_ref()),
+            MirrorEvent::Positioned {
+                partition,
+                offset,
+                reason: PositionReason::Reset | PositionReason::TruncationDetected,
+            } => {
+                let began = ContributingEvent::event(
+                    event,
+                    format!("{} is reset to offset {offset} of {partition}", self.name),
+                );
+                let passes = &mut self.partition(partition).passes;
+                let last = passes.iter().rfind(|pass| pass.host == event.host).cloned();
+                passes.extend(last.map(|last| Pass { began, reset_to: Some(*offset), ..last }));
+            }
+            MirrorEvent::Retried { partition, upstream: (first, last), .. } => {
+                self.partition(partition).retries.push(*first..=*last)
+            }
+            MirrorEvent::PositionStored { partition, offset } => {
+                self.partition(partition).stored = Some(*offset)
+            }
+            MirrorEvent::SyncSent { partition, upstream, downstream } => {
+                self.partition(partition).syncs.push(pair(upstream, downstream))
+            }
+            MirrorEvent::Checkpointed { group, partition, upstream, downstream } => self
+                .partition(partition)
+                .checkpoints
+                .entry(group.clone())
+                .or_default()
+                .push(pair(upstream, downstream)),
+            MirrorEvent::GroupOffsetSent { .. }
+            | MirrorEvent::TopicConfigsSent { .. }
+            | MirrorEvent::TopicConfigsRefused { .. } => self.requests.push(event.clone()),
+            MirrorEvent::Positioned { .. } | MirrorEvent::Read { .. } | MirrorEvent::Copied { .. } => {}
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! The consumer groups that a failover can move.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use engine::history::Value;
+
+use super::{CopiedPartition, Flow, Record, SiteModel};
+use crate::ContributingEvent;
+
+/// The records of one poll and one partition.
+#[derive(Debug, Clone)]
+pub struct Delivery {
+    pub log: usize,
+    pub records: Vec<(Offset, Value)>,
+    pub at: Instant,
+}
+
+/// A position that a group has got from `auto.offset.reset` or from an operator.
+#[derive(Debug, Clone)]
+pub struct Jump {
+    pub log: usize,
+    pub offset: Offset,
+    pub event: ContributingEvent,
+}
+
+/// One group of the first cluster, wherever its members run.
+#[derive(Debug, Clone, Default)]
+pub struct MovableGroup {
+    pub topics: VecSet<String>,
+    /// The value of `auto.offset.reset`, unless it is `earliest`.
+    pub reset_policy: Option<String>,
+    /// Whether that value is `none`.
+    pub needs_offsets: bool,
+    pub deliveries: Vec<Delivery>,
+    /// By log of the first cluster, the position before the first failover. That cluster's checks cover what is below it.
+    pub passed: VecMap<usize, Offset>,
+    /// By log, the high watermark that its current members have reached.
+    pub caught_up: VecMap<usize, Offset>,
+    /// The resets by `auto.offset.reset` since the first failover.
+    pub resets: Vec<Jump>,
+    /// The resets by an operator.
+    pub requested_resets: Vec<Jump>,
+    /// The delivered records that an operator has told the group to read again.
+    pub replays: BTreeSet<Value>,
+    /// The error with which one of its current members has exited.
+    pub exit: Option<String>,
+}
+
+impl MovableGroup {
+    /// Notes that an operator moves the group's offset, so that it must read the records from there on again.
+    pub(super) fn reset_by_request(&mut self, jump: Jump) {
+        for delivery in self.deliveries.iter_mut().filter(|delivery| delivery.log == jump.log) {
+            let kept = delivery.records.partition_point(|(offset, _)| *offset < jump.offset);
+            self.replays.extend(delivery.records.drain(kept..).map(|(_, value)| value));
+        }
+        self.requested_resets.push(jump);
+    }
+
+    /// Returns the records that were delivered in a period.
+    pub fn delivered(&self, period: impl std::ops::RangeBounds<Instant>) -> BTreeSet<Value> {
+        let deliveries = self.deliveries.iter().filter(|delivery| period.contains(&delivery.at));
+        deliveries.flat_map(|delivery| &delivery.records).map(|(_, value)| *value).collect()
+    }
+}
+
+/// The reason why a group has no offset on the target of a flow.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MissingOffset {
+    /// The topic is not a copy.
+    OwnTopic,
+    /// `sync.group.offsets.enabled` is false.
+    SyncDisabled,
+    /// The flow's `groups` or `groups.exclude` leaves the group out.
+    Excluded,
+    /// The group has the streams protocol.
+    StreamsGroup,
+    /// The flow has written no checkpoint for the group. The values are the seconds between two listings of the groups,
+    /// and between two checkpoints.
+    NoCheckpoint(u64, u64),
+    /// The checkpoint was not committed. The value is the seconds between two commits.
+    NotCommitted(u64),
+}
+
+impl fmt::Display for MissingOffset {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            MissingOffset::OwnTopic => f.write_str("it had never read this topic on its new cluster"),
+            MissingOffset::SyncDisabled => f.write_str("sync.group.offsets.enabled=false"),
+            MissingOffset::Excluded => f.write_str("the flow excludes the group"),
+            MissingOffset::StreamsGroup => {
+                f.write_str("MirrorMaker does not list groups with group.protocol=streams")
+            }
+            MissingOffset::NoCheckpoint(refresh, interval) => write!(
+                f,
+                "it had no checkpoint yet: refresh.groups.interval.seconds={refresh}, emit.checkpoints.interval.seconds={interval}"
+            ),
+            MissingOffset::NotCommitted(interval) => write!(
+                f,
+                "a checkpoint is committed every sync.group.offsets.interval.seconds={interval}, and only while the group has no member on the target"
+            ),
+        }
+    }
+}
+
+impl SiteModel {
+    /// Returns why a flow has not committed an offset of a group for a source partition by this time.
+    pub(crate) fn why_no_offset(
+        &self,
+        flow: &Flow,
+        group: &str,
+        partition: &TopicPartition,
+        at: Instant,
+    ) -> MissingOffset {
+        let config = flow.config();
+        let first = flow.partitions.get(partition).and_then(|own| own.checkpoints.get(group)?.first());
+        match () {
+            () if self.streams_groups.contains(group) => MissingOffset::StreamsGroup,
+            () if !config.syncs_group_offsets => MissingOffset::SyncDisabled,
+            () if !config.mirrors_group(group) => MissingOffset::Excluded,
+            () if first.is_some_and(|first| first.at < at) => {
+                MissingOffset::NotCommitted(config.group_sync_interval.as_secs())
+            }
+            () => MissingOffset::NoCheckpoint(
+                config.refresh_groups_interval.as_secs(),
+                config.checkpoint_interval.as_secs(),
+            ),
+        }
+    }
+
+    /// Returns the partitions that producers have written for a moved group, each with its index and with the copies on
+    /// the group's last cluster.
+    pub(crate) fn inputs_of<'a>(
+        &'a self,
+        group: &'a MovableGroup,
+    ) -> impl Iterator<Item = (usize, &'a CopiedPartition)> {
+        let cluster = self.groups_at.filter(|cluster| !self.lost.contains_key(cluster));
+        self.copied.iter().enumerate().filter(move |(_, one)| {
+            let leads_there = |flow: &Flow| {
+                (flow.planned.from, Some(flow.planned.to)) == (one.cluster, cluster)
+                    && flow.topics.contains_key(&one.partition.topic)
+            };
+            cluster.is_some()
+                && self.sites.accepts_clients(one.cluster)
+                && group.topics.contains(&*one.partition.topic)
+                && one.flow == self.flows.iter().position(leads_there)
+        })
+    }
+
+    /// Returns whether a moved group must receive a record of one of [its inputs](SiteModel::inputs_of). A record that
+    /// is lost with its site, or that a flow has not copied, is reported as such.
+    pub(crate) fn is_due(&self, group: &MovableGroup, input: &CopiedPartition, record: &Record) -> bool {
+        let exists = match (input.flow, input.target) {
+            (None, _) => !self.lost.contains_key(&input.cluster),
+            (_, target) => target
+                .is_some_and(|log| record.copies.iter().any(|copy| !self.logs[log].is_compacted_at(*copy))),
+        };
+        exists && record.is_durable && group.passed.get(&record.log) <= Some(&record.offset)
+    }
+}

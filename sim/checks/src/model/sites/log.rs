@@ -1,0 +1,185 @@
+//! One partition of one cluster, as far as the checks across clusters need it.
+
+use std::ops::Range;
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, LogId, Offset, ProducerId};
+use broker::time::Instant;
+use broker::trace::{AppendRole, BatchSummary, Observation};
+use engine::history::Value;
+use engine::plan::HostId;
+
+use crate::FinalLog;
+
+/// A record that its cluster has acknowledged.
+#[derive(Debug, Clone, Copy)]
+pub struct Ack {
+    pub offset: Offset,
+    pub value: Value,
+    pub at: Instant,
+    pub is_transactional: bool,
+    /// Whether MirrorMaker wrote the record.
+    pub is_copy: bool,
+}
+
+#[derive(Debug, Clone)]
+struct Batch {
+    offsets: Range<Offset>,
+    producer: ProducerId,
+    is_aborted: bool,
+}
+
+/// The log of a partition, on the branch of its newest leader.
+#[derive(Debug, Clone)]
+pub struct SiteLog {
+    pub cluster: usize,
+    pub id: LogId,
+    pub is_deleted: bool,
+    pub is_compacted: bool,
+    /// Whether a leader has started without committed records. The cluster's own checks decide whether it may.
+    pub has_lost_commits: bool,
+    /// The highest log start offset of any replica.
+    pub start: Offset,
+    /// The high watermark of the newest leader.
+    pub high_watermark: Offset,
+    pub acks: Vec<Ack>,
+    /// The committed records at the end of the run, if the partition had a leader then.
+    pub contents: Option<FinalLog>,
+    leader: Option<(LeaderEpoch, Option<HostId>)>,
+    /// The offsets that the leader of each epoch has appended.
+    epochs: VecMap<LeaderEpoch, Range<Offset>>,
+    /// The batches that have a producer id, without markers.
+    batches: Vec<Batch>,
+    last_markers: VecMap<ProducerId, Offset>,
+}
+
+impl SiteLog {
+    pub(super) fn new(cluster: usize, id: LogId) -> SiteLog {
+        SiteLog {
+            cluster,
+            id,
+            is_deleted: false,
+            is_compacted: false,
+            has_lost_commits: false,
+            start: 0,
+            high_watermark: 0,
+            acks: Vec::new(),
+            contents: None,
+            leader: None,
+            epochs: VecMap::new(),
+            batches: Vec::new(),
+            last_markers: VecMap::new(),
+        }
+    }
+
+    /// Returns the log that an observation is about, if [`SiteLog::observe`] needs it.
+    pub(super) fn subject(observation: &Observation) -> Option<&LogId> {
+        match observation {
+            Observation::BecameLeader { log, .. }
+            | Observation::Appended { log, role: AppendRole::Leader(_), .. }
+            | Observation::HighWatermark { log, leader: Some(_), .. }
+            | Observation::TransactionAborted { log, .. }
+            | Observation::LogStartAdvanced { log, .. }
+            | Observation::CleaningBegan { log, .. } => Some(log).filter(|log| !log.is_metadata()),
+            _ => None,
+        }
+    }
+
+    pub(super) fn observe(&mut self, host: Option<HostId>, observation: &Observation) {
+        let is_leader = self.leader.is_some_and(|(_, leader)| leader == host);
+        match *observation {
+            Observation::BecameLeader { leader_epoch, epoch_start: start, .. } => {
+                self.epochs.entry(leader_epoch).or_insert(start..start);
+                if self.leader.is_none_or(|(newest, _)| newest < leader_epoch) {
+                    self.leader = Some((leader_epoch, host));
+                    self.has_lost_commits |= start < self.high_watermark;
+                    self.high_watermark = self.high_watermark.min(start);
+                    self.batches.truncate(self.batches.partition_point(|batch| batch.offsets.start < start));
+                }
+            }
+            Observation::Appended { role: AppendRole::Leader(epoch), batch, .. } => {
+                self.append(epoch, batch, is_leader)
+            }
+            Observation::HighWatermark { to, .. } if is_leader => {
+                self.high_watermark = self.high_watermark.max(to)
+            }
+            Observation::HighWatermark { to, .. } => self.has_lost_commits |= self.is_reused(to - 1),
+            Observation::TransactionAborted { producer_id, first_offset, last_offset, .. } if is_leader => {
+                let later =
+                    self.batches.iter_mut().rev().take_while(|batch| batch.offsets.start >= first_offset);
+                let own =
+                    later.filter(|batch| batch.producer == producer_id && batch.offsets.start < last_offset);
+                own.for_each(|batch| batch.is_aborted = true);
+            }
+            Observation::LogStartAdvanced { to, .. } => self.start = self.start.max(to),
+            Observation::CleaningBegan { .. } => self.is_compacted = true,
+            _ => {}
+        }
+    }
+
+    fn append(&mut self, epoch: LeaderEpoch, batch: BatchSummary, is_leader: bool) {
+        let offsets = batch.base_offset..batch.last_offset + 1;
+        self.epochs.entry(epoch).or_insert(offsets.clone()).end = offsets.end;
+        if is_leader && batch.is_control {
+            self.last_markers.insert(batch.producer_id, offsets.start);
+        } else if is_leader && batch.producer_id >= 0 {
+            self.batches.push(Batch { offsets, producer: batch.producer_id, is_aborted: false });
+        }
+    }
+
+    /// Returns the highest log end offset that any leader has had.
+    pub fn highest_end(&self) -> Offset {
+        self.epochs.values().map(|offsets| offsets.end).max().unwrap_or(0)
+    }
+
+    /// Returns whether a leader has appended a record at this offset that a later leader lacked.
+    fn is_reused(&self, offset: Offset) -> bool {
+        let mut later = self.epochs.values().skip_while(|offsets| !offsets.contains(&offset)).skip(1);
+        later.any(|offsets| offsets.start <= offset)
+    }
+
+    /// Returns whether consumers may have read another record at this offset than the one that it has now.
+    pub fn is_rewritten(&self, offset: Offset) -> bool {
+        self.has_lost_commits && self.is_reused(offset)
+    }
+
+    /// Returns the record that an offset has at the end of the run.
+    pub fn value_at(&self, offset: Offset) -> Option<Value> {
+        self.contents.as_ref()?.value_at(offset)
+    }
+
+    /// Returns whether a record that was acknowledged at this offset has survived every leader change.
+    pub fn has_kept(&self, offset: Offset, value: Value) -> bool {
+        match self.value_at(offset) {
+            Some(held) => held == value,
+            None if offset < self.high_watermark => !self.is_rewritten(offset),
+            None => offset < self.highest_end() && !self.is_reused(offset),
+        }
+    }
+
+    /// Returns whether compaction has removed the record at this offset.
+    pub fn is_compacted_at(&self, offset: Offset) -> bool {
+        self.is_compacted && self.value_at(offset).is_none()
+    }
+
+    /// Returns whether retention or an operator has deleted the record at this offset.
+    pub fn is_removed(&self, offset: Offset) -> bool {
+        self.is_deleted || offset < self.start
+    }
+
+    fn batch_at(&self, offset: Offset) -> Option<&Batch> {
+        let batch = self.batches.get(self.batches.partition_point(|batch| batch.offsets.end <= offset));
+        batch.filter(|batch| batch.offsets.contains(&offset))
+    }
+
+    /// Returns whether the record at this offset is in an aborted transaction.
+    pub fn is_aborted(&self, offset: Offset) -> bool {
+        self.batch_at(offset).is_some_and(|batch| batch.is_aborted)
+    }
+
+    /// Returns whether the record at this offset is in a committed transaction.
+    pub fn is_committed(&self, offset: Offset) -> bool {
+        self.batch_at(offset)
+            .is_some_and(|batch| !batch.is_aborted && self.last_markers.get(&batch.producer) > Some(&offset))
+    }
+}

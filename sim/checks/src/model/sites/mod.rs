@@ -1,0 +1,257 @@
+//! The model of a run with several clusters: what each has acknowledged, what MirrorMaker has copied, and what the
+//! groups have read before and after a failover. Clusters are given by index, and hosts by the world's ids.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `log.rs` | one partition of one cluster |
+//! | `flow.rs` | the history of one MirrorMaker flow |
+//! | `groups.rs` | the groups that a failover can move |
+//! | `observe.rs` | updates the model with each event |
+//! | `progress.rs` | whether the flows and the moved groups have caught up |
+//! | `copies.rs` | joins records with their copies at the end |
+
+mod copies;
+mod flow;
+mod groups;
+mod log;
+mod observe;
+mod progress;
+
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use engine::config::{GroupProtocol, OffsetReset};
+use engine::plan::{HostId, Plan, Sites};
+use scenarios::model::{ConfigMap, Failover};
+
+pub use copies::{CopiedPartition, Record};
+pub use flow::{Flow, FlowPartition, OffsetPair};
+pub use groups::{Jump, MissingOffset, MovableGroup};
+use log::SiteLog;
+
+use super::ContributingEvent;
+use crate::FinalLogs;
+
+/// The committed offsets of groups, by cluster, group and partition. Each has the time since which it is unchanged.
+pub type GroupOffsets = VecMap<(usize, Arc<str>, TopicPartition), (Offset, Instant)>;
+
+/// One failover.
+#[derive(Debug, Clone)]
+pub struct SiteFailover {
+    pub action: Failover,
+    pub from: usize,
+    pub began: ContributingEvent,
+    /// When the producers were started on their new cluster.
+    pub producers_started: Option<Instant>,
+    /// When the groups were started on their new cluster, and the offsets at that time.
+    pub groups_started: Option<(Instant, GroupOffsets)>,
+}
+
+/// The state of one cluster at the end of a run.
+#[derive(Debug, Clone, Default)]
+pub struct FinalCluster {
+    /// The records in the leaders' logs.
+    pub logs: FinalLogs,
+    /// What keeps the cluster from serving every client, if anything does.
+    pub impairment: Option<String>,
+    /// Whether a broker stays out of service, so that topics with many replicas cannot be created.
+    pub lacks_broker: bool,
+}
+
+/// The model of all clusters of a run. It receives their events, and the first cluster's checker receives it at the end.
+#[derive(Debug, Clone)]
+pub struct SiteModel {
+    pub(crate) sites: Sites,
+    pub(crate) logs: Vec<SiteLog>,
+    /// By cluster, the index of the newest log of each partition.
+    newest: Vec<VecMap<TopicPartition, usize>>,
+    pub(crate) flows: Vec<Flow>,
+    pub(crate) groups: VecMap<Arc<str>, MovableGroup>,
+    /// The group of each of their members, standby members included.
+    members: VecMap<HostId, Arc<str>>,
+    /// The groups with `group.protocol=streams`, which MirrorMaker does not list.
+    pub(crate) streams_groups: VecSet<String>,
+    /// The producers, consumers and members of the first cluster.
+    applications: VecSet<HostId>,
+    transactional: VecSet<HostId>,
+    /// The numbers of the producers that a failover stops or starts.
+    pub(crate) movable_producers: VecSet<u32>,
+    pub(crate) offsets: GroupOffsets,
+    /// By cluster and topic, the overrides that the topic was created with, and those that it has now.
+    pub(crate) configs: VecMap<(usize, String), TopicConfigs>,
+    pub(crate) lost: VecMap<usize, ContributingEvent>,
+    pub(crate) failovers: Vec<SiteFailover>,
+    /// The cluster to which the groups have last moved.
+    pub(crate) groups_at: Option<usize>,
+    /// When a fault that may affect a flow last began or ended.
+    pub(crate) disturbed_at: Instant,
+    /// When a flow or a moved group last made progress.
+    progress_at: Instant,
+    /// The following are set at the end of the run.
+    pub(crate) clusters: Vec<FinalCluster>,
+    pub(crate) copied: Vec<CopiedPartition>,
+    /// The time at which the run ended, if it had waited for the flows and the groups.
+    pub(crate) completed_at: Option<Instant>,
+}
+
+/// The overrides of one topic, as its cluster has committed them.
+#[derive(Debug, Clone, Default)]
+pub struct TopicConfigs {
+    pub created_at: Instant,
+    /// The names of the overrides that the topic has had since its creation.
+    pub initial: VecSet<String>,
+    pub current: ConfigMap,
+    /// The last value of each override that was deleted.
+    pub deleted: ConfigMap,
+}
+
+impl SiteModel {
+    /// Creates the model for the plan of the first cluster and its sites.
+    pub fn new(plan: &Plan, sites: &Sites) -> SiteModel {
+        let flows = sites.mirrors.iter().map(|mirror| Flow {
+            name: sites.flow_name(mirror),
+            planned: mirror.clone(),
+            topics: VecMap::new(),
+            partitions: VecMap::new(),
+            requests: Vec::new(),
+            running: VecSet::new(),
+        });
+        let mut groups: VecMap<Arc<str>, MovableGroup> = VecMap::new();
+        for member in plan.movable_members().filter(|member| !plan.standby.contains(&member.host)) {
+            let (group, config) =
+                (groups.entry(member.group.as_str().into()).or_default(), &member.config.typed().consumer);
+            group.topics.extend(member.topics.iter().cloned());
+            group.reset_policy =
+                group.reset_policy.take().or(config.skipping_reset_policy().map(|policy| policy.to_string()));
+            group.needs_offsets |= config.auto_offset_reset == OffsetReset::None;
+        }
+        let members = plan.movable_members().chain(sites.all.iter().flat_map(|site| &site.standby_members));
+        let streams =
+            plan.members.iter().filter(|one| one.config.typed().consumer.protocol == GroupProtocol::Streams);
+        SiteModel {
+            sites: sites.clone(),
+            logs: Vec::new(),
+            newest: vec![VecMap::new(); sites.all.len()],
+            flows: flows.collect(),
+            groups,
+            members: members.map(|member| (member.host, member.group.as_str().into())).collect(),
+            streams_groups: streams.map(|member| member.group.clone()).collect(),
+            applications: plan
+                .clients()
+                .into_iter()
+                .filter(|host| sites.mirrors.iter().all(|one| !one.nodes.contains(host)))
+                .collect(),
+            transactional: VecSet::new(),
+            movable_producers: plan
+                .producers
+                .iter()
+                .chain(sites.all.iter().flat_map(|site| &site.standby_producers))
+                .map(|one| one.number)
+                .collect(),
+            offsets: VecMap::new(),
+            configs: VecMap::new(),
+            lost: VecMap::new(),
+            failovers: Vec::new(),
+            groups_at: None,
+            disturbed_at: Instant::ZERO,
+            progress_at: Instant::ZERO,
+            clusters: Vec::new(),
+            copied: Vec::new(),
+            completed_at: None,
+        }
+    }
+
+    /// Returns the clusters and flows of the plan.
+    pub fn sites(&self) -> &Sites {
+        &self.sites
+    }
+
+    /// Returns whether the site of a cluster is gone.
+    pub fn is_lost(&self, cluster: usize) -> bool {
+        self.lost.contains_key(&cluster)
+    }
+
+    /// Returns the cluster to which a failover has last moved the groups.
+    pub fn moved_groups_cluster(&self) -> Option<usize> {
+        self.groups_at
+    }
+
+    /// Notes the loss of a site by this fault.
+    pub fn lose_site(&mut self, cluster: usize, fault: ContributingEvent) {
+        self.lost.entry(cluster).or_insert(fault);
+    }
+
+    /// Notes the start of a failover from a cluster.
+    pub fn begin_failover(&mut self, action: Failover, from: usize, began: ContributingEvent) {
+        self.failovers.push(SiteFailover {
+            action,
+            from,
+            began,
+            producers_started: None,
+            groups_started: None,
+        });
+    }
+
+    /// Notes that the current failover starts the producers.
+    pub fn start_producers(&mut self, now: Instant) {
+        self.failovers.last_mut().into_iter().for_each(|last| last.producers_started = Some(now));
+    }
+
+    /// Notes that the current failover starts the groups on this cluster.
+    pub fn start_groups(&mut self, cluster: usize, now: Instant) {
+        self.failovers
+            .last_mut()
+            .into_iter()
+            .for_each(|last| last.groups_started = Some((now, self.offsets.clone())));
+        (self.groups_at, self.progress_at) = (Some(cluster), now);
+        self.groups.values_mut().for_each(|group| (group.caught_up, group.exit) = (VecMap::new(), None));
+    }
+
+    /// Completes the model with the final state of each cluster. `completed_at` is the time of the end, unless the run
+    /// was stopped before it had settled.
+    pub fn finish(&mut self, mut clusters: Vec<FinalCluster>, completed_at: Option<Instant>) {
+        for log in self.logs.iter_mut().filter(|log| !log.is_deleted) {
+            log.contents = clusters[log.cluster].logs.remove(&log.id.partition);
+        }
+        (self.clusters, self.completed_at) = (clusters, completed_at);
+        let mut copied = Vec::new();
+        for (cluster, partitions) in self.newest.iter().enumerate() {
+            for partition in partitions.keys() {
+                let flows = self.flows_of(cluster, partition).map(Some);
+                let original = (self.is_lost(cluster) || self.groups_at.is_some()).then_some(None);
+                copied.extend(flows.chain(original).map(|flow| self.join(cluster, partition, flow)));
+            }
+        }
+        copied.retain(|one| !one.records.is_empty());
+        self.copied = copied;
+    }
+
+    /// Returns the indexes of the flows that copy a partition of a cluster.
+    pub(crate) fn flows_of(&self, cluster: usize, partition: &TopicPartition) -> impl Iterator<Item = usize> {
+        let copies =
+            move |flow: &Flow| flow.planned.from == cluster && flow.topics.contains_key(&partition.topic);
+        self.flows.iter().enumerate().filter(move |(_, flow)| copies(flow)).map(|(index, _)| index)
+    }
+
+    /// Returns each source partition that a flow has started to copy, with its index, the flow and the flow's history.
+    pub(crate) fn mirrored(&self) -> impl Iterator<Item = (usize, &CopiedPartition, &Flow, &FlowPartition)> {
+        self.copied.iter().enumerate().filter_map(|(index, one)| {
+            let flow = &self.flows[one.flow?];
+            Some((index, one, flow, flow.partitions.get(&one.partition)?))
+        })
+    }
+
+    pub(crate) fn name(&self, cluster: usize) -> &str {
+        &self.sites.all[cluster].name
+    }
+
+    fn log_of(&self, cluster: usize, partition: &TopicPartition) -> Option<usize> {
+        self.newest[cluster].get(partition).copied()
+    }
+
+    pub(crate) fn target_log(&self, flow: &Flow, partition: &TopicPartition) -> Option<usize> {
+        self.log_of(flow.planned.to, &flow.copy_of(partition)?)
+    }
+}

@@ -1,0 +1,253 @@
+//! Updates the model of all clusters with each event.
+
+use broker::ids::{LogId, Offset, TopicPartition};
+use broker::trace::{MetadataEvent, Observation};
+use engine::history::{HistoryEvent, MirrorEvent, PositionReason};
+use engine::plan::HostId;
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+
+use super::flow::{AckedCopy, Read};
+use super::groups::{Delivery, Jump};
+use super::log::{Ack, SiteLog};
+use super::{SiteModel, TopicConfigs};
+use crate::ContributingEvent;
+
+impl SiteModel {
+    /// Processes an event of a cluster, or of a client that uses it.
+    pub fn observe(&mut self, cluster: usize, event: &TraceEvent) {
+        match (&event.data, event.host) {
+            (EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }), _) => {
+                let known = self
+                    .offsets
+                    .entry((cluster, group.clone(), partition.clone()))
+                    .or_insert((*offset, event.at));
+                if known.0 != *offset {
+                    *known = (*offset, event.at);
+                }
+                if let (0, None, Some(log)) = (cluster, self.groups_at, self.log_of(cluster, partition)) {
+                    self.groups
+                        .get_mut(group)
+                        .into_iter()
+                        .for_each(|group| _ = group.passed.insert(log, *offset));
+                }
+            }
+            (EventData::Node(Observation::OffsetForgotten { group, partition }), _) => {
+                self.offsets.remove(&(cluster, group.clone(), partition.clone()));
+            }
+            (EventData::Node(observation), host) => {
+                if let Some(id) = SiteLog::subject(observation) {
+                    let log = self.log_with_id(cluster, id);
+                    self.logs[log].observe(host, observation);
+                }
+            }
+            (EventData::Client(HistoryEvent::Mirror(data)), Some(host)) => {
+                self.on_mirror_event(host, event, data)
+            }
+            (EventData::Client(data), Some(host)) => self.on_client_event(cluster, host, event, data),
+            (EventData::World(data), _) => self.on_world_event(cluster, event, data),
+            _ => {}
+        }
+    }
+
+    /// Processes the first report of a committed metadata record.
+    pub fn observe_metadata(&mut self, cluster: usize, event: &TraceEvent) {
+        let EventData::Node(Observation::MetadataCommitted { record, .. }) = &event.data else { return };
+        match record {
+            MetadataEvent::TopicCreated { topic, .. } => {
+                self.configs.entry((cluster, topic.clone())).or_default().created_at = event.at;
+                for flow in self.flows.iter_mut().filter(|flow| flow.planned.from == cluster) {
+                    let copy = self.sites.copy_of(&flow.planned, topic);
+                    flow.topics.extend(copy.map(|copy| (topic.as_str().into(), copy.into())));
+                }
+            }
+            MetadataEvent::PartitionChanged { log, .. } => _ = self.log_with_id(cluster, log),
+            MetadataEvent::TopicDeleted { topic, topic_id } => {
+                self.configs.remove(&(cluster, topic.clone()));
+                self.offsets.retain(|(own, _, partition), _| *own != cluster || *partition.topic != **topic);
+                let own =
+                    self.logs.iter_mut().filter(|log| (log.cluster, log.id.topic_id) == (cluster, *topic_id));
+                own.for_each(|log| log.is_deleted = true);
+            }
+            MetadataEvent::ConfigChanged { resource, name, value } => {
+                let Some(topic) = resource.strip_prefix("topic ") else { return };
+                let new = || TopicConfigs { created_at: event.at, ..TopicConfigs::default() };
+                let configs = self.configs.entry((cluster, topic.to_owned())).or_insert_with(new);
+                if let Some(value) = value {
+                    configs.current.insert(name.clone(), value.clone());
+                    configs.initial.extend((event.at == configs.created_at).then(|| name.clone()));
+                } else {
+                    configs.initial.remove(name);
+                    configs.deleted.extend(configs.current.remove_entry(name));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn log_with_id(&mut self, cluster: usize, id: &LogId) -> usize {
+        let newest =
+            self.log_of(cluster, &id.partition).filter(|log| self.logs[*log].id.topic_id == id.topic_id);
+        let known =
+            newest.or_else(|| self.logs.iter().position(|log| log.cluster == cluster && log.id == *id));
+        known.unwrap_or_else(|| {
+            self.newest[cluster].insert(id.partition.clone(), self.logs.len());
+            self.logs.push(SiteLog::new(cluster, id.clone()));
+            self.logs.len() - 1
+        })
+    }
+
+    fn on_world_event(&mut self, cluster: usize, event: &TraceEvent, data: &WorldEvent) {
+        let flow =
+            event.host.and_then(|host| self.flows.iter_mut().find(|flow| flow.planned.nodes.contains(&host)));
+        match (data, flow) {
+            (WorldEvent::FaultFired { targets, .. }, _)
+                if cluster == 0
+                    && !targets.is_empty()
+                    && targets.iter().all(|host| self.applications.contains(host)) => {}
+            (WorldEvent::FaultFired { .. } | WorldEvent::FaultHealed { .. }, _) => {
+                self.disturbed_at = event.at
+            }
+            (WorldEvent::Stopped { kind: StopKind::End }, _) => {}
+            (WorldEvent::Started { .. }, Some(flow)) => flow.running.extend(event.host),
+            (WorldEvent::Stopped { .. }, Some(flow)) => {
+                flow.stop(event, None, None);
+                flow.running.retain(|host| Some(*host) != event.host);
+            }
+            (WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } }, None)
+                if kind.is_error_exit() =>
+            {
+                if let Some(group) = event.host.and_then(|host| self.groups.get_mut(self.members.get(&host)?))
+                {
+                    group.exit = Some(reason.to_string());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_mirror_event(&mut self, host: HostId, event: &TraceEvent, data: &MirrorEvent) {
+        let Some(index) = self.flows.iter().position(|flow| flow.planned.nodes.contains(&host)) else {
+            return;
+        };
+        match data {
+            MirrorEvent::Read { partition, records } => {
+                let Some(log) = self.log_of(self.flows[index].planned.from, partition) else { return };
+                let own = self.flows[index].partition(partition);
+                let Some(pass) = own.passes.iter().rposition(|pass| pass.host == event.host) else { return };
+                own.reads.extend(records.iter().map(|&(offset, value)| Read { offset, value, log, pass }));
+            }
+            MirrorEvent::Copied { partition, records } => {
+                let Some(log) = self.target_log(&self.flows[index], partition) else { return };
+                let (at, is_transactional) = (event.at, self.flows[index].config().is_exactly_once);
+                self.flows[index]
+                    .partition(partition)
+                    .copies
+                    .extend(records.iter().map(|&record| AckedCopy { record, log, at }));
+                if self.flows_of(self.logs[log].cluster, &self.logs[log].id.partition).next().is_some() {
+                    let acks = records.iter().map(|one| Ack {
+                        offset: one.downstream,
+                        value: one.value,
+                        at,
+                        is_transactional,
+                        is_copy: true,
+                    });
+                    self.logs[log].acks.extend(acks);
+                }
+                self.progress_at = at;
+            }
+            _ => self.flows[index].observe(event, data),
+        }
+    }
+
+    fn on_client_event(&mut self, cluster: usize, host: HostId, event: &TraceEvent, data: &HistoryEvent) {
+        match data {
+            HistoryEvent::TransactionBegun => _ = self.transactional.insert(host),
+            HistoryEvent::Acked { partition, base_offset: Some(base), values, .. } => {
+                let Some(log) = self.log_of(cluster, partition) else { return };
+                let (at, is_transactional) = (event.at, self.transactional.contains(&host));
+                let acks = (*base..).zip(values).map(|(offset, &value)| Ack {
+                    offset,
+                    value,
+                    at,
+                    is_transactional,
+                    is_copy: false,
+                });
+                self.logs[log].acks.extend(acks);
+            }
+            HistoryEvent::ResetRequested { group, offsets, .. } => {
+                for (partition, offset) in offsets {
+                    let jump = self.jump(
+                        cluster,
+                        (partition, *offset),
+                        event,
+                        &format!("an operator resets group {group}"),
+                    );
+                    if let Some((jump, group)) = jump.zip(self.groups.get_mut(group)) {
+                        group.reset_by_request(jump);
+                    }
+                }
+            }
+            HistoryEvent::Polled { partition, .. }
+            | HistoryEvent::CaughtUp { partition, .. }
+            | HistoryEvent::Positioned { partition, .. } => {
+                self.on_member_event(cluster, (host, partition), event, data);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_member_event(
+        &mut self,
+        cluster: usize,
+        (host, partition): (HostId, &TopicPartition),
+        event: &TraceEvent,
+        data: &HistoryEvent,
+    ) -> Option<()> {
+        let (id, log) = (self.members.get(&host)?, self.log_of(cluster, partition)?);
+        match data {
+            HistoryEvent::Polled { records, .. } => {
+                self.groups.get_mut(id)?.deliveries.push(Delivery {
+                    log,
+                    records: records.clone(),
+                    at: event.at,
+                });
+                self.progress_at = if self.groups_at.is_some() { event.at } else { self.progress_at };
+            }
+            HistoryEvent::CaughtUp { offset, .. } => {
+                _ = self.groups.get_mut(id)?.caught_up.insert(log, *offset)
+            }
+            HistoryEvent::Positioned {
+                offset,
+                reason: PositionReason::Start | PositionReason::Reset,
+                ..
+            } => {
+                let jump = self.jump(
+                    cluster,
+                    (partition, *offset),
+                    event,
+                    &format!("auto.offset.reset moves group {id}"),
+                )?;
+                match self.groups_at {
+                    Some(_) => self.groups.get_mut(id)?.resets.push(jump),
+                    None => _ = self.groups.get_mut(id)?.passed.insert(log, *offset),
+                }
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn jump(
+        &self,
+        cluster: usize,
+        (partition, offset): (&TopicPartition, Offset),
+        event: &TraceEvent,
+        what: &str,
+    ) -> Option<Jump> {
+        let event = ContributingEvent::event(
+            event,
+            format!("{what} to offset {offset} of {partition} on {}", self.name(cluster)),
+        );
+        Some(Jump { log: self.log_of(cluster, partition)?, offset, event })
+    }
+}

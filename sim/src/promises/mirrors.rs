@@ -1,0 +1,140 @@
+//! The guarantees of MirrorMaker flows.
+
+use engine::config::MirrorConfig;
+use reports::model::CauseKind::{ClientSetting, GroupMoved, MirrorGap, MirroredAgain, NotMirrored};
+use reports::model::FailureMode::{
+    self, BrokerPowerLoss, DiskLoss, MirrorRestart, ProducerRetry, SiteFailover, SiteLoss,
+};
+use reports::model::{Guarantee, GuaranteeSubject};
+
+use super::rules::{self, Rule, Setting, Settings};
+use crate::plan::{Plan, PlannedMirror};
+
+const FAILURE_MODES: [FailureMode; 6] =
+    [MirrorRestart, ProducerRetry, BrokerPowerLoss, DiskLoss, SiteFailover, SiteLoss];
+
+/// The settings of one flow and of its clusters.
+struct Flow {
+    config: MirrorConfig,
+    has_transactions: bool,
+    /// The number of replicas that must have a copy before the target acknowledges it.
+    min_isr: i32,
+    /// The `auto.offset.reset` of a movable group that does not start at the earliest offset.
+    reset_policy: Option<String>,
+    has_groups: bool,
+}
+
+impl Settings for Flow {
+    fn records(&self) -> &'static str {
+        "records"
+    }
+}
+
+fn setting(applies: bool, reason: impl Into<String>, remedy: &[&str]) -> Option<Setting> {
+    applies.then(|| (reason.into(), remedy.iter().map(|change| (*change).into()).collect()))
+}
+
+const RULES: &[Rule<Flow>] = &[
+    Rule {
+        modes: &[SiteLoss],
+        effect: "that are not copied yet are lost",
+        setting: |_| setting(true, "asynchronous replication", &[]),
+        causes: &[NotMirrored],
+        source: "KIP-382",
+    },
+    Rule {
+        modes: &[MirrorRestart, ProducerRetry, BrokerPowerLoss, DiskLoss],
+        effect: "may be copied twice",
+        setting: |flow| {
+            setting(
+                !flow.config.is_exactly_once,
+                "exactly.once.source.support=disabled",
+                &["exactly.once.source.support=enabled"],
+            )
+        },
+        causes: &[MirroredAgain],
+        source: "KIP-618",
+    },
+    Rule {
+        modes: &[BrokerPowerLoss, DiskLoss],
+        effect: "may lose their only copy",
+        setting: |flow| {
+            setting(
+                flow.min_isr < 2,
+                "a minimum ISR of 1 on the target",
+                &["replication.factor=3", "min.insync.replicas=2 on the target's brokers"],
+            )
+        },
+        causes: &[MirrorGap],
+        source: "KIP-382",
+    },
+    Rule {
+        modes: &[SiteFailover, SiteLoss],
+        effect: "of aborted transactions are delivered from the copy",
+        setting: |flow| {
+            let applies = flow.has_transactions && !flow.config.consumer.is_read_committed;
+            setting(
+                applies,
+                "consumer.isolation.level=read_uncommitted",
+                &["consumer.isolation.level=read_committed"],
+            )
+        },
+        causes: &[ClientSetting],
+        source: "KIP-98",
+    },
+    Rule {
+        modes: &[SiteFailover, SiteLoss],
+        effect: "are skipped where a group has no offset",
+        setting: |flow| {
+            setting(
+                true,
+                format!("auto.offset.reset={}", flow.reset_policy.as_ref()?),
+                &["auto.offset.reset=earliest"],
+            )
+        },
+        causes: &[GroupMoved],
+        source: "KIP-545",
+    },
+    Rule {
+        modes: &[SiteFailover, SiteLoss],
+        effect: "are skipped or all read again, because groups get no offsets",
+        setting: |flow| {
+            setting(
+                flow.has_groups && !flow.config.syncs_group_offsets,
+                "sync.group.offsets.enabled=false",
+                &["sync.group.offsets.enabled=true"],
+            )
+        },
+        causes: &[GroupMoved],
+        source: "KIP-545",
+    },
+];
+
+/// Returns the guarantees of each flow of a plan.
+pub(super) fn promises(plan: &Plan) -> Vec<Guarantee> {
+    let Some(sites) = &plan.sites else { return Vec::new() };
+    let clusters = Vec::from_iter(plan.clusters());
+    let of_flow = |mirror: &PlannedMirror| {
+        let (config, target) = (mirror.config.typed().clone(), clusters[mirror.to].first_controller_config());
+        let min_isr = broker::config::TopicConfig::resolve(target, &Default::default())
+            .map_or(1, |topic| topic.min_insync_replicas);
+        let members = &sites.all[mirror.to].standby_members;
+        let flow = Flow {
+            has_transactions: clusters[mirror.from].has_transactions()
+                || sites.all[mirror.from].standby_producers.iter().any(|one| one.transactions.is_some()),
+            min_isr: if config.replication_factor == 1 { 1 } else { min_isr },
+            reset_policy: members
+                .iter()
+                .find_map(|one| one.config.typed().consumer.skipping_reset_policy())
+                .map(|policy| policy.to_string()),
+            has_groups: !members.is_empty(),
+            config,
+        };
+        let subject = GuaranteeSubject::Mirror { flow: sites.flow_name(mirror) };
+        FAILURE_MODES.map(|mode| {
+            let promise = super::promise(&subject, mode, rules::broken(RULES, &flow, mode));
+            Guarantee { remedy: promise.remedy.filter(|_| mode != SiteLoss), ..promise }
+        })
+    };
+    sites.mirrors.iter().flat_map(of_flow).collect()
+}

@@ -1,0 +1,148 @@
+//! Combines the results of several clusters into the outcome of the first.
+
+use std::sync::Arc;
+
+use broker::collections::sort_by_key;
+use reports::model::{CheckResult, EndReason};
+use scenarios::model::FaultAction;
+
+use super::{Cluster, ClusterSet};
+use crate::checks::{FinalCluster, Finding, Measurements, Remedy};
+use crate::plan::Site;
+use crate::run::recorder::{EventLine, Recorder};
+use crate::run::simulate::{FinalData, SimulationEnd, build_outcome_with, end_reason};
+use crate::run::{Outcome, RunOptions, final_logs};
+
+impl ClusterSet {
+    /// Builds the outcome of the finished run.
+    pub(in crate::run) fn build_outcome(
+        mut self,
+        mut end: SimulationEnd,
+        options: RunOptions,
+    ) -> (Outcome, Vec<EventLine>) {
+        self.cluster(0).recorder.stopped_early =
+            self.clusters.iter().any(|cluster| cluster.recorder.stopped_early);
+        let (stopped_early, mut disks) =
+            (self.clusters[0].recorder.stopped_early, std::mem::take(&mut end.disks).into_iter());
+        let (mut finals, mut all) = (Vec::new(), Vec::new());
+        for (Cluster { mut recorder, .. }, site) in self.clusters.into_iter().zip(&self.model.sites().all) {
+            recorder.stopped_early = stopped_early;
+            recorder.check_pending();
+            let own = recorder.plan.hosts.len() - recorder.plan.foreign_hosts as usize;
+            let mut data = FinalData::read(&recorder, disks.by_ref().take(own).collect());
+            let own_logs = final_logs::of_own_clients(&recorder.plan, &data.logs);
+            let (logs, lacks_broker) =
+                (std::mem::replace(&mut data.logs, own_logs), recorder.view.has_node_out_of_service());
+            finals.push(FinalCluster { logs, impairment: impairment(&recorder, &site.name), lacks_broker });
+            all.push((recorder, data));
+        }
+        let is_complete =
+            all.iter().all(|(recorder, _)| end_reason(recorder, &end.reason).0 == EndReason::Settled);
+        self.model.finish(finals, is_complete.then_some(end.at));
+        let (first, mut data) = all.remove(0);
+        let mut lines = Vec::new();
+        for (recorder, own) in all {
+            let end =
+                SimulationEnd { reason: end.reason.clone(), traffic: Vec::new(), disks: Vec::new(), ..end };
+            let (outcome, own_lines) = build_outcome_with(recorder, end, own, options);
+            data.other_clusters.push(outcome);
+            lines.extend(own_lines);
+        }
+        data.sites = Some(Arc::new(self.model));
+        let (outcome, own_lines) = build_outcome_with(first, end, data, options);
+        lines.extend(own_lines);
+        sort_by_key(&mut lines, |line| line.event);
+        (outcome, lines)
+    }
+}
+
+/// Describes what keeps a cluster from serving MirrorMaker or a moved group at the end of the run.
+fn impairment(recorder: &Recorder, name: &str) -> Option<String> {
+    let (view, [_, blocked]) = (&recorder.view, recorder.checker.blocked());
+    let kept = recorder.nemesis.operations(view).permanent_faults;
+    let mut faults = recorder.plan.faults.iter().filter(|fault| kept.contains(&fault.id));
+    if let Some(fault) =
+        faults.find(|fault| !matches!(fault.action, FaultAction::Crash { .. } | FaultAction::Shutdown { .. }))
+    {
+        return Some(format!("the fault {} is never healed", fault.id));
+    }
+    match (blocked.unwritable.iter().next(), blocked.open_transactions.keys().next()) {
+        _ if recorder.lost_at.is_some() => None,
+        _ if view.is_quorum_lost() || view.is_metadata_lost() => {
+            Some(format!("{name} has lost its metadata quorum"))
+        }
+        _ if view.has_partition_without_eligible_leader() => {
+            Some(format!("a partition of {name} has no eligible leader"))
+        }
+        (Some(partition), _) => Some(format!("{partition} on {name} stays unavailable")),
+        (_, Some(partition)) => Some(format!("a transaction in {partition} on {name} stays open")),
+        _ => None,
+    }
+}
+
+/// Adds the results of the further clusters to those of the first, before the verdict is decided.
+pub(in crate::run) fn merge(outcome: &mut Outcome) {
+    let Some(sites) = &outcome.plan.sites else { return };
+    for (other, site) in outcome.other_clusters.iter().zip(&sites.all[1..]) {
+        let results = &mut outcome.check_results;
+        for (finding, own) in results.findings.iter_mut().zip(&other.check_results.findings) {
+            merge_finding(finding, own.clone(), site);
+        }
+        merge_measurements(&mut results.measurements, other.check_results.measurements.clone(), &site.name);
+        outcome.stats.add(&other.stats);
+        outcome.unfired.extend_from_slice(&other.unfired);
+        outcome.unsettled.extend(other.unsettled.iter().map(|reason| format!("on {}, {reason}", site.name)));
+        let (operations, own) = (&mut outcome.operations, other.operations.clone());
+        operations.exits.extend(own.exits);
+        operations.cut_short.extend(own.cut_short);
+        operations.permanent_faults.extend(own.permanent_faults);
+        operations.stuck.extend(own.stuck);
+        outcome.phases.iter_mut().zip(&other.phases).for_each(|(phase, own)| phase.is_met &= own.is_met);
+        if outcome.end_reason == EndReason::Settled {
+            outcome.end_reason = other.end_reason;
+        }
+    }
+}
+
+fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
+    for violation in &mut own.violations {
+        violation.summary = format!("on {}, {}", site.name, violation.summary);
+        let hosts = violation.steps.iter_mut().map(|step| &mut step.host).chain([&mut violation.host]);
+        hosts.flatten().for_each(|host| *host = site.ids.to_world(*host));
+    }
+    for loss in &mut own.permitted {
+        loss.reason = format!("on {}, {}", site.name, loss.reason);
+        // Changes are applied to the first cluster, so these are not tested.
+        let advice = loss.remedy.advice();
+        if let Some(text) = advice.prevented_by.or(advice.suggestion) {
+            loss.remedy = Remedy::suggest(text);
+        }
+    }
+    use CheckResult::{Held, PermittedLoss, Vacuous, Violated};
+    let rank = |result| [Vacuous, Held, PermittedLoss, Violated].iter().position(|one| *one == result);
+    if rank(own.result) > rank(finding.result) {
+        (finding.result, finding.count) = (own.result, 0);
+    }
+    finding.count += if own.result == finding.result { own.count } else { 0 };
+    finding.evaluations += own.evaluations;
+    finding.examined += own.examined;
+    finding.explained += own.explained;
+    finding.violations.extend(own.violations);
+    finding.permitted.extend(own.permitted);
+    finding.causes.extend(own.causes);
+    finding.unverified.extend(own.unverified);
+    own.skipped.into_iter().for_each(|(reason, count)| *finding.skipped.entry(reason).or_default() += count);
+}
+
+fn merge_measurements(all: &mut Measurements, mut own: Measurements, cluster: &str) {
+    let suffix = format!("@{cluster}");
+    own.failovers.iter_mut().for_each(|one| one.partition += &suffix);
+    own.isr_changes.iter_mut().for_each(|one| one.partition += &suffix);
+    all.failovers.extend(own.failovers);
+    all.isr_changes.extend(own.isr_changes);
+    sort_by_key(&mut all.failovers, |one| one.elected_us.or(one.fault_us));
+    sort_by_key(&mut all.isr_changes, |one| one.t_us);
+    all.availability.extend(own.availability.into_iter().map(|(name, one)| (name + &suffix, one)));
+    all.groups.extend(own.groups.into_iter().map(|(name, one)| (name + &suffix, one)));
+    all.notices.extend(own.notices);
+}

@@ -1,0 +1,41 @@
+//! The programs of the hosts that the first cluster's plan does not describe.
+
+use crate::plan::{Plan, PlannedMember, PlannedProducer, Sites};
+use crate::run::world_spec::host_specs;
+use crate::run::{ProgramFactory, RunError};
+use crate::world::HostSpec;
+
+/// Adds the hosts of the further clusters and the standby clients to those of the first cluster.
+///
+/// # Errors
+///
+/// Fails if a host's program cannot be created.
+pub(in crate::run) fn add_other_hosts(
+    hosts: &mut Vec<HostSpec>,
+    first: &Plan,
+    sites: &Sites,
+    factory: &dyn ProgramFactory,
+) -> Result<(), RunError> {
+    for (plan, site) in first.clusters().zip(&sites.all) {
+        // A standby client is built like a client of the cluster that it connects to.
+        let (mut plan, ids) = (first.with_run_settings(plan), site.ids);
+        plan.producers.extend(
+            site.standby_producers
+                .iter()
+                .map(|one| PlannedProducer { host: ids.to_cluster(one.host), ..one.clone() }),
+        );
+        plan.members.extend(
+            site.standby_members
+                .iter()
+                .map(|one| PlannedMember { host: ids.to_cluster(one.host), ..one.clone() }),
+        );
+        let is_new = |host| first.is_foreign(ids.to_world(host)) && site.hosts.contains(&ids.to_world(host));
+        hosts.extend(
+            host_specs(&plan, factory, is_new)?
+                .into_iter()
+                .map(|host| HostSpec { id: ids.to_world(host.id), ..host }),
+        );
+    }
+    hosts.sort_by_key(|host| host.id);
+    Ok(())
+}

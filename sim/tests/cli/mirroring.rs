@@ -1,0 +1,184 @@
+//! Scenarios with several clusters.
+
+use serde_json::Value as Json;
+
+use crate::applications::{assert_caught, fault, group, scenario};
+use crate::guides::follow;
+use crate::summary::{assert_has, run};
+use crate::support::{directory, kafkasim, read, root};
+
+const SYNC: &str = "sync.group.offsets.enabled = true\n";
+const FAILOVER: &str = "failover.to = 'b'";
+
+/// Returns a flow between clusters of one broker, with short intervals.
+fn flow(from: &str, to: &str) -> String {
+    let factors = ["", "checkpoints.topic.", "heartbeats.topic.", "offset-syncs.topic.", "offset.storage."];
+    let intervals =
+        ["emit.checkpoints", "sync.group.offsets", "refresh.groups", "refresh.topics", "sync.topic.configs"];
+    let factors = factors.map(|name| format!("{name}replication.factor = 1\n")).concat();
+    let intervals = intervals.map(|name| format!("{name}.interval.seconds = 2\n")).concat();
+    format!("[[mirror]]\nfrom = '{from}'\nto = '{to}'\n[mirror.config]\n{factors}{intervals}")
+}
+
+/// Returns a scenario in which `a` is mirrored to `b`, with these keys of the producer, then these configs and tables.
+fn mirrored(producer: &str, rest: &[&str]) -> String {
+    let clusters = "cluster = [{ name = 'a', brokers = 1 }, { name = 'b', brokers = 1 }]";
+    scenario(producer, &(flow("a", "b") + &rest.join("\n"))).replace("cluster.brokers = 1", clusters)
+}
+
+fn at(seconds: u32, keys: &str) -> String {
+    fault(keys).replacen("12s", &format!("{seconds}s"), 1)
+}
+
+/// Runs a scenario twice with the same fingerprint, and returns its results across clusters.
+fn results(text: &str, code: i32) -> Json {
+    let ended = kafkasim(
+        directory(&[("a.toml", text)]).path(),
+        &["run", "a.toml", "--determinism-check", "--format=json"],
+    );
+    assert_eq!(ended.code, Some(code), "{ended:?}");
+    serde_json::from_str::<Json>(&ended.out).unwrap()["mirroring"].take()
+}
+
+#[test]
+fn the_recovery_point_is_what_was_written_since_the_link_failed() {
+    let faults =
+        [at(30, "partition_sites = ['a', 'b']"), at(35, "lose_site = 'a'"), at(45, FAILOVER)].concat();
+    let failover = &results(&mirrored("", &[SYNC, &group(""), &faults]), 1)["failovers"][0];
+    let seconds = |us: &Json| us.as_u64().unwrap() / 1_000_000;
+    assert_eq!(failover["recovery_point"]["records"], 10);
+    assert_eq!(
+        [&failover["recovery_point"]["age_us"], &failover["writes_unavailable_us"]].map(seconds),
+        [4, 10]
+    );
+    let group = &failover["groups"]["g"];
+    assert!(group["read_again"].as_u64() > Some(45) && group["skipped"] == 0, "{group}");
+}
+
+#[test]
+fn a_planned_failover_repeats_nothing() {
+    let text = mirrored("", &[SYNC, &group(""), &at(20, "failover = { to = 'b', planned = true }")]);
+    let failover = &results(&text, 0)["failovers"][0];
+    assert_eq!([&failover["recovery_point"]["records"], &failover["groups"]["g"]["read_again"]], [0, 0]);
+}
+
+#[test]
+fn failing_back_does_not_translate_the_progress_in_a_copy() {
+    let moves = [(20, 'b'), (70, 'a')]
+        .map(|(time, to)| at(time, &format!("failover = {{ to = '{to}', clients = 'groups' }}")));
+    let back = &results(&mirrored("", &[SYNC, &flow("b", "a"), SYNC, &group(""), &moves.concat()]), 0)["failovers"]
+        [1];
+    assert!(back["groups"]["g"]["read_again"].as_u64() >= Some(100), "{back}");
+}
+
+#[test]
+fn a_group_without_offsets_skips_its_lag() {
+    let text = mirrored("", &[&group(""), &fault("shutdown = 'members(g)'"), &at(22, FAILOVER)])
+        .replace("earliest", "latest");
+    assert_has(
+        &run(&text, 1),
+        &[
+            "20 records never consumed in t/0",
+            "(sync.group.offsets.enabled=false), and auto.offset.reset=latest",
+        ],
+    );
+}
+
+#[test]
+fn a_rewind_does_not_reach_the_target() {
+    let faults = [
+        at(25, "shutdown = 'members(g)'"),
+        at(30, "admin.reset_offsets = { group = 'g', to = 'earliest' }"),
+        at(40, FAILOVER),
+    ];
+    let text = mirrored("", &[SYNC, "offset.lag.max = 0", &group(""), &faults.concat()]);
+    assert_has(&run(&text, 1), &["PERMITTED", "group g was rewound on the source"]);
+}
+
+#[test]
+fn a_crash_duplicates_records_unless_the_flow_is_exactly_once() {
+    let crash = at(20, "crash = 'client(mirror-0)'\nfor = '1s'");
+    assert_has(
+        &run(&mirrored("", &[&crash]), 1),
+        &["PERMITTED", "duplicated", "exactly.once.source.support=enabled"],
+    );
+    assert_eq!(
+        results(&mirrored("", &["exactly.once.source.support = 'enabled'", &crash]), 0)["flows"][0]["duplicates"],
+        0
+    );
+}
+
+#[test]
+fn silent_losses_name_their_cause() {
+    let down = at(15, "shutdown = 'client(mirror-0)'\nfor = '40s'");
+    for (action, reason) in [
+        (
+            "delete_records = { partition = 't/0', before = -1 }",
+            "the source deleted them before MirrorMaker had copied them",
+        ),
+        ("recreate_topic = 't'", "the source topic was re-created"),
+    ] {
+        assert_has(
+            &run(&mirrored("", &[&down, &at(20, &format!("admin.{action}"))]), 1),
+            &["PERMITTED", reason],
+        );
+    }
+    let excluded = mirrored("", &["topics = 'u'", &fault("lose_site = 'a'")]);
+    assert_has(&run(&excluded, 1), &["PERMITTED", "they exist only on a"]);
+    let large = mirrored("value_bytes = 3000", &["producer.max.request.size = 2000"]);
+    assert_has(&run(&large, 1), &["PERMITTED", "source task failed with"]);
+}
+
+#[test]
+fn aborted_records_are_copied_by_default() {
+    let text = |config| {
+        mirrored(
+            "config.transactional.id = 'x'\ncommit_interval = '5s'",
+            &[config, &at(15, "crash = 'client(p-0)'\nfor = '1s'")],
+        )
+    };
+    let reason = "MirrorMaker reads with isolation.level=read_uncommitted";
+    assert_has(&run(&text(""), 1), &["PERMITTED", reason]);
+    run(&text("consumer.isolation.level = 'read_committed'"), 0);
+}
+
+#[test]
+fn a_config_sync_deletes_the_retention_of_the_copy() {
+    let change = at(20, "cluster = 'b'\nalter = { topic = 'a.t', config.retention.ms = -1 }");
+    assert_has(&run(&mirrored("", &[&change]), 0), &["a config sync deleted retention.ms=-1 from a.t"]);
+}
+
+#[test]
+fn a_bug_in_the_second_cluster_fails_the_run() {
+    let own = "[[producer]]\ncluster = 'b'\ntopic = 'u'\nrate = '2/s'";
+    let text = mirrored("", &[own, &at(20, "cluster = 'b'\ncrash = 'broker(1)'\nfor = 'forever'")])
+        .replace("name = 'b', brokers = 1", "name = 'b', brokers = 2, controllers = 1")
+        .replace("{ name = 't' }", "{ name = 't' }, { name = 'u', cluster = 'b', assignment = [[1, 0]] }");
+    assert_caught(&text, "C10", "liveness");
+}
+
+#[test]
+fn a_mistake_is_reported_with_its_remedy() {
+    let identity = "replication.policy.class = 'org.apache.kafka.connect.mirror.IdentityReplicationPolicy'";
+    for (text, expected) in [
+        (mirrored("cluster = 'c'", &[]), "unknown cluster `c`"),
+        (mirrored("", &[&fault("lose_site = 'a'\nfor = '1s'")]), "for an outage, crash its brokers"),
+        (mirrored("", &[&flow("a", "b")]), "there is already a flow"),
+        (mirrored("", &[]).replace("\nreplication.factor = 1", ""), "set replication.factor = 1"),
+        (mirrored("", &[identity, &flow("b", "a"), identity]), "back and forth without end"),
+        (scenario("", &fault(FAILOVER)), "the file has only one cluster"),
+    ] {
+        let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &["run", "a.toml"]);
+        assert_eq!(ended.code, Some(65), "{ended:?}");
+        assert_has(&ended.err, &[expected]);
+    }
+}
+
+#[test]
+fn the_guide_works() {
+    const GUIDE: &str = "docs/guides/mirroring.md";
+    follow(GUIDE);
+    let text = read(&root(), GUIDE);
+    let example = text.split("```toml").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
+    assert_has(&run(example, 0), &["PASS", "refresh.groups.interval.seconds=600"]);
+}
