@@ -10,9 +10,11 @@ mod data;
 mod delays;
 mod kind;
 mod migration;
+mod parse;
 mod security;
 mod socket;
 mod throttle;
+mod tiering;
 
 use std::collections::BTreeMap;
 
@@ -30,13 +32,20 @@ pub use data::DataVolumes;
 pub use delays::{Delay, Delays};
 pub use kind::{CONTROLLERS, ConfigKind, ConfigRow, INT, LONG, LONG_OR_NONE, LONG_POSITIVE, POSITIVE};
 pub use migration::MigrationPolicy;
+pub use parse::{flag, minutes, ms, seconds};
 pub use security::{AuthorizerConfig, SaslConfig, SecurityConfig, is_security_config};
 pub use socket::{SocketLimits, ms_or_unlimited};
 pub use throttle::{ThrottleSide, ThrottledReplicas};
+pub use tiering::{AS_RETENTION, InvalidTiering, Tiering, check_tiering};
 
 use cleanup::{byte_rate, cleanup_policy, ratio};
 use migration::migration_policy;
+use parse::{
+    at_least_0, at_least_1, fail, int, limit, long, maybe_at_least_1, maybe_limit, paths, positive,
+    size_limit,
+};
 use throttle::throttled_replicas;
+use tiering::LOCAL_LIMIT;
 
 /// The error for an invalid config value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -191,129 +200,6 @@ macro_rules! settings {
             }
         }
     };
-}
-
-fn fail<T>(name: &str, value: &str, expected: &'static str) -> Result<T, ConfigError> {
-    Err(ConfigError { name: name.into(), value: value.into(), expected })
-}
-
-/// The longest duration of a config, 100 years. Longer ones, such as `Long.MAX_VALUE` ms, are reduced to it:
-/// no run lasts that long, and sums and multiples of it do not overflow.
-const LONGEST: Duration = Duration::from_secs(100 * 365 * 86_400);
-
-/// Parses a duration in milliseconds. The result is at most 100 years.
-///
-/// # Errors
-///
-/// Fails unless the value is a non-negative integer.
-pub fn ms(name: &str, value: &str) -> Result<Duration, ConfigError> {
-    match value.trim().parse() {
-        Ok(n) => Ok(Duration::from_millis(n).min(LONGEST)),
-        _ => fail(name, value, "a whole number of milliseconds"),
-    }
-}
-
-/// Parses a duration in seconds. The result is at most 100 years.
-///
-/// # Errors
-///
-/// Fails unless the value is a non-negative integer.
-pub fn seconds(name: &str, value: &str) -> Result<Duration, ConfigError> {
-    match value.trim().parse() {
-        Ok(n) => Ok(Duration::from_secs(n).min(LONGEST)),
-        _ => fail(name, value, "a whole number of seconds"),
-    }
-}
-
-/// Parses a duration in minutes.
-///
-/// # Errors
-///
-/// Fails unless the value is a positive 32-bit integer.
-pub fn minutes(name: &str, value: &str) -> Result<Duration, ConfigError> {
-    match value.trim().parse::<u32>() {
-        Ok(n) if n >= 1 => Ok(Duration::from_secs(u64::from(n) * 60)),
-        _ => fail(name, value, "a whole number of minutes from 1 up"),
-    }
-}
-
-fn int(name: &str, value: &str) -> Result<i32, ConfigError> {
-    match value.trim().parse::<i32>() {
-        Ok(n) if n >= 0 => Ok(n),
-        _ => fail(name, value, "a whole number from 0 to 2147483647"),
-    }
-}
-
-fn positive(name: &str, value: &str) -> Result<i32, ConfigError> {
-    match value.trim().parse::<i32>() {
-        Ok(n) if n >= 1 => Ok(n),
-        _ => fail(name, value, "a whole number from 1 to 2147483647"),
-    }
-}
-
-/// Parses a limit, where -1 means no limit.
-fn limit(name: &str, value: &str) -> Result<i64, ConfigError> {
-    match value.trim().parse::<i64>() {
-        Ok(n) if n >= -1 => Ok(n),
-        _ => fail(name, value, "a whole number from -1 up, -1 for no limit"),
-    }
-}
-
-/// Parses a size limit, where any negative value means no limit.
-fn size_limit(name: &str, value: &str) -> Result<i64, ConfigError> {
-    long(name, value).map(|bytes| bytes.max(-1))
-}
-
-fn at_least_0(name: &str, value: &str) -> Result<i64, ConfigError> {
-    match value.trim().parse::<i64>() {
-        Ok(n) if n >= 0 => Ok(n),
-        _ => fail(name, value, "a whole number from 0 up"),
-    }
-}
-
-fn at_least_1(name: &str, value: &str) -> Result<i64, ConfigError> {
-    match value.trim().parse::<i64>() {
-        Ok(n) if n >= 1 => Ok(n),
-        _ => fail(name, value, "a whole number from 1 up"),
-    }
-}
-
-fn maybe_at_least_1(name: &str, value: &str) -> Result<Option<i64>, ConfigError> {
-    if value.trim() == "null" { Ok(None) } else { at_least_1(name, value).map(Some) }
-}
-
-fn maybe_limit(name: &str, value: &str) -> Result<Option<i64>, ConfigError> {
-    if value.trim() == "null" { Ok(None) } else { limit(name, value).map(Some) }
-}
-
-fn long(name: &str, value: &str) -> Result<i64, ConfigError> {
-    match value.trim().parse::<i64>() {
-        Ok(n) => Ok(n),
-        Err(_) => fail(name, value, "a whole number"),
-    }
-}
-
-fn paths(name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
-    let paths: Vec<String> = split_list(value).filter(|word| *word != "null").map(str::to_owned).collect();
-    let is_repeated = paths.iter().enumerate().any(|(place, path)| paths[..place].contains(path));
-    if is_repeated || paths.is_empty() && name == "log.dir" {
-        fail(name, value, "paths, each once")
-    } else {
-        Ok(paths)
-    }
-}
-
-/// Parses a boolean, ignoring case.
-///
-/// # Errors
-///
-/// Fails unless the value is `true` or `false`.
-pub fn flag(name: &str, value: &str) -> Result<bool, ConfigError> {
-    match value.trim().to_ascii_lowercase().as_str() {
-        "true" => Ok(true),
-        "false" => Ok(false),
-        _ => fail(name, value, "true or false"),
-    }
 }
 
 settings! {
@@ -563,6 +449,40 @@ settings! {
         transaction_topic_segment_bytes: i32 = positive("transaction.state.log.segment.bytes", "104857600", "bytes", POSITIVE),
         /// The selector that chooses a consumer's preferred read replica.
         is_rack_aware: bool = rack_aware("replica.selector.class", "null", "none", ConfigKind::Text),
+        /// Whether topics may use tiered storage (KIP-405).
+        has_tiered_storage: bool = flag("remote.log.storage.system.enable", "false", "none", ConfigKind::Bool),
+        /// How long uploaded records stay on the broker's disk; -2 for the total retention.
+        local_retention_ms: i64 = long("log.local.retention.ms", "-2", "ms", LOCAL_LIMIT),
+        /// Local size of a partition above which uploaded segments leave the disk; -2 for the total retention.
+        local_retention_bytes: i64 = long("log.local.retention.bytes", "-2", "bytes", LOCAL_LIMIT),
+        /// Age at which a closed segment is uploaded; -1 for the local retention (KIP-1241).
+        copy_lag_ms: i64 = limit("log.remote.copy.lag.ms", "0", "ms", LONG_OR_NONE),
+        /// Bytes of newer records at which a closed segment is uploaded; -1 for the local retention.
+        copy_lag_bytes: i64 = limit("log.remote.copy.lag.bytes", "-1", "bytes", LONG_OR_NONE),
+        /// Pause between two runs of the tasks that upload and delete remote segments.
+        remote_task_interval: Duration = ms("remote.log.manager.task.interval.ms", "30000", "ms", LONG_POSITIVE),
+        /// How many segments a broker uploads at once.
+        remote_copier_threads: i32 = positive("remote.log.manager.copier.thread.pool.size", "10", "count", POSITIVE),
+        /// How many remote segments a broker deletes at once.
+        remote_expiration_threads: i32 = positive("remote.log.manager.expiration.thread.pool.size", "10", "count", POSITIVE),
+        /// How many remote reads a broker runs at once.
+        remote_reader_threads: i32 = positive("remote.log.reader.threads", "10", "count", POSITIVE),
+        /// How many remote reads may wait for a thread; further ones fail.
+        remote_reader_max_pending: i32 = positive("remote.log.reader.max.pending.tasks", "100", "count", POSITIVE),
+        /// How long a fetch waits for remote reads; a later result is discarded.
+        remote_fetch_max_wait: Duration = ms("remote.fetch.max.wait.ms", "500", "ms", POSITIVE),
+        /// How long ListOffsets waits for remote reads, unless the request has a timeout.
+        remote_list_offsets_timeout: Duration = ms("remote.list.offsets.request.timeout.ms", "30000", "ms", LONG_POSITIVE),
+        /// Whether an empty follower copies only the records that are not uploaded yet (KIP-1023).
+        starts_at_last_tiered_offset: bool = flag("follower.fetch.last.tiered.offset.enable", "false", "none", ConfigKind::Bool),
+        /// Partition count of the remote log metadata topic.
+        remote_topic_partitions: i32 = positive("rlmm.config.remote.log.metadata.topic.num.partitions", "50", "count", POSITIVE),
+        /// Replication factor of the remote log metadata topic.
+        remote_topic_replication_factor: i32 = positive("rlmm.config.remote.log.metadata.topic.replication.factor", "3", "count", ConfigKind::Int { min: 1, max: 32767 }),
+        /// Minimum ISR size for writes to the remote log metadata topic.
+        remote_topic_min_isr: i32 = positive("rlmm.config.remote.log.metadata.topic.min.isr", "2", "count", POSITIVE),
+        /// How long a broker tries to create the remote log metadata topic before it stops.
+        remote_topic_timeout: Duration = ms("rlmm.config.remote.log.metadata.initialization.retry.max.timeout.ms", "120000", "ms", LONG),
     }
 }
 
@@ -611,6 +531,20 @@ settings! {
         leader_throttled_replicas: ThrottledReplicas = throttled_replicas("leader.replication.throttled.replicas", "", "none", ConfigKind::List),
         /// Replicas that are throttled as followers: PARTITION:BROKER pairs, or * for all.
         follower_throttled_replicas: ThrottledReplicas = throttled_replicas("follower.replication.throttled.replicas", "", "none", ConfigKind::List),
+        /// Whether closed segments are uploaded to the object store (KIP-405).
+        is_tiered: bool = flag("remote.storage.enable", "false", "none", ConfigKind::Bool),
+        /// How long uploaded records stay on the broker's disk; -2 for retention.ms.
+        local_retention_ms: i64 = long("local.retention.ms", "-2", "ms", LOCAL_LIMIT),
+        /// Local size of a partition above which uploaded segments leave the disk; -2 for retention.bytes.
+        local_retention_bytes: i64 = long("local.retention.bytes", "-2", "bytes", LOCAL_LIMIT),
+        /// Age at which a closed segment is uploaded; -1 for local.retention.ms (KIP-1241).
+        copy_lag_ms: i64 = limit("remote.copy.lag.ms", "0", "ms", LONG_OR_NONE),
+        /// Bytes of newer records at which a closed segment is uploaded; -1 for local.retention.bytes.
+        copy_lag_bytes: i64 = limit("remote.copy.lag.bytes", "-1", "bytes", LONG_OR_NONE),
+        /// Whether uploads stop while the remote segments stay readable (KIP-950).
+        is_copy_disabled: bool = flag("remote.log.copy.disable", "false", "none", ConfigKind::Bool),
+        /// Whether tiered storage may be turned off, which deletes the remote segments (KIP-950).
+        deletes_on_disable: bool = flag("remote.log.delete.on.disable", "false", "none", ConfigKind::Bool),
     }
 }
 
@@ -728,6 +662,13 @@ impl TopicConfig {
             index_bytes: broker.index_bytes,
             index_interval_bytes: broker.index_interval_bytes,
             accepts_dead_letters: false,
+            is_tiered: false,
+            local_retention_ms: broker.local_retention_ms,
+            local_retention_bytes: broker.local_retention_bytes,
+            copy_lag_ms: broker.copy_lag_ms,
+            copy_lag_bytes: broker.copy_lag_bytes,
+            is_copy_disabled: false,
+            deletes_on_disable: false,
             leader_throttled_replicas: ThrottledReplicas::Listed(Vec::new()),
             follower_throttled_replicas: ThrottledReplicas::Listed(Vec::new()),
             given: BTreeMap::new(),

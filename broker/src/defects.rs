@@ -196,6 +196,16 @@ defects! {
         "a lock expires while its acknowledgement is being written, so an accepted record is available again (KAFKA-19476)";
     AddedPartitionReset = "Q06", "added-partition-reset",
         "share.auto.offset.reset applies to a partition that was added to a subscribed topic (KAFKA-20742)";
+    DeletedBeforeLogStartMoves = "T01", "deleted-before-log-start-moves",
+        "retention deletes remote segments before it advances the log start offset (KAFKA-15352)";
+    ResumeBeyondEpochEnd = "T02", "resume-beyond-epoch-end",
+        "the highest uploaded offset of an epoch is not capped at the epoch's end in the replica's own log (KAFKA-15241)";
+    UnfinishedUploadsCounted = "T03", "unfinished-uploads-counted",
+        "failed uploads count towards retention.bytes (KAFKA-17062)";
+    LocalLogCountedTwice = "T04", "local-log-counted-twice",
+        "a new leader applies retention.bytes before it knows which local segments are uploaded (KAFKA-20732)";
+    RestartForgetsRemoteLog = "T05", "restart-forgets-remote-log",
+        "a restart sets the log start offset to the local log start offset (KAFKA-15351)";
     UnfencedControllerWrites = "Z01", "unfenced-controller-writes",
         "the ZooKeeper controller's writes do not check the controller epoch (KAFKA-6082)";
     BouncedBrokerUnnoticed = "Z02", "bounced-broker-unnoticed",
@@ -258,6 +268,21 @@ defects! {
         "a broker does not delay an out-of-sync follower although its replication throttle is exceeded (KIP-73)";
     ZooKeeperAckBeforeSync = "C21", "zookeeper-ack-before-sync",
         "a ZooKeeper server acknowledges a transaction before it has synced its log";
+    UnstableSegmentUploaded = "C30", "unstable-segment-uploaded",
+        "a leader uploads closed segments above the last stable offset (KIP-405)";
+    RemoteProducersIgnored = "C31", "remote-producers-ignored",
+        "a follower that starts from remote state does not load the producer snapshot (KIP-405)";
+}
+
+/// A defect of tiered storage in Kafka 4.4.0. Unlike a [`Defect`], it is simulated unless a run corrects it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TieringDefect {
+    /// After tiering was turned off and on, the deleted remote segments still count as uploaded.
+    Reenabled,
+    /// A remote read continues past the end of its leader epoch, into records that an election discarded.
+    DivergentRead,
+    /// A truncation does not lower the replica's highest uploaded offset.
+    StaleUploadOffset,
 }
 
 impl Defect {
@@ -278,7 +303,12 @@ impl Serialize for Defect {
 
 /// The known bugs that are deliberately enabled in a run, to test that the checks detect them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct DefectSet(Vec<Defect>);
+#[serde(transparent)]
+pub struct DefectSet {
+    enabled: Vec<Defect>,
+    #[serde(skip)]
+    corrected: Vec<TieringDefect>,
+}
 
 impl DefectSet {
     /// Returns the set with no known bug enabled.
@@ -291,16 +321,26 @@ impl DefectSet {
         let mut list: Vec<Defect> = defects.into_iter().collect();
         sort(&mut list);
         list.dedup();
-        DefectSet(list)
+        DefectSet { enabled: list, corrected: Vec::new() }
+    }
+
+    /// Returns this set for a run in which these defects of Kafka 4.4.0 are corrected.
+    pub fn correcting(self, corrected: impl IntoIterator<Item = TieringDefect>) -> Self {
+        DefectSet { corrected: corrected.into_iter().collect(), ..self }
+    }
+
+    /// Returns whether a defect of Kafka 4.4.0 is corrected.
+    pub fn corrects(&self, defect: TieringDefect) -> bool {
+        self.corrected.contains(&defect)
     }
 
     /// Returns whether `defect` is enabled.
     pub fn has(&self, defect: Defect) -> bool {
-        self.0.contains(&defect)
+        self.enabled.contains(&defect)
     }
 
     /// Returns the enabled bugs, in order of declaration.
     pub fn iter(&self) -> impl Iterator<Item = Defect> + '_ {
-        self.0.iter().copied()
+        self.enabled.iter().copied()
     }
 }

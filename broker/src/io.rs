@@ -13,6 +13,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::log::LogDir;
+use crate::tiered::ObjectStore;
 use crate::time::Duration;
 use crate::trace::Observation;
 
@@ -317,5 +318,10 @@ pub trait Disk {
     /// waits that long before it calls [`Disk::append`].
     fn append_delay(&self, _dir: LogDir) -> Duration {
         Duration::ZERO
+    }
+
+    /// Returns the object store that this machine can reach, if there is one (KIP-405).
+    fn object_store(&self) -> Option<&dyn ObjectStore> {
+        None
     }
 }

@@ -28,6 +28,7 @@
 //! | [`group`] | the group coordinator: membership and committed offsets |
 //! | [`transaction`] | the transaction coordinator: fencing, transaction state, markers |
 //! | [`share`] | share groups: record locks at the partition leader, and the share coordinator |
+//! | [`tiered`] | tiered storage: remote segments, their metadata and the object store |
 //! | [`release`] | the differences between Kafka 4.4 and 3.9 |
 //! | [`quota`] | produce and fetch quotas |
 //! | [`security`] | SASL, ACLs, and the permissions that each API needs |
@@ -86,6 +87,7 @@ pub mod rpc;
 pub mod security;
 pub mod share;
 pub mod testing;
+pub mod tiered;
 pub mod time;
 pub mod trace;
 pub mod transaction;

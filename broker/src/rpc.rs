@@ -57,6 +57,10 @@ pub enum Caller {
     ShareGroupState,
     /// A partition leader's writes to dead-letter topics (`ShareGroupDLQStateManager`).
     DeadLetters,
+    /// Writes to the remote log metadata topic (`ProducerManager`).
+    RemoteMetadataProducer,
+    /// Reads of the remote log metadata topic (`ConsumerTask`).
+    RemoteMetadataConsumer,
 }
 
 /// A request to another node.
@@ -111,6 +115,8 @@ pub enum Outgoing {
     CloseChannel { caller: Caller, to: NodeId },
     /// Request the creation of the share group state topic, or of a dead-letter topic.
     CreateShareTopic { name: std::sync::Arc<str> },
+    /// Request the creation of the remote log metadata topic.
+    CreateRemoteMetadataTopic,
     /// Emit an event to observers.
     Event(Observation),
     /// Perform an action of the ZooKeeper client, which has its own connections.

@@ -151,6 +151,8 @@ pub enum TruncationReason {
     Recovery,
     /// A snapshot from the leader replaced the whole log (KIP-630).
     Snapshot,
+    /// The leader has the fetch offset only in the object store, so the local log restarts above it (KIP-405).
+    MovedToTieredStorage,
 }
 
 /// How a partition got its leader.
@@ -567,4 +569,8 @@ pub enum Observation {
     // ---- share groups ----
     /// An event of a share-partition (KIP-932).
     Share(Box<crate::share::ShareEvent>),
+
+    // ---- tiered storage ----
+    /// An event of a tiered partition (KIP-405).
+    Tiered(Box<crate::tiered::TieredEvent>),
 }

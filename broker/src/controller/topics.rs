@@ -110,6 +110,7 @@ fn new_topic(
 ) -> Result<NewTopic, ApiError> {
     check_name(image, &requested.name)?;
     let configs = check_configs(requested)?;
+    super::config_rules::check_topic_tiering(image, settings, &requested.name, &configs)?;
     let replicas = if requested.assignments.is_empty() {
         let (partitions, replication_factor) = check_numbers(settings, requested)?;
         place(image, partitions, replication_factor, rng)?

@@ -80,6 +80,8 @@ pub struct MemoryDisk {
     fails_with: Option<DiskError>,
     /// An estimate of the memory that all appends so far would take without packing, in bytes.
     appended: u64,
+    /// The object store that the machine can reach.
+    pub object_store: Option<crate::zk::Shared<super::MemoryStore>>,
 }
 
 /// The [`MemoryDisk::appended`] from which older appends are packed. Shorter runs are faster without that.
@@ -328,6 +330,10 @@ fn unknown_handle(file: FileId) -> DiskError {
 }
 
 impl Disk for MemoryDisk {
+    fn object_store(&self) -> Option<&dyn crate::tiered::ObjectStore> {
+        Some(self.object_store.as_ref()?)
+    }
+
     fn open(&mut self, path: &str, create: bool) -> Result<FileId, DiskError> {
         let inode = match self.names.cached.get(path) {
             Some(&inode) => inode,

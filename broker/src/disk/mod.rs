@@ -14,8 +14,10 @@
 
 mod content;
 mod memory_disk;
+mod memory_store;
 mod namespace;
 mod power_loss;
 
 pub use memory_disk::MemoryDisk;
+pub use memory_store::MemoryStore;
 pub use power_loss::{LostData, UnsyncedData};

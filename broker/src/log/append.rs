@@ -301,8 +301,11 @@ impl PartitionLog {
     ) -> Result<(), DiskError> {
         let (interval, active) = (self.settings.index_interval_bytes, self.active_mut());
         active.index_size.catch_up(&active.index, interval);
-        if self.roll_next || self.should_roll(self.active(), headers, now) {
+        let is_due = self.should_roll(self.active(), headers, now);
+        if self.roll_next || is_due {
+            let continued_bytes = if is_due { 0 } else { self.active().continued_bytes + self.active().size };
             self.roll(disk)?;
+            self.active_mut().continued_bytes = continued_bytes;
         }
         let active = self.active_mut();
         active.modified_at = now;

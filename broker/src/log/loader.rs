@@ -26,12 +26,14 @@ use super::partition_log::{LogSettings, PartitionLog, RecoveryHints};
 use super::partition_metadata::{directory, metadata_path, parse_metadata};
 use super::producers::ProducerStates;
 use super::segment::{Segment, SegmentName};
+use super::snapshot::LogSnapshot;
 use super::start::{LogStartCheckpoint, StartState};
-use super::transactions::{Marker, Transactions, is_marker};
+use super::transactions::Transactions;
 use crate::defects::Defect;
 use crate::ids::*;
 use crate::io::{Disk, DiskError};
 use crate::rpc::Outbox;
+use crate::tiered::PrefixSource;
 use crate::time::Instant;
 use crate::trace::{Observation, TruncationReason};
 
@@ -81,7 +83,9 @@ impl PartitionLog {
         let extents = Extents::read(&dir, disk)?;
         let mut loaded = load_segments(&dir, hints.clean_shutdown, recorded, extents.as_ref(), disk)?;
         let had_segments = !loaded.segments.is_empty();
-        let log_start = recover_log_start(&mut loaded, recorded, &dir, disk)?;
+        let remote = recorded.map_or(Ok(None), |recorded| recorded.read_remote(&dir, disk))?;
+        let remote = remote.filter(|_| !settings.defects.has(Defect::RestartForgetsRemoteLog));
+        let log_start = recover_log_start(&mut loaded, recorded, remote.is_some(), &dir, disk)?;
         if loaded.segments.is_empty() {
             // Deleted segments may reappear after a power loss. Use a new generation so that they cannot
             // chain onto this segment.
@@ -108,6 +112,8 @@ impl PartitionLog {
             settings,
             segments: loaded.segments,
             log_start,
+            remote,
+            highest_uploaded: -1,
             start: StartState::default(),
             high_watermark: 0,
             epochs: LeaderEpochCache::default(),
@@ -129,7 +135,8 @@ impl PartitionLog {
         log.segments
             .iter_mut()
             .for_each(|segment| (segment.first_write_at, segment.modified_at) = (now, now));
-        log.high_watermark = hints.high_watermark.clamp(log.log_start_offset(), log_end);
+        log.high_watermark = hints.high_watermark.clamp(log_start, log_end);
+        log.find_continued_segments();
         log.rebuild_epoch_cache(disk)?;
         log.rebuild_producer_state(disk)?;
         if !is_durable {
@@ -151,6 +158,7 @@ impl PartitionLog {
             if is_needed { disk.read_file(&format!("{}/leader-epoch-checkpoint", self.dir))? } else { None };
         let mut written =
             LeaderEpochCache::parse_checkpoint(&file.unwrap_or_default()).into_iter().peekable();
+        self.epochs = self.remote.as_ref().map(|remote| remote.state.epochs.clone()).unwrap_or_default();
         let mut gap_from = 0;
         let headers =
             self.segments.iter().flat_map(|segment| segment.index.iter()).map(|entry| Some(entry.header));
@@ -171,21 +179,13 @@ impl PartitionLog {
                 gap_from = header.next_offset();
             }
         }
-        self.epochs.truncate_from_start(self.log_start);
+        self.epochs.truncate_from_start(self.log_start_offset());
         Ok(())
     }
 
     /// Rebuilds producer and transaction state from the batches. Fails on a disk error.
     pub(super) fn rebuild_producer_state(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
-        let (mut producers, mut transactions) = (ProducerStates::default(), Transactions::default());
-        for segment in &self.segments {
-            for entry in segment.index.iter() {
-                let header = &entry.header;
-                let marker = if is_marker(header) { Marker::of(&segment.batch(&entry, disk)?) } else { None };
-                producers.update(header, marker);
-                transactions.update(header, marker);
-            }
-        }
+        let LogSnapshot { mut producers, mut transactions, .. } = self.replay(Offset::MAX, disk)?;
         transactions.on_high_watermark_updated(self.high_watermark);
         transactions.truncate_from_start(self.log_start);
         let expiration = self.settings.producer_id_expiration;
@@ -212,6 +212,7 @@ impl PartitionLog {
             let reason = TruncationReason::Recovery;
             out.emit(Observation::Truncated { log: log.clone(), from: claimed_end, to: log_end, reason });
         }
+        self.emit_remote_prefix(PrefixSource::Disk, out);
         if self.has_gaps {
             out.emit(Observation::FoundCompacted { log: log.clone(), log_end });
         }
@@ -353,6 +354,7 @@ fn load_segments(
 fn recover_log_start(
     loaded: &mut LoadedSegments,
     recorded: Option<LogStartCheckpoint>,
+    has_remote_prefix: bool,
     dir: &str,
     disk: &mut dyn Disk,
 ) -> Result<Offset, DiskError> {
@@ -365,13 +367,19 @@ fn recover_log_start(
         Some(_) if end < recorded.offset => loaded.segments.len(),
         Some(holder) => holder,
         None if is_empty => 0,
+        // These segments do not continue the remote part of the log.
+        None if has_remote_prefix && first != recorded.offset => loaded.segments.len(),
         None => return Ok(first),
     };
     for segment in loaded.segments.drain(..dead) {
         disk.remove(&segment.path)?;
         loaded.was_truncated = true;
     }
-    crate::invariant!(first <= recorded.offset || is_empty, "{dir}: starts at {first} > {}", recorded.offset);
+    crate::invariant!(
+        first <= recorded.offset || holder.is_none(),
+        "{dir}: starts at {first} > {}",
+        recorded.offset
+    );
     Ok(recorded.offset)
 }
 

@@ -22,6 +22,7 @@
 //! | `roll.rs` | segment rolling (LOG-3) |
 //! | `cleaner/` | compaction (CMP-1 to CMP-4) |
 //! | `retention.rs` | time- and size-based retention (RET-1) |
+//! | `tiering.rs`, `snapshot.rs` | local retention of a tiered log, and the state of its remote part (KIP-405) |
 //! | `start.rs` | advancing the log start offset and deleting segments below it |
 //! | `segment.rs`, `index.rs` | a segment file and its in-memory index |
 //! | `packing.rs` | the form in which old batches are kept in memory |
@@ -57,8 +58,10 @@ mod record;
 mod retention;
 mod roll;
 mod segment;
+mod snapshot;
 mod start;
 mod successors;
+mod tiering;
 mod transactions;
 mod truncate;
 mod validate;
@@ -79,5 +82,8 @@ pub use partition_log::{AppendInfo, LogSettings, PartitionLog, RecoveryHints};
 pub(crate) use partition_metadata::{decode_id, encode_id};
 pub use partition_metadata::{directory, find_logs, list_partitions};
 pub use producers::{ProducerBatch, ProducerState, ProducerStates, SequenceCheck, next_sequence};
+pub(crate) use read::first_record_at_or_after;
 pub use record::{Header, Record, Records};
+pub(crate) use snapshot::LogSnapshot;
+pub(crate) use tiering::LocalSegment;
 pub use transactions::{AbortedTransaction, Marker, Transactions};

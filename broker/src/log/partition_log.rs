@@ -8,9 +8,10 @@ use super::log_dir::{LogDir, LogLocation};
 use super::partition_metadata::{metadata_path, metadata_text};
 use super::producers::ProducerStates;
 use super::segment::Segment;
+use super::snapshot::RemotePrefix;
 use super::start::StartState;
 use super::transactions::Transactions;
-use crate::config::CleanupPolicy;
+use crate::config::{CleanupPolicy, Tiering};
 use crate::defects::DefectSet;
 use crate::ids::*;
 use crate::io::{Disk, DiskError, SyncToken};
@@ -57,11 +58,13 @@ pub struct LogSettings {
     pub compaction: CompactionSettings,
     /// How far the machine's wall clock has been set back. Timers are not affected.
     pub wall_clock_lag: Duration,
+    /// The settings of tiered storage, if the log uses it.
+    pub tiering: Option<Tiering>,
 }
 
 impl LogSettings {
     /// Returns the wall-clock time at `now`, in milliseconds since the Unix epoch.
-    pub(super) fn wall_clock_ms(&self, now: Instant) -> i64 {
+    pub(crate) fn wall_clock_ms(&self, now: Instant) -> i64 {
         now.wall_clock_ms(self.wall_clock_lag)
     }
 }
@@ -86,6 +89,7 @@ impl Default for LogSettings {
             producer_id_expiration_check: Duration::from_secs(600),
             compaction: CompactionSettings::default(),
             wall_clock_lag: Duration::ZERO,
+            tiering: None,
         }
     }
 }
@@ -132,8 +136,12 @@ pub struct PartitionLog {
     pub(super) settings: LogSettings,
     /// The segments, oldest first. Never empty; the last one is active.
     pub(super) segments: Vec<Segment>,
-    /// The log start offset. The first segment's base offset may be lower.
+    /// The local log start offset. The first segment's base offset may be lower.
     pub(super) log_start: Offset,
+    /// The part of the log that is only in the object store, if there is one.
+    pub(super) remote: Option<Box<RemotePrefix>>,
+    /// The highest offset that this process takes to be uploaded, or -1.
+    pub(super) highest_uploaded: Offset,
     pub(super) start: StartState,
     pub(super) high_watermark: Offset,
     pub(super) epochs: LeaderEpochCache,
@@ -184,7 +192,7 @@ impl PartitionLog {
 
     /// Returns the log start offset.
     pub fn log_start_offset(&self) -> Offset {
-        self.log_start
+        self.remote.as_ref().map_or(self.log_start, |remote| remote.log_start)
     }
 
     /// Returns the log end offset (LEO), which the next record will get.
@@ -324,7 +332,7 @@ impl PartitionLog {
     /// `UnifiedLog.updateHighWatermark`, P-8.
     pub fn set_high_watermark(&mut self, to: Offset, leader: Option<LeaderView>, out: &mut Outbox) {
         let (log_start, log_end) = (self.log_start_offset(), self.log_end_offset());
-        let to = to.clamp(log_start, log_end);
+        let to = to.clamp(self.log_start, log_end);
         if to == self.high_watermark {
             return;
         }

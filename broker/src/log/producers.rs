@@ -78,9 +78,9 @@ pub enum SequenceCheck {
 /// The state of all producers of one log (Kafka's `ProducerStateManager`).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProducerStates {
-    by_id: VecMap<ProducerId, ProducerState>,
+    pub(super) by_id: VecMap<ProducerId, ProducerState>,
     /// Whether any producer has expired since the state was last rebuilt from the log.
-    has_expired_producers: bool,
+    pub(super) has_expired_producers: bool,
 }
 
 impl ProducerStates {

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use super::batch::Batch;
 use super::compression::DecompressedBatch;
 use super::error::LogError;
 use super::index::IndexEntry;
@@ -31,7 +32,7 @@ impl PartitionLog {
         disk: &dyn Disk,
     ) -> Result<Bytes, LogError> {
         let (start, end) = (self.log_start_offset(), self.log_end_offset());
-        if from < start || from > end {
+        if from < self.log_start || from > end {
             return Err(LogError::OutOfRange { offset: from, start, end });
         }
         let Some((segment, first)) = self.locate(from) else { return Ok(Bytes::new()) };
@@ -105,19 +106,26 @@ impl PartitionLog {
 fn first_at_or_after(
     segment: &Segment,
     entry: &IndexEntry,
-    (timestamp_ms, from): (i64, Offset),
+    bounds: (i64, Offset),
     disk: &dyn Disk,
 ) -> Result<Option<(i64, Offset)>, LogError> {
-    let batch = segment.batch(entry, disk)?;
+    Ok(first_record_at_or_after(&segment.batch(entry, disk)?, bounds))
+}
+
+/// Returns the timestamp and offset of a batch's first record that reaches both this timestamp and this offset.
+pub(crate) fn first_record_at_or_after(
+    batch: &Batch,
+    (timestamp_ms, from): (i64, Offset),
+) -> Option<(i64, Offset)> {
     let unreadable = Some((batch.header.max_timestamp, batch.header.base_offset.max(from)));
-    let Ok(unpacked) = DecompressedBatch::of(&batch) else { return Ok(unreadable) };
+    let Ok(unpacked) = DecompressedBatch::of(batch) else { return unreadable };
     for record in unpacked.records() {
-        let Ok(record) = record else { return Ok(unreadable) };
+        let Ok(record) = record else { return unreadable };
         if record.timestamp >= timestamp_ms && record.offset >= from {
-            return Ok(Some((record.timestamp, record.offset)));
+            return Some((record.timestamp, record.offset));
         }
     }
-    Ok(None)
+    None
 }
 
 #[cfg(test)]

@@ -30,6 +30,9 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), LogError> {
+        if let Some(tiering) = self.settings.tiering.filter(|tiering| tiering.copies) {
+            return self.apply_local_retention(tiering, now, disk, out);
+        }
         if !self.settings.cleanup_policy.deletes || self.pass.is_some() {
             return Ok(());
         }
@@ -54,7 +57,7 @@ impl PartitionLog {
     /// Returns the non-empty segments that end above the log start offset and at or below `bound`, oldest
     /// first.
     fn deletable_segments(&self, bound: Offset) -> impl Iterator<Item = &Segment> {
-        let start = self.log_start_offset();
+        let start = self.log_start;
         let alive = self.segments.iter().skip_while(move |segment| segment.next_offset() <= start);
         alive.take_while(move |segment| {
             segment.base_offset < segment.next_offset() && segment.next_offset() <= bound
@@ -101,7 +104,7 @@ impl PartitionLog {
     /// `retention.bytes`.
     fn retention_size_breach_end(&self, bound: Offset) -> Offset {
         let Ok(wanted) = u64::try_from(self.settings.retention_bytes) else { return 0 };
-        let start = self.log_start_offset();
+        let start = self.log_start;
         let alive = self.segments.iter().filter(|segment| segment.next_offset() > start);
         let mut surplus = self.size_of(alive).saturating_sub(wanted);
         let is_surplus = |segment: &&Segment| {

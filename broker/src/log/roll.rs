@@ -69,8 +69,9 @@ impl PartitionLog {
             None => now.as_unix_ms() - segment.first_write_at.as_unix_ms(),
         };
         let is_overdue = settings.cleanup_policy.compacts && span > settings.compaction.max_lag_ms;
+        let size = segment.size + settings.tiering.map_or(0, |_| segment.continued_bytes);
         segment.size > 0
-            && (segment.size + bytes as u64 > settings.segment_bytes.max(0) as u64
+            && (size + bytes as u64 > settings.segment_bytes.max(0) as u64
                 || span > settings.segment_ms
                 || is_overdue
                 || segment.index_size.is_full(settings.index_bytes))

@@ -79,6 +79,9 @@ pub(super) struct Segment {
     pub file: FileId,
     /// Size of the file in bytes.
     pub size: u64,
+    /// The bytes of the earlier files that Kafka would have in the same segment, because only a truncation or a
+    /// crash has started this file.
+    pub continued_bytes: u64,
     pub index: BatchIndex,
     /// Sequence number of the last write to the file, or `None` if the whole file is durable.
     pub dirty: Option<u64>,
@@ -99,6 +102,7 @@ impl Segment {
             path,
             file,
             size: 0,
+            continued_bytes: 0,
             index: BatchIndex::default(),
             dirty: None,
             extent: None,

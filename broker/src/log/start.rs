@@ -5,12 +5,15 @@
 //! are deleted. Recovery treats the segment named in the file as the first one, whether or not earlier ones
 //! still exist. The file is ignored if a later truncation or reset has replaced that segment.
 //!
+//! In a tiered log the offset is the local log start offset, and the same file has the [`RemotePrefix`].
+//!
 //! Differs from Kafka: there is one file per log, written on every advance, instead of one checkpoint for all
 //! logs written once a minute. A crash therefore does not revert a log start offset that consumers have seen.
 
 use super::error::LogError;
 use super::partition_log::PartitionLog;
 use super::segment::{Segment, SegmentName};
+use super::snapshot::RemotePrefix;
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};
 use crate::rpc::Outbox;
@@ -18,6 +21,9 @@ use crate::trace::Observation;
 
 /// The name of the file in each partition's directory that stores the log start offset.
 const FILE: &str = "log-start-offset";
+
+/// The byte between the text of `log-start-offset` and the remote prefix.
+const SEPARATOR: u8 = 0;
 
 /// The content of `log-start-offset`: the log start offset and the segment that contains it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +38,15 @@ impl LogStartCheckpoint {
     /// disk error.
     pub fn read(dir: &str, disk: &dyn Disk) -> Result<Option<LogStartCheckpoint>, DiskError> {
         let content = disk.read_file(&start_path(dir))?;
-        Ok(content.and_then(|bytes| LogStartCheckpoint::parse(std::str::from_utf8(&bytes).ok()?)))
+        let text = content.as_ref().and_then(|bytes| bytes.split(|byte| *byte == SEPARATOR).next());
+        Ok(text.and_then(|text| LogStartCheckpoint::parse(std::str::from_utf8(text).ok()?)))
+    }
+
+    /// Reads the remote prefix that was written with this entry, if any. Fails on a disk error.
+    pub fn read_remote(&self, dir: &str, disk: &dyn Disk) -> Result<Option<Box<RemotePrefix>>, DiskError> {
+        let content = disk.read_file(&start_path(dir))?.unwrap_or_default();
+        let remote = content.splitn(2, |byte| *byte == SEPARATOR).nth(1).and_then(RemotePrefix::decode);
+        Ok(remote.filter(|remote| (0..self.offset).contains(&remote.log_start)).map(Box::new))
     }
 
     fn parse(text: &str) -> Option<LogStartCheckpoint> {
@@ -132,18 +146,32 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<(), LogError> {
         let from = self.log_start_offset();
-        self.abort_cleaning(disk)?;
-        let first = &self.segments[self.segment_containing(to)].name;
-        let recorded = LogStartCheckpoint::within(first, to);
-        let token = recorded.write(&self.dir, disk)?;
-        self.start = StartState { writing: Some(token), recorded: Some(recorded), may_remove: false };
-        self.log_start = to;
-        self.transactions.truncate_from_start(to);
+        let remote = self.remote.clone().map(|remote| RemotePrefix { log_start: to, ..*remote });
+        self.set_local_start(to.max(self.log_start), remote, disk)?;
         if self.epochs.truncate_from_start(to) {
             let epochs = self.epochs.clone();
             self.write_epochs(&epochs, disk)?;
         }
         out.emit(Observation::LogStartAdvanced { log: self.id.clone(), from, to });
+        Ok(())
+    }
+
+    /// Persists and sets the local log start offset, and the part of the log below it unless that is empty.
+    pub(super) fn set_local_start(
+        &mut self,
+        to: Offset,
+        remote: Option<RemotePrefix>,
+        disk: &mut dyn Disk,
+    ) -> Result<(), LogError> {
+        self.abort_cleaning(disk)?;
+        let remote = remote.filter(|remote| remote.log_start < to);
+        let recorded = LogStartCheckpoint::within(&self.segments[self.segment_containing(to)].name, to);
+        let mut content = recorded.text().into_bytes();
+        content.extend(remote.iter().flat_map(|remote| [SEPARATOR].into_iter().chain(remote.encode())));
+        let token = disk.replace(&start_path(&self.dir), content.into())?;
+        self.start = StartState { writing: Some(token), recorded: Some(recorded), may_remove: false };
+        (self.log_start, self.remote) = (to, remote.map(Box::new));
+        self.transactions.truncate_from_start(to);
         Ok(())
     }
 

@@ -74,7 +74,7 @@ pub struct AbortedTransaction {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Transactions {
     /// The offset of the first record of each producer's open transaction.
-    open: VecMap<ProducerId, Offset>,
+    pub(super) open: VecMap<ProducerId, Offset>,
     /// Transactions whose marker was not yet replicated when the high watermark last moved, as a map from
     /// marker offset to first offset.
     unreplicated: VecMap<Offset, Offset>,

@@ -8,16 +8,15 @@
 //! Differs from Kafka: Kafka appends to the truncated segment.
 
 use super::error::LogError;
-use super::leader_epochs::LeaderEpochCache;
 use super::partition_log::PartitionLog;
-use super::producers::ProducerStates;
 use super::segment::{Segment, SegmentName};
+use super::snapshot::RemotePrefix;
 use super::start::StartState;
-use super::transactions::Transactions;
 use crate::defects::Defect;
 use crate::ids::*;
 use crate::io::Disk;
 use crate::rpc::Outbox;
+use crate::tiered::PrefixSource;
 use crate::trace::{Observation, TruncationReason};
 
 impl PartitionLog {
@@ -43,7 +42,11 @@ impl PartitionLog {
     ) -> Result<(), LogError> {
         let (start, from) = (self.log_start_offset(), self.log_end_offset());
         let first = self.batch_summaries().next();
+        self.forget_uploads_from(to);
         if to < start || first.map_or(to < from, |first| to <= first.last_offset) {
+            if self.remote.is_some() && to > start {
+                return self.truncate_to_remote_prefix(to, reason, disk, out);
+            }
             return self.reset_to(to.min(start), reason, disk, out);
         }
         if to < from {
@@ -132,10 +135,25 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), LogError> {
+        self.restart_at(offset, None, reason, disk, out)
+    }
+
+    /// Deletes all local records and restarts the log at `offset`, after a remote part if there is one.
+    pub(super) fn restart_at(
+        &mut self,
+        offset: Offset,
+        remote: Option<RemotePrefix>,
+        reason: TruncationReason,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) -> Result<(), LogError> {
+        self.forget_uploads_from(offset);
         let from = self.log_end_offset();
         self.abort_cleaning(disk)?;
         let generation = self.generation + 1;
-        let name = SegmentName::root(generation, offset);
+        // Recovery must not take the segment for the start of the log if a power failure loses the remote prefix.
+        let name =
+            SegmentName { generation, base_offset: offset, previous: remote.as_ref().map(|_| generation) };
         let segment = Segment::create(&self.dir, name, self.sync.next_write(), disk)?;
         self.generation = generation;
         self.sync.note_directory_change();
@@ -146,10 +164,15 @@ impl PartitionLog {
         self.segments = vec![segment];
         (self.log_start, self.start) = (offset, StartState::default());
         self.roll_next = false;
-        self.producers = ProducerStates::default();
-        self.transactions = Transactions::default();
-        self.epochs = LeaderEpochCache::default();
+        let state = remote.as_ref().map(|remote| remote.state.clone()).unwrap_or_default();
+        (self.producers, self.transactions, self.epochs) =
+            (state.producers, state.transactions, state.epochs);
+        if self.remote.take().is_some() || remote.is_some() {
+            self.set_local_start(offset, remote, disk)?;
+        }
         out.emit(Observation::Truncated { log: self.id.clone(), from, to: offset, reason });
+        let is_fetched = reason == TruncationReason::MovedToTieredStorage;
+        self.emit_remote_prefix(if is_fetched { PrefixSource::Store } else { PrefixSource::Truncation }, out);
         self.emit_producer_state(out);
         self.emit_first_unstable_offset(out);
         self.set_high_watermark(offset, None, out);

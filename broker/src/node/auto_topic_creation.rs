@@ -9,6 +9,7 @@ use crate::io::Listener;
 use crate::metadata::MetadataImage;
 use crate::rpc::{Call, Caller, Outbox};
 use crate::share::{ACCEPTS_DEAD_LETTERS, SHARE_STATE_TOPIC};
+use crate::tiered::{REMOTE_METADATA_TOPIC, metadata_topic_configs};
 use crate::transaction::TRANSACTION_STATE_TOPIC;
 use crate::wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use crate::wire::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
@@ -159,6 +160,10 @@ fn topic(name: &TopicName, config: &BrokerConfig) -> CreatableTopic {
                 value("min.insync.replicas", config.share_topic_min_isr),
             ];
             (config.share_topic_partitions, config.share_topic_replication_factor, configs)
+        }
+        REMOTE_METADATA_TOPIC => {
+            let configs = metadata_topic_configs(config).map(|(name, own)| value(name, own));
+            (config.remote_topic_partitions, config.remote_topic_replication_factor, configs.into())
         }
         _ => (config.num_partitions, config.default_replication_factor, Vec::new()),
     };

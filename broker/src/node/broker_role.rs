@@ -158,7 +158,11 @@ impl BrokerRole {
     ) {
         let CompletedCall { caller, id, from, result } = finished;
         match caller {
-            Caller::Fetcher | Caller::AlterPartition | Caller::DirAssignments => {
+            Caller::Fetcher
+            | Caller::AlterPartition
+            | Caller::DirAssignments
+            | Caller::RemoteMetadataProducer
+            | Caller::RemoteMetadataConsumer => {
                 self.with_replica(now, disk, out, |replica, scope| {
                     replica.handle_result(caller, id, from, result, scope)
                 });

@@ -20,7 +20,9 @@ use crate::raft::RaftError;
 use crate::release::Release;
 use crate::rpc::{Caller, Outbox, Outgoing};
 use crate::security::Session;
+use crate::tiered::REMOTE_METADATA_TOPIC;
 use crate::time::{Duration, Instant, earliest};
+use crate::wire::messages::TopicName;
 
 /// Why a node cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -343,6 +345,12 @@ impl Node {
                         &self.config.broker,
                         &mut self.outbox,
                     );
+                }
+            }
+            Outgoing::CreateRemoteMetadataTopic => {
+                if let Some(broker) = &mut self.broker {
+                    let name = TopicName(super::api::text(REMOTE_METADATA_TOPIC));
+                    broker.topics.create(&[name], broker.controller, &self.config.broker, &mut self.outbox);
                 }
             }
             Outgoing::LogDirFailed { log_dir, reason } => {

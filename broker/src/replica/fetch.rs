@@ -12,8 +12,9 @@ use crate::replica::leader_hint::leader_hint;
 use crate::replica::partitions::{PartitionEvent, Partitions};
 use crate::replica::read::{
     FetchSender, NO_BROKER_EPOCH, ReadLimit, ReadResult, error_response, read_error_response, read_partition,
-    readable_end,
+    read_remote, readable_end,
 };
+use crate::replica::remote::RemoteReads;
 use crate::replica::replica_selector::{may_redirect, preferred_read_replica};
 use crate::replica::session::{FetchSession, INITIAL_EPOCH, NO_SESSION, SessionId};
 use crate::replica::{PartitionKey, Scope};
@@ -45,6 +46,10 @@ pub(super) struct FetchJob {
     names: Vec<(TopicId, TopicName)>,
     /// The `client.id` of a consumer, if there are quotas.
     pub quota_client_id: Option<String>,
+    /// The remote reads that the fetch waits for.
+    pub remote: RemoteReads,
+    /// The `client.id`, if there are remote reads.
+    pub remote_client_id: Option<std::sync::Arc<str>>,
 }
 
 impl FetchJob {
@@ -65,6 +70,8 @@ impl FetchJob {
             max_bytes: usize::try_from(max_bytes).unwrap_or(0),
             names: by_name.map(|topic| (topic.topic_id, topic.topic.clone())).collect(),
             quota_client_id: None,
+            remote: RemoteReads::default(),
+            remote_client_id: None,
         }
     }
 
@@ -94,6 +101,8 @@ pub(super) struct ReadPass {
     bytes: usize,
     /// Whether to respond immediately, because of an error, a diverging epoch or a preferred read replica.
     is_urgent: bool,
+    /// The partitions that need a remote read. `bytes` includes the most that each can return.
+    pub remote: Vec<PartitionKey>,
 }
 
 impl ReadPass {
@@ -189,15 +198,21 @@ pub(super) fn read_dirty_partitions(
                 at_least_one: pass.bytes == 0,
             },
         };
-        let data = match read_partition(
-            partitions,
-            &key,
-            requested,
-            session.reader,
-            budget,
-            scope.image,
-            scope.disk,
-        ) {
+        let read =
+            read_partition(partitions, &key, requested, session.reader, budget, scope.image, scope.disk);
+        let read = read.and_then(|mut read| {
+            if read.is_remote && (budget.max_bytes > 0 || budget.at_least_one) {
+                let max_bytes =
+                    budget.max_bytes.min(usize::try_from(requested.partition_max_bytes).unwrap_or(0));
+                let (at, budget) = ((&key, requested.fetch_offset), ReadLimit { max_bytes, ..budget });
+                if !read_remote(partitions, at, budget, &job.remote, &mut read.data, scope)? {
+                    pass.remote.push(key);
+                    pass.bytes += max_bytes;
+                }
+            }
+            Ok(read)
+        });
+        let data = match read {
             Ok(mut read) => {
                 if let Some(preferred) = preferred_read_replica(partitions, &key, session, scope.image) {
                     read.data.preferred_read_replica = preferred.0.into();

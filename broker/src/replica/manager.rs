@@ -27,9 +27,11 @@ use crate::replica::partitions::{PartitionEvent, Partitions};
 use crate::replica::produce::AppendOrigin;
 use crate::replica::read::WatchedOffset;
 use crate::replica::reads::FetchManager;
+use crate::replica::remote::{DelayedLookups, RemoteLogManager};
 use crate::replica::verification::{Verification, VerificationGuard, VerificationResults};
 use crate::replica::{PartitionKey, Scope, markers, offsets, produce, verification};
 use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
+use crate::tiered::RemoteLog;
 use crate::time::{Duration, Instant, TimerQueue, earliest};
 use crate::wire::ErrorCode;
 use crate::wire::control::{
@@ -86,6 +88,9 @@ pub struct ReplicaManager {
     cleaner: LogCleaner,
     moves: LogDirMoves,
     assignments: AssignmentsManager,
+    /// The tasks of tiered partitions, if `remote.log.storage.system.enable` is set.
+    remote: Option<Box<RemoteLogManager>>,
+    lookups: DelayedLookups,
 }
 
 impl ReplicaManager {
@@ -133,6 +138,9 @@ impl ReplicaManager {
             cleaner: LogCleaner::default(),
             moves,
             assignments: AssignmentsManager::new(config.release()),
+            remote: (config.broker.has_tiered_storage && config.release() == Release::KRaft)
+                .then(|| Box::new(RemoteLogManager::new(seed))),
+            lookups: DelayedLookups::default(),
         })
     }
 
@@ -170,6 +178,9 @@ impl ReplicaManager {
                 || !delta.changed_partitions.is_empty()
             {
                 self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
+                self.reconcile_remote(scope);
+            } else if !delta.deleted_topics.is_empty() {
+                self.reconcile_remote(scope);
             }
             if !delta.changed_brokers.is_empty() {
                 // DeleteRecords does not wait for replicas on fenced or removed brokers.
@@ -224,7 +235,7 @@ impl ReplicaManager {
 
     /// Handles a ListOffsets request.
     pub fn list_offsets(&mut self, to: ReplyTo, request: ListOffsetsRequest, scope: &mut Scope<'_>) {
-        offsets::list_offsets(&self.partitions, to, request, scope);
+        self.lookups.list_offsets(&mut self.partitions, to, request, scope);
     }
 
     /// Handles an OffsetForLeaderEpoch request: responds with the end offset of the largest epoch not above
@@ -357,6 +368,7 @@ impl ReplicaManager {
     pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, scope: &mut Scope<'_>) {
         if self.partitions.log_dirs().get(log_dir).is_online {
             self.reconciler().fail_log_dir(log_dir, reason, scope);
+            self.reconcile_remote(scope);
             self.flushing.on_log_dir_failed(log_dir, &mut self.partitions, scope);
             self.process_events(scope);
         }
@@ -444,7 +456,7 @@ impl ReplicaManager {
     /// Drops the delayed requests of a closed connection.
     pub fn connection_closed(&mut self, connection: ConnectionId) {
         self.produces.connection_closed(connection);
-        self.reads.connection_closed(connection);
+        self.reads.connection_closed(&mut self.partitions, connection);
         self.deletes.connection_closed(connection);
     }
 
@@ -453,7 +465,34 @@ impl ReplicaManager {
         let writes = earliest(self.produces.next_deadline(), self.deletes.next_deadline());
         let own = earliest(self.timers.next_deadline(), self.cleaner.next_deadline());
         let own = earliest(own, earliest(self.moves.next_deadline(), self.assignments.next_deadline()));
-        earliest(own, earliest(writes, self.reads.next_deadline()))
+        earliest(earliest(own, self.remote_deadline()), earliest(writes, self.reads.next_deadline()))
+    }
+
+    fn remote_deadline(&self) -> Option<Instant> {
+        let tasks = self.remote.as_ref().filter(|_| self.is_caught_up && !self.partitions.is_stopping())?.due;
+        earliest(tasks, earliest(self.partitions.remote.calls.due, self.lookups.next_deadline()))
+    }
+
+    fn reconcile_remote(&mut self, scope: &mut Scope<'_>) {
+        if let Some(remote) = &mut self.remote {
+            remote.reconcile(&mut self.partitions, scope);
+        }
+    }
+
+    /// Continues the tasks and requests that wait for the object store or for its metadata.
+    fn poll_remote(&mut self, scope: &mut Scope<'_>) {
+        let Some(remote) = self.remote.as_mut().filter(|_| !self.partitions.is_stopping()) else { return };
+        self.partitions.poll_store(scope);
+        remote.poll(&mut self.partitions, scope);
+        self.reads.complete_remote(&mut self.partitions, scope);
+        self.lookups.complete(&mut self.partitions, scope);
+        self.fetchers.finish_remote_starts(&mut self.partitions, scope);
+        self.send_fetches(scope.now, scope.out);
+    }
+
+    /// Returns a partition's log with its remote segments, once their metadata is loaded.
+    pub fn remote_log(&self, key: &PartitionKey) -> Option<RemoteLog<'_>> {
+        self.partitions.remote_log(key).ok()
     }
 
     /// Lists the fetches that wait in vain, and the periodic tasks that have nothing to do.
@@ -522,6 +561,9 @@ impl ReplicaManager {
             self.assignments.schedule_check(&self.partitions, scope.now);
         }
         self.assignments.send(&self.partitions, scope);
+        if self.remote_deadline().is_some_and(|at| at <= scope.now) {
+            self.poll_remote(scope);
+        }
         self.deletes.expire(scope.now, scope.out);
         self.produces.expire(scope.now, scope.out);
         self.reads.expire(&mut self.partitions, scope);
@@ -544,6 +586,10 @@ impl ReplicaManager {
             }
             Caller::AlterPartition => self.on_alter_partition_response(id, result, scope),
             Caller::DirAssignments => self.assignments.on_response(scope.now),
+            Caller::RemoteMetadataProducer | Caller::RemoteMetadataConsumer => {
+                self.partitions.remote.metadata.on_response((caller, id, from), result, scope.now, scope.out);
+                self.poll_remote(scope);
+            }
             Caller::Raft
             | Caller::ControllerChannel
             | Caller::Lifecycle
@@ -606,6 +652,7 @@ impl ReplicaManager {
         if is_recent && !self.is_caught_up && !self.partitions.is_stopping() {
             self.is_caught_up = true;
             self.reconciler().apply_image(scope);
+            self.reconcile_remote(scope);
             self.assignments.schedule_check(&self.partitions, scope.now);
             self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
         }

@@ -43,6 +43,7 @@
 //! | `Flushing` (`flushing.rs`), `checkpoints.rs` | flushes, checkpoints, clean shutdown |
 //! | `Cleaner` (`cleaner.rs`) | compaction scheduling |
 //! | `log_dirs/` | log placement and log directory failures (KIP-858) |
+//! | `remote/` | uploads, remote retention and remote reads (KIP-405) |
 //! | `purgatory.rs` | delayed requests, by deadline |
 //!
 //! *Invariant:* no record is read by a consumer or acknowledged under acks=all before the high watermark has
@@ -72,6 +73,7 @@ mod produce;
 mod purgatory;
 mod read;
 mod reads;
+mod remote;
 mod replica_selector;
 pub mod session;
 mod throttle;

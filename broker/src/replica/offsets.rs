@@ -1,13 +1,15 @@
 //! The ListOffsets and OffsetForLeaderEpoch handlers (KIP-79, KIP-207, KIP-320).
 
 use crate::collections::VecSet;
-use crate::defects::{Defect, DefectSet};
+use crate::defects::Defect;
 use crate::ids::{LeaderEpoch, NO_EPOCH, Offset, TopicId};
 use crate::io::Disk;
+use crate::log::PartitionLog;
 use crate::metadata::MetadataImage;
 use crate::replica::Scope;
 use crate::replica::partition::Partition;
 use crate::replica::partitions::Partitions;
+use crate::replica::remote::RemoteReads;
 use crate::rpc::{Outbox, ReplyTo};
 use crate::wire::ErrorCode;
 use crate::wire::messages::list_offsets_request::ListOffsetsPartition;
@@ -61,6 +63,7 @@ pub(super) fn list_offsets(
     partitions: &Partitions,
     to: ReplyTo,
     request: ListOffsetsRequest,
+    reads: &RemoteReads,
     scope: &mut Scope<'_>,
 ) {
     let is_client = request.replica_id.0 < 0;
@@ -95,7 +98,7 @@ pub(super) fn list_offsets(
                         requested,
                         is_client,
                         is_read_committed,
-                        &partitions.rules().defects,
+                        (partitions, reads),
                         scope.disk,
                     )
                 });
@@ -167,11 +170,12 @@ fn find_offset(
     requested: &ListOffsetsPartition,
     is_client: bool,
     is_read_committed: bool,
-    defects: &DefectSet,
+    (partitions, reads): (&Partitions, &RemoteReads),
     disk: &dyn Disk,
 ) -> Result<TimestampAndOffset, ErrorCode> {
     let log = &partition.log;
     let epoch_of = |offset| log.epoch_of(offset).unwrap_or(NO_EPOCH);
+    let at = |offset| (-1, offset, epoch_of(offset));
     let end = match (is_client, is_read_committed) {
         (false, _) => log.log_end_offset(),
         (true, true) => log.last_stable_offset(),
@@ -180,24 +184,57 @@ fn find_offset(
     // After an election, the new leader's high watermark may be below the one that the previous leader
     // exposed to clients (KIP-207).
     let epoch_start = partition.leadership().map_or(0, |leadership| leadership.epoch_start);
-    let is_end_reliable =
-        !is_client || log.high_watermark() >= epoch_start || defects.has(Defect::ListOffsetsBelowEpochStart);
+    let is_end_reliable = !is_client
+        || log.high_watermark() >= epoch_start
+        || partitions.rules().defects.has(Defect::ListOffsetsBelowEpochStart);
     let found = match requested.timestamp {
         special::LATEST if is_end_reliable => return Ok((-1, end, partition.leader_epoch())),
         special::LATEST => return Err(ErrorCode::OffsetNotAvailable),
-        special::EARLIEST | special::EARLIEST_LOCAL => {
-            let start = log.log_start_offset();
-            return Ok((-1, start, epoch_of(start)));
+        special::EARLIEST => return Ok(at(log.log_start_offset())),
+        special::EARLIEST_LOCAL => return Ok(at(log.local_log_start_offset())),
+        special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD => {
+            let offset = tiered_offset(log, requested.timestamp);
+            return Ok(offset.filter(|offset| (0..end).contains(offset)).map_or(NOT_FOUND, at));
         }
-        special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD => return Ok(NOT_FOUND),
-        special::MAX_TIMESTAMP => log.max_timestamp(disk),
-        timestamp => log.offset_for_timestamp(timestamp, disk),
+        special::MAX_TIMESTAMP => log.max_timestamp(disk).map_err(|error| error.code())?,
+        timestamp => offset_for_timestamp(log, timestamp, partitions, reads, disk)?,
     };
-    match found.map_err(|error| error.code())? {
+    match found {
         Some((timestamp, offset)) if offset < end => Ok((timestamp, offset, epoch_of(offset))),
         _ if is_end_reliable => Ok(NOT_FOUND),
         _ => Err(ErrorCode::OffsetNotAvailable),
     }
+}
+
+/// Returns the last uploaded offset or the first one that awaits its upload, if the leader knows it.
+fn tiered_offset(log: &PartitionLog, timestamp: i64) -> Option<Offset> {
+    let (highest, start) =
+        (log.settings().tiering.map(|_| log.highest_uploaded_offset())?, log.log_start_offset());
+    match timestamp {
+        special::LATEST_TIERED => Some(highest),
+        _ => (highest >= 0 || !log.is_remote(start)).then_some(start.max(highest + 1)),
+    }
+}
+
+/// Looks a timestamp up in the remote segments, and then in the local ones.
+fn offset_for_timestamp(
+    log: &PartitionLog,
+    timestamp: i64,
+    partitions: &Partitions,
+    reads: &RemoteReads,
+    disk: &dyn Disk,
+) -> Result<Option<(i64, Offset)>, ErrorCode> {
+    if log.is_remote(log.log_start_offset()) {
+        let key = (log.id().topic_id, log.id().partition.partition);
+        let remote = partitions.remote_log(&key)?;
+        if let Some(segment) = remote.segment_for_timestamp(timestamp) {
+            reads.result(&key, partitions).ok_or(ErrorCode::RequestTimedOut)??;
+            if let Some(found) = remote.search(segment, timestamp, disk)? {
+                return Ok(Some(found));
+            }
+        }
+    }
+    log.offset_for_timestamp(timestamp, disk).map_err(|error| error.code())
 }
 
 fn for_version(error: ErrorCode, version: i16) -> ErrorCode {

@@ -16,6 +16,7 @@ use crate::metadata::{LOST_DIR, MetadataImage, PartitionRegistration, TopicImage
 use crate::replica::checkpoints::PreviousRun;
 use crate::replica::log_dirs::LogDirs;
 use crate::replica::partition::{IsrProposal, Partition, ReplicaSettings};
+use crate::replica::remote::RemoteState;
 use crate::replica::throttle::Throttles;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
@@ -41,6 +42,7 @@ pub(super) enum PartitionEvent {
 #[derive(Debug)]
 pub(super) struct Partitions {
     pub throttles: Throttles,
+    pub remote: RemoteState,
     hosted: VecMap<PartitionKey, Partition>,
     /// Logs found at boot that have not yet been matched with metadata.
     found: VecMap<PartitionKey, PartitionLog>,
@@ -64,6 +66,7 @@ impl Partitions {
     pub fn new(config: &NodeConfig) -> Partitions {
         Partitions {
             throttles: Throttles::new(&config.broker, &config.defects),
+            remote: RemoteState::default(),
             hosted: VecMap::new(),
             found: VecMap::new(),
             log_dirs: LogDirs::new(&config.broker),
@@ -219,6 +222,11 @@ impl Partitions {
         let wanted = self.preferred.remove(key).map_or(assigned, |dir| self.log_dirs.get(dir).id);
         let log_dir = self.log_dirs.choose(wanted, &self.config, |dir| self.logs_in(dir).count());
         LogLocation { since: scope.now.as_micros(), log_dir }
+    }
+
+    /// Ends the calls to the object store whose time is over.
+    pub fn poll_store(&mut self, scope: &mut Scope<'_>) {
+        self.remote.calls.poll(&self.config, scope.now, scope.disk, scope.out);
     }
 
     /// Returns the effective broker config.
@@ -480,6 +488,7 @@ fn log_settings(
 ) -> LogSettings {
     LogSettings {
         wall_clock_lag,
+        tiering: topic.tiering().filter(|_| broker.has_tiered_storage),
         segment_bytes: topic.segment_bytes,
         max_message_bytes: topic.max_message_bytes,
         flush_messages: topic.flush_messages,

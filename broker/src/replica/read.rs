@@ -7,9 +7,11 @@ use crate::ids::{BrokerEpoch, NO_EPOCH, NodeId, Offset};
 use crate::io::Disk;
 use crate::log::{EpochEnd, LogError, PartitionLog, batches};
 use crate::metadata::MetadataImage;
-use crate::replica::PartitionKey;
 use crate::replica::partition::Partition;
 use crate::replica::partitions::Partitions;
+use crate::replica::remote::{RemoteReads, add_start_hints};
+use crate::replica::{PartitionKey, Scope};
+use crate::tiered::{RemoteRecords, TieredChange};
 use crate::wire::ErrorCode;
 use crate::wire::messages::fetch_request::FetchPartition;
 use crate::wire::messages::fetch_response::{AbortedTransaction, EpochEndOffset, PartitionData};
@@ -71,6 +73,8 @@ pub(super) struct ReadResult {
     pub data: PartitionData,
     pub leader_end: Offset,
     pub is_diverging: bool,
+    /// Whether the records must come from the object store: see [`read_remote`].
+    pub is_remote: bool,
 }
 
 /// The size limit of a read. With `at_least_one`, the first batch may exceed it.
@@ -112,13 +116,17 @@ pub(super) fn read_partition(
     }
     if let Some(diverging) = diverging_epoch(partition, requested, &partitions.rules().defects)? {
         data.diverging_epoch = diverging;
-        return Ok(ReadResult { data, leader_end, is_diverging: true });
+        return Ok(ReadResult { data, leader_end, is_diverging: true, is_remote: false });
     }
     if offset < log.log_start_offset() || offset > leader_end {
         return Err(ErrorCode::OffsetOutOfRange);
     }
+    let is_remote = log.is_remote(offset);
+    if is_remote && reader.is_follower() {
+        return Err(ErrorCode::OffsetMovedToTieredStorage);
+    }
     let until = readable_end(partition, reader);
-    if offset < until {
+    if offset < until && !is_remote {
         let max_bytes = budget.max_bytes.min(usize::try_from(requested.partition_max_bytes).unwrap_or(0));
         let records = log
             .read(offset, until, max_bytes, budget.at_least_one, disk)
@@ -131,7 +139,33 @@ pub(super) fn read_partition(
         }
         data.records = Some(records);
     }
-    Ok(ReadResult { data, leader_end, is_diverging: false })
+    Ok(ReadResult { data, leader_end, is_diverging: false, is_remote })
+}
+
+/// Adds the records at a remote offset to a partition's response. Returns `false` if the store has yet to respond.
+pub(super) fn read_remote(
+    partitions: &Partitions,
+    (key, offset): (&PartitionKey, Offset),
+    budget: ReadLimit,
+    reads: &RemoteReads,
+    data: &mut PartitionData,
+    scope: &mut Scope<'_>,
+) -> Result<bool, ErrorCode> {
+    let remote = partitions.remote_log(key)?;
+    remote.segment_at(offset).ok_or(ErrorCode::OffsetOutOfRange)?;
+    if reads.result(key, partitions).transpose()?.is_none() {
+        return Ok(false);
+    }
+    let RemoteRecords { segment, offsets, records } =
+        remote.read(offset, budget.max_bytes, budget.at_least_one, scope.disk)?;
+    if let Some(aborted) = &mut data.aborted_transactions {
+        *aborted = to_wire(remote.aborted(offset..end_of(offset, &records), scope.disk)?);
+    }
+    if !offsets.is_empty() {
+        TieredChange::Read { segment, offsets }.emit(remote.log.id(), scope.out);
+    }
+    data.records = Some(records);
+    Ok(true)
 }
 
 /// Builds the response for a partition that cannot be read.
@@ -144,9 +178,14 @@ pub(super) fn read_error_response(
     error: ErrorCode,
 ) -> PartitionData {
     let mut data = error_response(key.1, error);
-    let partition = partitions.get(key);
-    if let (ErrorCode::OffsetOutOfRange, Some(partition)) = (error, partition) {
-        data.log_start_offset = partition.log.log_start_offset();
+    match (error, partitions.get(key)) {
+        (ErrorCode::OffsetOutOfRange, Some(partition)) => {
+            data.log_start_offset = partition.log.log_start_offset()
+        }
+        (ErrorCode::OffsetMovedToTieredStorage, Some(partition)) => {
+            add_start_hints(&mut data, &partition.log)
+        }
+        _ => {}
     }
     data
 }
@@ -156,9 +195,17 @@ fn aborted_in(log: &PartitionLog, offset: Offset, records: &Bytes) -> Vec<Aborte
     if log.transactions().aborted(offset, Offset::MAX).is_empty() {
         return Vec::new();
     }
+    to_wire(log.transactions().aborted(offset, end_of(offset, records)))
+}
+
+/// Returns the offset after `records`, which were read from `offset`.
+fn end_of(offset: Offset, records: &Bytes) -> Offset {
     let read = batches(records.clone()).filter_map(Result::ok).last();
-    let until = read.map_or(offset, |batch| batch.header.next_offset());
-    let found = log.transactions().aborted(offset, until).into_iter().map(|aborted| {
+    read.map_or(offset, |batch| batch.header.next_offset())
+}
+
+fn to_wire(aborted: Vec<crate::log::AbortedTransaction>) -> Vec<AbortedTransaction> {
+    let found = aborted.into_iter().map(|aborted| {
         AbortedTransaction::default()
             .with_producer_id(aborted.producer_id.into())
             .with_first_offset(aborted.first_offset)

@@ -16,11 +16,13 @@ use crate::replica::fetch::{
 use crate::replica::partitions::Partitions;
 use crate::replica::purgatory::{OperationId, Purgatory};
 use crate::replica::read::{FetchSender, WatchedOffset, readable_end};
+use crate::replica::remote::RemoteReads;
 use crate::replica::session::{
     FetchSession, FetchSessionCache, NO_SESSION, SessionId, is_reported_epoch, next_epoch,
 };
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outbox, ReplyTo};
+use crate::tiered::TieredChange;
 use crate::time::{Duration, Instant};
 use crate::trace::{FetchSessionPartition, Observation};
 use crate::wire::messages::{FetchRequest, FetchResponse};
@@ -73,7 +75,13 @@ impl FetchManager {
         job.session = session.id;
         let mut pass = read_dirty_partitions(partitions, &job, &mut session, Some(progress), scope);
         pass.add_unknown_topics(unknown_topics);
-        if pass.is_enough_for(&job) || max_wait.is_zero() || session.is_empty() {
+        if !pass.remote.is_empty() {
+            job.remote = RemoteReads::start(&pass.remote, partitions, scope.now);
+            job.remote_client_id = Some(client_id.into());
+            session.waiting =
+                Some(self.delayed.park(job, scope.now + partitions.config().remote_fetch_max_wait));
+            self.sessions.put(session);
+        } else if pass.is_enough_for(&job) || max_wait.is_zero() || session.is_empty() {
             self.complete_fetch(partitions, job, session, pass, scope);
         } else {
             session.waiting = Some(self.delayed.park(job, scope.now + max_wait));
@@ -134,14 +142,47 @@ impl FetchManager {
     /// Completes the expired fetches with whatever data is available.
     pub fn expire(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) {
         for id in self.delayed.due(scope.now) {
+            self.emit_failed_reads(partitions, id, scope.out);
             self.complete_if(partitions, id, |_, _| true, scope);
         }
     }
 
+    /// Completes the fetches whose remote reads have all ended.
+    pub fn complete_remote(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) {
+        for id in self.delayed.find(|job| job.remote.are_done(partitions)) {
+            self.emit_failed_reads(partitions, id, scope.out);
+            self.complete_if(partitions, id, |_, _| true, scope);
+        }
+    }
+
+    /// Emits an event for each remote read of a completing fetch that has failed or is late.
+    fn emit_failed_reads(&self, partitions: &Partitions, id: OperationId, out: &mut Outbox) {
+        let Some(FetchJob { remote, remote_client_id: Some(client_id), session, .. }) = self.delayed.get(id)
+        else {
+            return;
+        };
+        for (key, result) in remote.results(partitions).filter(|(_, result)| *result != Some(Ok(()))) {
+            let requested = self.sessions.get(*session).and_then(|session| session.requested(key));
+            if let Some((requested, partition)) = requested.zip(partitions.get(key)) {
+                let (offset, timeout) = (
+                    requested.fetch_offset,
+                    result.is_none().then_some(partitions.config().remote_fetch_max_wait),
+                );
+                TieredChange::ReadFailed { client_id: client_id.clone(), offset, timeout }
+                    .emit(partition.log.id(), out);
+            }
+        }
+    }
+
+    /// Removes a delayed fetch and discards its remote reads.
+    fn take_delayed(&mut self, partitions: &mut Partitions, id: OperationId) -> Option<FetchJob> {
+        self.delayed.take(id).inspect(|job| job.remote.release(partitions))
+    }
+
     /// Drops the delayed fetches of a closed connection. Their cached sessions remain.
-    pub fn connection_closed(&mut self, connection: ConnectionId) {
+    pub fn connection_closed(&mut self, partitions: &mut Partitions, connection: ConnectionId) {
         for id in self.delayed.find(|job| job.to.connection == connection) {
-            let session = self.delayed.take(id).and_then(|job| self.sessions.take(job.session));
+            let session = self.take_delayed(partitions, id).and_then(|job| self.sessions.take(job.session));
             let Some(mut session) = session else { continue };
             session.waiting = None;
             if session.is_cached { self.sessions.put(session) } else { self.sessions.end(session) }
@@ -169,7 +210,8 @@ impl FetchManager {
 
     /// Returns whether the partition has readable records at or beyond a delayed fetch's offset.
     fn has_more(&self, partitions: &Partitions, id: OperationId, key: &PartitionKey) -> bool {
-        let session = self.delayed.get(id).and_then(|job| self.sessions.get(job.session));
+        let job = self.delayed.get(id).filter(|job| job.remote.is_empty());
+        let session = job.and_then(|job| self.sessions.get(job.session));
         session.is_some_and(|session| has_more_for(session, partitions, key))
     }
 
@@ -182,12 +224,12 @@ impl FetchManager {
     ) {
         let Some(job) = self.delayed.get(id) else { return };
         let Some(mut session) = self.sessions.take(job.session) else {
-            self.delayed.take(id);
+            self.take_delayed(partitions, id);
             return;
         };
         let pass = read_dirty_partitions(partitions, job, &mut session, None, scope);
         if is_due(&pass, job)
-            && let Some(job) = self.delayed.take(id)
+            && let Some(job) = self.take_delayed(partitions, id)
         {
             session.waiting = None;
             self.complete_fetch(partitions, job, session, pass, scope);
@@ -259,7 +301,7 @@ impl FetchManager {
         let (id, epoch) = (request.session_id, request.session_epoch);
         let mut session = if epoch > 0 {
             let mut session = self.take_session(id, epoch)?;
-            self.drop_waiting(&mut session, scope.out);
+            self.drop_waiting(partitions, &mut session, scope.out);
             if session.reader != reader || reader.is_outdated(scope.image) {
                 mark_all_dirty(partitions, &mut session);
                 session.reader = reader;
@@ -269,7 +311,7 @@ impl FetchManager {
         } else {
             let former = self.sessions.get(id).filter(|session| session.is_cached).map(|session| session.id);
             if let Some(mut former) = former.and_then(|id| self.sessions.take(id)) {
-                self.drop_waiting(&mut former, scope.out);
+                self.drop_waiting(partitions, &mut former, scope.out);
                 self.end_session(partitions, former);
             }
             self.sessions.begin(reader, scope.now)
@@ -306,8 +348,8 @@ impl FetchManager {
     /// Fails an earlier delayed fetch of the session, which its sender has superseded.
     ///
     /// Differs from Kafka: it fails immediately instead of at its timeout.
-    fn drop_waiting(&mut self, session: &mut FetchSession, out: &mut Outbox) {
-        let job = session.waiting.take().and_then(|id| self.delayed.take(id));
+    fn drop_waiting(&mut self, partitions: &mut Partitions, session: &mut FetchSession, out: &mut Outbox) {
+        let job = session.waiting.take().and_then(|id| self.take_delayed(partitions, id));
         if let Some(job) = job {
             let error = ErrorCode::InvalidFetchSessionEpoch.code();
             out.reply(job.to, FetchResponse::default().with_error_code(error));

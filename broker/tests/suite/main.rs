@@ -12,6 +12,7 @@
 //! | `raft_model/` | randomized tests of the metadata quorum |
 //! | `storage/` | compaction, retention and timestamps, compared with Kafka 4.4.0 (`tests/storage/`) |
 //! | `share/` | share groups, compared with Kafka 4.4.0 (`tests/share/`) and under failures |
+//! | `tiered/` | tiered storage, compared with measurements of Kafka 4.4.0 |
 //! | `log_model.rs` | a partition log compared with a list of batches |
 //! | `record_bytes/` | the encoding of the nodes' internal records |
 //!
@@ -30,3 +31,4 @@ mod replica_scripts;
 mod replica_world;
 mod share;
 mod storage;
+mod tiered;

@@ -8,6 +8,7 @@ use crate::io::Listener;
 use crate::replica::follower::{Fetcher, ReplicationOutcome, RequestedPosition, process_partition_data};
 use crate::replica::partition::Partition;
 use crate::replica::partitions::{PartitionEvent, Partitions};
+use crate::replica::remote::RemoteStart;
 use crate::replica::session::is_reported_epoch;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Call, CallResult, Caller, Outbox};
@@ -23,6 +24,8 @@ use crate::wire::{ErrorCode, Response};
 pub(in crate::replica) struct ReplicaFetcherManager {
     by_leader: VecMap<NodeId, Fetcher>,
     calls: u64,
+    /// The partitions that are paused while they read remote state, each with its leader.
+    remote_starts: Vec<(NodeId, RequestedPosition, RemoteStart)>,
     /// Whether partitions are only removed from fetchers, and no longer added.
     pub is_draining: bool,
 }
@@ -191,6 +194,24 @@ impl ReplicaFetcherManager {
         }
     }
 
+    /// Resumes the partitions whose read of remote state has ended, after a backoff if it has failed.
+    pub fn finish_remote_starts(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) {
+        self.remote_starts.retain(|(leader, requested, start)| {
+            let Some(result) = partitions.remote.calls.result(start.call) else { return true };
+            partitions.remote.calls.release(start.call);
+            if let Some((fetcher, partition)) =
+                self.by_leader.get_mut(leader).zip(partitions.get(&requested.key))
+                && fetcher.is_current(requested, partition.log.log_end_offset())
+            {
+                let is_done = result.is_ok() && start.finish(&requested.key, partitions, scope);
+                let backoff =
+                    if is_done { Duration::ZERO } else { partitions.config().replica_fetch_backoff };
+                fetcher.pause(requested, scope.now + backoff);
+            }
+            false
+        });
+    }
+
     /// Applies a Fetch response partition by partition.
     fn process_response(
         &mut self,
@@ -275,6 +296,16 @@ impl ReplicaFetcherManager {
             return self.process_stale_partition(partitions, key, data, scope);
         }
         crate::invariant!(!partition.is_leader(), "{}: the leader has a replica fetcher", partition.log.id());
+        if data.error_code == ErrorCode::OffsetMovedToTieredStorage.code()
+            && partition.log.settings().tiering.is_some()
+        {
+            fetcher.fence(requested);
+            return self.remote_starts.push((
+                from,
+                *requested,
+                RemoteStart::begin(&key, data, partitions, scope.now),
+            ));
+        }
         let (high_watermark, log_start) = (partition.log.high_watermark(), partition.log.log_start_offset());
         match process_partition_data(&mut partition.log, data, rules, scope) {
             ReplicationOutcome::Progress { has_records } => {

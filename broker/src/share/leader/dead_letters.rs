@@ -96,7 +96,7 @@ impl Destination {
 /// Reads the batches with the records of a span, as far as they are still in the log.
 fn read_source(key: &ShareKey, span: Span, context: &LeaderContext<'_>) -> Vec<Batch> {
     let Ok(leader) = context.leader(&key.partition) else { return Vec::new() };
-    let range = (span.first.max(leader.log.log_start_offset()), leader.log.high_watermark());
+    let range = (span.first.max(leader.log.local_log_start_offset()), leader.log.high_watermark());
     read_while(&leader.log, range, context.disk, |_, next| next.header.base_offset <= span.last)
         .unwrap_or_default()
 }

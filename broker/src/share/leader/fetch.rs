@@ -9,9 +9,10 @@ use super::request::{FetchLimits, PendingRequest};
 use super::window::{Lock, Span, Window};
 use crate::ids::Offset;
 use crate::io::Disk;
-use crate::log::{Batch, BatchHeader, LogError, PartitionLog, batches};
+use crate::log::{AbortedTransaction, Batch, BatchHeader, LogError, PartitionLog, batches};
 use crate::replica::PartitionKey;
 use crate::share::{ShareGroupConfig, ShareKey};
+use crate::tiered::{RemoteLog, StoreOperation};
 use crate::wire::share::AcquiredRecords;
 
 /// The size of one read. A request's byte limit is usually far more than its records need.
@@ -74,6 +75,20 @@ fn read(
     (batches, bytes)
 }
 
+/// Like [`read`], for an offset that is only in the object store. Returns `None` if the read fails.
+///
+/// Differs from Kafka: the read takes no time, and the member sees no error.
+fn read_remote(
+    remote: RemoteLog<'_>,
+    offset: Offset,
+    (limits, at_least_one): (FetchLimits, bool),
+    disk: &dyn Disk,
+) -> Option<(Result<Vec<Batch>, LogError>, usize)> {
+    disk.object_store()?.admit(StoreOperation::Read).ok()?;
+    let records = remote.read(offset, limits.max_bytes, at_least_one, disk).ok()?.records;
+    Some((Ok(batches(records.clone()).map_while(Result::ok).collect()), records.len()))
+}
+
 /// Reads the partitions of a request in which records can be acquired. Those that this broker does not lead get an error.
 fn read_all(
     request: &mut PendingRequest,
@@ -95,8 +110,12 @@ fn read_all(
     let reads = positions.into_iter().filter_map(|(key, offset, window_end)| {
         let log = &context.leader(&key).ok()?.log;
         let until = if config.is_read_committed { log.last_stable_offset() } else { log.high_watermark() };
-        let (batches, available) =
-            read(log, (offset, until), window_end, (limits, at_least_one), context.disk);
+        let (batches, available) = match log.is_remote(offset) {
+            true => {
+                read_remote(context.replica.remote_log(&key)?, offset, (limits, at_least_one), context.disk)?
+            }
+            false => read(log, (offset, until), window_end, (limits, at_least_one), context.disk),
+        };
         at_least_one &= available == 0;
         Some(Read { key, offset, batches, available })
     });
@@ -131,8 +150,14 @@ pub(super) fn try_fetch(
         let share_key = ShareKey::new(&request.member.group, key.0, key.1);
         match batches {
             Ok(batches) => {
-                let change =
-                    |window: &mut Window| acquire(window, offset, &batches, &acquisition, &leader.log);
+                let end = batches.last().map_or(offset, |last| last.header.next_offset());
+                let aborted = match context.replica.remote_log(&key) {
+                    _ if !config.is_read_committed => Ok(Vec::new()),
+                    Some(remote) => remote.aborted(offset..end, context.disk),
+                    None => Ok(leader.log.transactions().aborted(offset, end)),
+                };
+                let Ok(aborted) = aborted else { continue };
+                let change = |window: &mut Window| acquire(window, offset, &batches, &acquisition, &aborted);
                 let acquired = partitions.with_window(&share_key, context, change).unwrap_or_default();
                 acquisition.max_records -= count(&acquired);
                 if !acquired.is_empty() {
@@ -155,12 +180,11 @@ fn acquire(
     offset: Offset,
     batches: &[Batch],
     acquisition: &Acquisition<'_>,
-    log: &PartitionLog,
+    transactions: &[AbortedTransaction],
 ) -> Vec<AcquiredRecords> {
     let spans = Vec::from_iter(batches.iter().map(|batch| span(&batch.header)));
     let mut acquired = window.acquire(offset, &spans, acquisition);
-    if let Some(last) = spans.last().filter(|_| acquisition.config.is_read_committed) {
-        let transactions = log.transactions().aborted(spans[0].first, last.last + 1);
+    if acquisition.config.is_read_committed && !spans.is_empty() {
         let is_aborted = |header: &&BatchHeader| {
             let mut own = transactions.iter().filter(|one| one.producer_id == header.producer_id);
             !header.is_control()

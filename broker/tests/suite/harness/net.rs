@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use kafkasim_broker::config::{BrokerConfig, NodeConfig, SecurityConfig};
+use kafkasim_broker::disk::MemoryStore;
 use kafkasim_broker::ids::{METADATA_TOPIC, NodeId, TopicId};
 use kafkasim_broker::io::{Address, ConnectionId, Disk, Effect, Effects, ExitReason, Input, Listener, Peer};
 use kafkasim_broker::log::{BatchBuilder, batches, list_partitions};
@@ -20,6 +21,7 @@ use kafkasim_broker::wire::messages::metadata_request::MetadataRequestTopic;
 use kafkasim_broker::wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafkasim_broker::wire::messages::*;
 use kafkasim_broker::wire::{self, Request, Response, StrBytes};
+use kafkasim_broker::zk::Shared;
 
 use crate::harness::Machine;
 
@@ -53,6 +55,8 @@ pub struct Cluster {
     pub digests: BTreeMap<i64, BTreeSet<u64>>,
     /// The nodes that loaded a snapshot, in order.
     pub loaded: Vec<NodeId>,
+    /// The object store of all brokers.
+    pub store: Shared<MemoryStore>,
 }
 
 impl Cluster {
@@ -91,6 +95,7 @@ impl Cluster {
             voters: (0..controllers).map(NodeId).collect(),
             digests: BTreeMap::new(),
             loaded: Vec::new(),
+            store: Shared::default(),
         };
         for _ in 0..brokers {
             cluster.add_broker();
@@ -108,7 +113,7 @@ impl Cluster {
             features: [(SHARE_VERSION.to_owned(), 2)].into_iter().collect(),
             ..quorum_config(id, &self.voters)
         };
-        self.machines.insert(id, Machine::new(config));
+        self.machines.entry(id).or_insert(Machine::new(config)).disk.object_store = Some(self.store.clone());
         self.restart(id);
         id
     }
@@ -146,6 +151,21 @@ impl Cluster {
                 self.peers.remove(&other);
                 self.post(other.0, LATENCY, Input::ConnectionClosed { connection: other.1 });
             }
+        }
+    }
+
+    /// Suspends a process, which receives nothing until it is passed to [`Cluster::thaw`].
+    pub fn freeze(&mut self, id: NodeId) -> Node {
+        self.machines.get_mut(&id).and_then(|machine| machine.process.take()).expect("the node runs")
+    }
+
+    /// Resumes a process, and resets its connections.
+    pub fn thaw(&mut self, id: NodeId, process: Node) {
+        self.machines.get_mut(&id).expect("a known node").process = Some(process);
+        for ((node, connection), _) in
+            Vec::from_iter(self.peers.extract_if(.., |one, other| one.0 == id || other.0 == id))
+        {
+            self.post(node, LATENCY, Input::ConnectionClosed { connection });
         }
     }
 
@@ -299,9 +319,13 @@ impl Cluster {
     /// Sends a request to a broker over a new connection and runs the cluster until the response arrives (at
     /// most 40 s).
     pub fn call(&mut self, broker: NodeId, request: Request) -> Option<Response> {
+        self.call_in(wire::sent_version(request.api_key()), broker, request)
+    }
+
+    /// Like [`Cluster::call`], in this version of the API.
+    pub fn call_in(&mut self, version: i16, broker: NodeId, request: Request) -> Option<Response> {
         let connection = self.dial(broker, Listener::Client);
         let api_key = request.api_key();
-        let version = wire::sent_version(api_key);
         let frame = wire::encode_request(&request, version, 1, &StrBytes::from_static_str("test")).ok()?;
         self.send(connection, frame);
         let response = self.receive(connection, Duration::from_secs(40))?;
