@@ -14,7 +14,7 @@
 
 use crate::model::{
     CrashMode, DiskFault, DiskMode, Distribution, FaultAction, LinkScope, Links, MessageFilter, Micros,
-    Operation, PartitionShape, Ppm, Target,
+    Operation, PartitionShape, Ppm, StoreCall, StoreFault, Target,
 };
 
 /// A generator that needs only the hosts to affect.
@@ -69,6 +69,16 @@ pub fn disk_failure(target: Target, mode: DiskMode, dir: Option<String>) -> Faul
 pub fn slow_syncs(target: Target, delay: Micros) -> FaultAction {
     let (mode, delay) = (DiskMode::SlowSync, Some(delay));
     FaultAction::Disk(DiskFault { target, mode, dir: None, delay, bytes: None, bind: None })
+}
+
+/// Fails all calls of the target to the object store.
+pub fn store_outage(target: Target) -> FaultAction {
+    store_fault(target, &StoreCall::ALL, None)
+}
+
+/// Delays these calls of the target to the object store, or without a delay fails them.
+pub fn store_fault(target: Target, calls: &[StoreCall], delay: Option<Micros>) -> FaultAction {
+    FaultAction::ObjectStore(StoreFault { target, calls: calls.to_vec(), delay, errors: None })
 }
 
 /// Blocks all traffic between the target and every other host.

@@ -122,7 +122,8 @@ mod tests {
                 "shutdown",
                 "wipe",
                 "disk",
-                "clock"
+                "clock",
+                "object_store"
             ]
         );
     }

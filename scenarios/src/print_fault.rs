@@ -153,6 +153,10 @@ fn action(action: &FaultAction) -> String {
             .optional("back", back.map(duration))
             .optional("drift", drift.map(|speed| decimal(speed.0, 3)))
             .optional("freeze", freeze.then_some(true)),
+        FaultAction::ObjectStore(fault) => on(&fault.target)
+            .with("calls", list(fault.calls.iter().map(keyword)))
+            .optional("delay", fault.delay.map(duration))
+            .optional("errors", fault.errors.map(|rate| decimal(rate.0.into(), 6))),
         FaultAction::Migrate(migrate) if *migrate == Migrate::to(migrate.to) => return keyword(migrate.to),
         FaultAction::Migrate(Migrate { to, gap, keep_migration_znode }) => table("to", keyword(to))
             .with("gap", duration(*gap))

@@ -137,6 +137,7 @@ impl Writer<'_> {
             Kind::RateDraw => draw(json!({ "type": ["string", "number"] })),
             Kind::WordDraw(words) => draw(json!({ "enum": words })),
             Kind::Word(words) => or_param(json!({ "enum": words })),
+            Kind::Words(words) => json!({ "type": "array", "items": { "enum": words } }),
             Kind::Distribution => reference("distribution"),
             Kind::Size => {
                 or_param(json!({ "anyOf": [{ "type": "integer", "minimum": 0 }, reference("ints")] }))

@@ -54,6 +54,8 @@ enum Needs {
     ZooKeeper,
     /// A topic in a scenario that has a share group.
     ShareGroup,
+    /// A replicated topic in a cluster with tiered storage.
+    TieredTopic,
 }
 
 const PRELUDES: &[Prelude] = {
@@ -93,6 +95,8 @@ const PRELUDES: &[Prelude] = {
         of("partial-metadata", 18, &[PartialMetadata], Needs::ZooKeeper),
         of("share-start-reset", 20, &[ShareStartReset], Needs::ShareGroup),
         of("share-discards", 10, &[DeliveryLimit, DeadLetterDropped], Needs::ShareGroup),
+        of("tiering-reenabled", 18, &[TieringReenabled], Needs::TieredTopic),
+        of("tiered-unclean-election", 64, &[DivergentRemoteRead, StaleUploadOffset], Needs::TieredTopic),
     ]
 };
 
@@ -152,6 +156,7 @@ impl Prelude {
             Needs::ZooKeeper => {
                 topics.find(replicated).filter(|_| plan.is_zookeeper_mode()).into_iter().collect()
             }
+            Needs::TieredTopic => topics.filter(replicated).filter(|_| plan.has_tiered_storage()).collect(),
             Needs::PartitionedTopic => topics.filter(|topic| topic.partitions >= 2).collect(),
             Needs::Coordinator => {
                 topics.find(replicated).filter(|_| plan.has_group_members()).into_iter().collect()
@@ -503,8 +508,18 @@ fn every_prelude_has_its_effect() {
 
 #[test]
 fn the_preludes_of_share_groups_have_their_effect() {
-    let cases = cases_of("museum/Q02-acquired-during-release.toml", false);
-    let own = PRELUDES.iter().filter(|prelude| prelude.needs == Needs::ShareGroup);
+    assert_preludes_explain("museum/Q02-acquired-during-release.toml", Needs::ShareGroup);
+}
+
+#[test]
+fn the_preludes_of_tiered_storage_have_their_effect() {
+    assert_preludes_explain("museum/T05-restart-forgets-remote-log.toml", Needs::TieredTopic);
+}
+
+/// Asserts that the causes of each prelude with these needs explain something, before a scenario without its bug.
+fn assert_preludes_explain(file: &str, needs: Needs) {
+    let cases = cases_of(file, false);
+    let own = PRELUDES.iter().filter(|prelude| prelude.needs == needs);
     for Prelude { name, causes, .. } in own {
         let case = cases.iter().find(|case| case.title.contains(name)).expect("the prelude applies");
         let plan = Plan { defects: Vec::new(), ..case.plan(1) };

@@ -33,6 +33,11 @@ fn random_queries_give_the_results_of_their_plain_evaluation() {
 }
 
 #[test]
+fn random_plans_with_tiered_topics_show_only_permitted_anomalies() {
+    soak(&[Kind::Tiered], 12);
+}
+
+#[test]
 fn random_plans_with_share_groups_show_only_permitted_anomalies() {
     soak(&[Kind::Shares], 12);
 }

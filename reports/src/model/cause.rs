@@ -48,6 +48,9 @@ causes! {
     ShareStartReset = "share-start-reset", "A share group resolved its start offset again, because nothing had stored it.";
     DeliveryLimit = "delivery-limit", "A share group archived records that had reached `share.delivery.count.limit`.";
     DeadLetterDropped = "dead-letter-dropped", "A share group archived records whose dead letters could not be written.";
+    TieringReenabled = "tiering-reenabled", "Tiered storage was turned off and on, and records left the disk without an upload, a defect of Kafka 4.4.0.";
+    DivergentRemoteRead = "divergent-remote-read", "A remote read returned records that an election had discarded, a defect of Kafka 4.4.0.";
+    StaleUploadOffset = "stale-upload-offset", "After a truncation a replica deleted records that were not uploaded, a defect of Kafka 4.4.0.";
 }
 
 impl fmt::Display for CauseKind {

@@ -125,11 +125,15 @@ pub enum FailureMode {
     RackOutage,
     /// All machines of one rack, zone or site lose their disks.
     RackLoss,
+    /// The object store of a tiered topic is temporarily unavailable.
+    ObjectStoreOutage,
+    /// Records of a tiered topic leave the disks, and are read from the object store.
+    MoveToObjectStore,
 }
 
 impl FailureMode {
     /// All failure modes, in display order.
-    pub const ALL: [FailureMode; 13] = [
+    pub const ALL: [FailureMode; 15] = [
         FailureMode::BrokerCrash,
         FailureMode::MultipleBrokerCrashes,
         FailureMode::BrokerPowerLoss,
@@ -143,6 +147,8 @@ impl FailureMode {
         FailureMode::LongOutage,
         FailureMode::ClockSkew,
         FailureMode::LimitedDiskSpace,
+        FailureMode::ObjectStoreOutage,
+        FailureMode::MoveToObjectStore,
     ];
 }
 
@@ -162,6 +168,8 @@ impl fmt::Display for FailureMode {
             FailureMode::LongOutage => "a long consumer or replica outage",
             FailureMode::ClockSkew => "clock or timestamp skew",
             FailureMode::LimitedDiskSpace => "limited disk space",
+            FailureMode::ObjectStoreOutage => "an outage of the object store",
+            FailureMode::MoveToObjectStore => "the move to the object store",
         })
     }
 }

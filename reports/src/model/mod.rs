@@ -34,6 +34,7 @@
 //! | `delay.rs` | [`Delay`] | log recovery, loading, throttles and slow disks |
 //! | `share.rs` | [`ShareGroup`] | redeliveries, dead letters and waits in a share group |
 //! | `stream.rs` | [`Stream`] | task migrations and query results |
+//! | `tiered.rs` | [`TieredTopic`] | uploads, local disk use and remote reads |
 //! | `consistency.rs` | [`Report::contradictions`] | consistency checks for a report |
 //! | `number.rs` | [`Seed`], [`Offset`] | integers that are strings in JSON |
 
@@ -64,6 +65,7 @@ mod share;
 mod stream;
 mod suite;
 mod sweep;
+mod tiered;
 mod verdict;
 
 pub use advice::{Advice, OutageCause};
@@ -97,4 +99,5 @@ pub use share::ShareGroup;
 pub use stream::{PullQueries, PullQueryOutage, QueryResult, Stream, TaskMigration};
 pub use suite::{FailureDetails, ItemKind, Shard, SuiteCounts, SuiteItem, SuiteReport, scenario_key};
 pub use sweep::{Axis, Cell, CellState, Distribution, Measure, Statistic, SweepReport, Unit};
+pub use tiered::{RemoteReadStall, TieredTopic};
 pub use verdict::{EndReason, Outcome, Verdict};

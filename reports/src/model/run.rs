@@ -92,6 +92,9 @@ pub struct Report {
     pub external: super::ExternalClients,
     /// The controller and partition leader elections.
     pub elections: Elections,
+    /// The topics that have used tiered storage, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tiered_topics: BTreeMap<String, super::TieredTopic>,
     /// Consumer groups, by id.
     pub groups: BTreeMap<String, Group>,
     /// Share groups, by id.
@@ -155,6 +158,7 @@ impl Report {
             notices: Vec::new(),
             delays: Vec::new(),
             elections: Elections::default(),
+            tiered_topics: BTreeMap::new(),
             groups: BTreeMap::new(),
             share_groups: BTreeMap::new(),
             streams: BTreeMap::new(),

@@ -60,6 +60,7 @@ pub(crate) mod style;
 mod suite;
 pub(crate) mod sweep;
 mod terminal;
+mod tiered;
 pub(crate) mod timeline;
 pub(crate) mod unmodelled;
 pub(crate) mod verdict;

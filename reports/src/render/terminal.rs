@@ -83,6 +83,7 @@ pub(crate) fn client_lines(report: &Report) -> Vec<String> {
             .filter_map(|(name, stream)| Some(pull_queries(name, stream.pull_queries.as_ref()?))),
     );
     lines.extend(report.share_groups.iter().map(|(id, group)| share_group(id, group)));
+    lines.extend(super::tiered::lines(report));
     lines.extend(application::latencies(report, application::HIGH_LATENCY_US..));
     let heartbeats = "; try writing a periodic heartbeat record to every input partition";
     lines.extend(application::open_windows(report).map(|text| text + heartbeats));

@@ -195,6 +195,7 @@ fn end_of(fault: &Fault) -> &'static str {
         "metadata_lag" => return "metadata updates resume",
         "fence" => return "broker heartbeats resume",
         "disk" => return "disk fault ends",
+        "object_store" => return "object store recovers",
         "clock" => return "clock fault ends",
         "rolling_restart" => return "rolling restart ends",
         _ => return "fault ends",

@@ -6,6 +6,7 @@ use super::hardware::{CLOCK_FAULT, DISK_FAULT};
 use super::message::{DROP, ERROR_FAULT, ErrorFault, HOLD};
 use super::migration::{MIGRATE, MIGRATION_PHASES, Migrate, ZNODE, ZnodeEdit};
 use super::operation::{ELECT, MOVE_LEADER, REASSIGN};
+use super::tiered::{STORE_FAULT, StoreFault};
 use super::{ClockFault, DiskFault, Distribution, MessageFilter, Micros, Operation, Ppm, Target};
 use crate::spec::{ADMIN, ALTER, KeySpec, Kind, TableSpec, action, not_yet, optional, required};
 use crate::table::table;
@@ -85,6 +86,8 @@ pub enum FaultAction {
     Operate { operation: Operation, refused: Option<String> },
     /// `expire = { group, client_id }` or `{ transaction }`: sessions or a transaction time out at once.
     Expire(Expire),
+    /// `object_store = "TARGET"` or `{ target, calls, delay, errors }`: the store of tiered storage fails or is slow.
+    ObjectStore(StoreFault),
 }
 
 /// The fault types, each with its key, value type, description and reader.
@@ -211,6 +214,12 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
         Kind::Table(&CLOCK_FAULT.spec),
         "Action: a clock jumps, drifts or freezes.",
         |walk, node| walk.table(node, &CLOCK_FAULT).map(FaultAction::Clock),
+    ),
+    action(
+        "object_store",
+        Kind::TargetOr(&STORE_FAULT.spec),
+        "Action: the calls of brokers to the object store of tiered storage fail or are slow.",
+        |walk, node| walk.value_or_table(node, "target", &STORE_FAULT).map(FaultAction::ObjectStore),
     ),
     action(
         "expire_session",
@@ -438,6 +447,7 @@ impl FaultAction {
             FaultAction::Znode(_) => "znode",
             FaultAction::Disk(_) => "disk",
             FaultAction::Clock(_) => "clock",
+            FaultAction::ObjectStore(_) => "object_store",
             FaultAction::Heal { .. } => "heal",
             FaultAction::Operate { operation, .. } => operation.keyword(),
         }
@@ -457,6 +467,7 @@ impl FaultAction {
             | FaultAction::ExpireSession { target }
             | FaultAction::BackupZookeeper { target }
             | FaultAction::RestoreZookeeper { target }
+            | FaultAction::ObjectStore(StoreFault { target, .. })
             | FaultAction::Fence { target, .. } => vec![target],
             FaultAction::Error(error) => error.from.iter().chain(&error.to).collect(),
             FaultAction::Hold { what, .. } | FaultAction::Drop { what, .. } => {
@@ -502,6 +513,7 @@ impl FaultAction {
             | FaultAction::ExpireSession { target }
             | FaultAction::BackupZookeeper { target }
             | FaultAction::RestoreZookeeper { target }
+            | FaultAction::ObjectStore(StoreFault { target, .. })
             | FaultAction::Fence { target, .. } => Some(target),
             FaultAction::Partition { .. }
             | FaultAction::Link { .. }
@@ -558,6 +570,7 @@ impl FaultAction {
             | FaultAction::RestoreZookeeper { .. }
             | FaultAction::Link { .. }
             | FaultAction::Error(_)
+            | FaultAction::ObjectStore(_)
             | FaultAction::Reset { .. }
             | FaultAction::HalfOpen { .. }
             | FaultAction::Heal { .. }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::action::LINKS;
 use super::hardware::DISK_MODES;
+use super::tiered::{STORE_CALLS, StoreCall};
 use super::{CrashMode, DiskMode, Distribution, Links, Message, Micros, Milli, Ppm, Span, Target, Value};
 use crate::table::table;
 use crate::walk::Walk;
@@ -78,6 +79,8 @@ table! {
         disk: Option<ChaosDisk> = table(&DISK) as Table(&DISK.spec), "none";
         /// Skew clocks.
         clock: Option<ChaosClock> = table(&CLOCK) as Table(&CLOCK.spec), "none";
+        /// Make the object store of tiered storage fail or slow.
+        object_store: Option<ChaosStore> = table(&STORE) as Table(&STORE.spec), "none";
         not_yet admin;
     }
 }
@@ -92,6 +95,7 @@ impl Chaos {
             || self.hold.is_some()
             || self.disk.is_some()
             || self.clock.is_some()
+            || self.object_store.is_some()
             || [&self.metadata_lag, &self.fence, &self.shutdown, &self.wipe].iter().any(|kind| kind.is_some())
     }
 }
@@ -316,6 +320,23 @@ table! {
         /// The speed of a drifting clock, as a multiple of the correct speed.
         drift: Value<Milli> = draw(Walk::factor) as DecimalDraw, "2.0", Value::Fixed(Milli(2_000));
         /// How long a clock drifts or is frozen.
+        hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
+        ..span
+    }
+}
+
+table! {
+    /// Make the object store of tiered storage fail or slow.
+    STORE "[chaos.object_store]" => struct ChaosStore {
+        /// The brokers whose calls are affected, with weights.
+        targets: Weighted<Target> = weights(Walk::target) as TargetWeights, "[\"brokers\"]", vec![(Target::Brokers, 1)];
+        /// The calls to choose from. Half of the faults affect all of them, and the others one.
+        calls: Vec<StoreCall> = some_of(STORE_CALLS) as Words(STORE_CALLS), "all", StoreCall::ALL.to_vec();
+        /// If set, half of the faults add this latency instead of failing the calls.
+        delay: Option<Distribution> = distribution() as Distribution, "none";
+        /// Mean time between two faults.
+        mean_every: Micros = period() as Duration;
+        /// How long each fault lasts.
         hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
         ..span
     }

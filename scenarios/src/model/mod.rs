@@ -19,6 +19,7 @@
 //! | `library.rs` | [`ClientLibrary`]: Java or librdkafka, and the defaults of each |
 //! | `data.rs` | data that exists before the run |
 //! | `hardware.rs` | disk and clock faults |
+//! | `tiered.rs` | the object store and its faults |
 //! | `message.rs` | the messages that a fault applies to: `AlterPartition response` |
 //! | `operation.rs` | admin operations |
 //! | `migration.rs` | the migration from ZooKeeper to KRaft, and edits of znodes |
@@ -46,6 +47,7 @@ mod restart;
 mod share;
 mod stream;
 mod target;
+mod tiered;
 mod value;
 
 pub use action::{
@@ -54,7 +56,7 @@ pub use action::{
 pub use application::Application;
 pub use chaos::{
     Chaos, ChaosClock, ChaosCrash, ChaosDisk, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause,
-    ChaosShape, ClockMode, LinkEffect, MaxDown, Swarm, Weighted,
+    ChaosShape, ChaosStore, ClockMode, LinkEffect, MaxDown, Swarm, Weighted,
 };
 pub use client::{
     Consumer, Group, Keys, OnCommitFailure, OnFailure, Poison, Processing, Producer, Rate, SizeRange,
@@ -81,6 +83,7 @@ pub use restart::{Probe, RestartPolicy};
 pub use share::{OnPoison, ShareGroup, SharePoison};
 pub use stream::{ExceptionHandler, Field, PullQueries, Stream};
 pub use target::{PartitionIndex, PartitionRef, Target};
+pub use tiered::{CORRECTIONS, Correction, StoreCall, StoreFault, TieredStorage};
 pub use value::{Distribution, Micros, Milli, Ppm, Span, Value};
 
 /// The table declarations and keyword lists that the schema and other tables' readers use.
@@ -97,6 +100,7 @@ pub(crate) mod tables {
     pub(crate) use super::restart::RESTART_POLICY;
     pub(crate) use super::share::SHARE_GROUP;
     pub(crate) use super::stream::{STREAM, is_exactly_once};
+    pub(crate) use super::tiered::TIERED_STORAGE;
 }
 
 use std::collections::BTreeMap;
@@ -141,6 +145,9 @@ pub struct Scenario {
     pub network: Network,
     /// The behaviour of the disks without faults: the `[disk]` table.
     pub disk: Disk,
+    /// The object store of tiered storage.
+    #[serde(default, skip_serializing_if = "TieredStorage::is_default")]
+    pub tiered_storage: TieredStorage,
     /// The data that exists before the run.
     #[serde(default, skip_serializing_if = "Data::is_default")]
     pub data: Data,

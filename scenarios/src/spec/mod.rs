@@ -24,7 +24,7 @@ use crate::catalogue::Section;
 use crate::model::FaultAction;
 use crate::model::tables::{
     APPLICATION, BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK, PRODUCER,
-    RESTART_POLICY, SHARE_GROUP, STREAM, SWARM, SWEEP, TRANSFORM, VARIANT,
+    RESTART_POLICY, SHARE_GROUP, STREAM, SWARM, SWEEP, TIERED_STORAGE, TRANSFORM, VARIANT,
 };
 use crate::syntax::tree::Node;
 use crate::walk::Walk;
@@ -84,6 +84,8 @@ pub(crate) enum Kind {
     RateDraw,
     WordDraw(&'static [&'static str]),
     Word(&'static [&'static str]),
+    /// A list of these words.
+    Words(&'static [&'static str]),
     Distribution,
     /// An integer or `[min, max]`.
     Size,
@@ -233,6 +235,12 @@ pub(crate) static ROOT: TableSpec = TableSpec {
         optional("topic", Kind::Tables(&TOPIC), "[]", "Topics."),
         optional("network", Kind::Table(&NETWORK.spec), "{}", "The network without faults."),
         optional("disk", Kind::Table(&DISK.spec), "{}", "The disks without faults."),
+        optional(
+            "tiered_storage",
+            Kind::Table(&TIERED_STORAGE.spec),
+            "{}",
+            "The object store without faults.",
+        ),
         optional("data", Kind::Table(&DATA.spec), "{}", "Data that exists before the run."),
         optional("producer", Kind::Tables(&PRODUCER.spec), "[]", "Producers."),
         optional(

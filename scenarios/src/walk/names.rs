@@ -172,6 +172,12 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             }
             // Partitions of the internal topics can be referenced too.
             Reference::Partition(partition)
+                if partition.topic == "__remote_log_metadata"
+                    && scenario
+                        .broker_config
+                        .get("remote.log.storage.system.enable")
+                        .is_some_and(|on| on == "true") => {}
+            Reference::Partition(partition)
                 if partition.topic == OFFSETS_TOPIC && scenario.group_ids().next().is_some() => {}
             Reference::Partition(partition)
                 if [OFFSETS_TOPIC, SHARE_STATE_TOPIC].contains(&&*partition.topic)

@@ -4,7 +4,7 @@ use super::{Walk, coordination, length, lint, names, params};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{
     APPLICATION, BROKER, Broker, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DATA, DISK, EXPECT, GROUP, NETWORK,
-    PRODUCER, RESTART_POLICY, SHARE_GROUP, SWARM, SWEEP, TRANSFORM, VARIANT,
+    PRODUCER, RESTART_POLICY, SHARE_GROUP, SWARM, SWEEP, TIERED_STORAGE, TRANSFORM, VARIANT,
 };
 use crate::model::{Micros, Scenario, Swarm};
 use crate::spec;
@@ -72,6 +72,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         topics,
         network: walk.table_or_defaults(fields.node("network"), &NETWORK),
         disk: walk.table_or_defaults(fields.node("disk"), &DISK),
+        tiered_storage: walk.table_or_defaults(fields.node("tiered_storage"), &TIERED_STORAGE),
         data: walk.table_or_defaults(fields.node("data"), &DATA),
         producers,
         consumers,

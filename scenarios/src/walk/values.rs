@@ -86,6 +86,11 @@ impl Walk<'_> {
         T::deserialize(word).ok()
     }
 
+    pub(crate) fn some_of<T: DeserializeOwned>(&mut self, node: &Node, words: &[&str]) -> Option<Vec<T>> {
+        let items = self.list(node, "this must be a list of strings")?;
+        items.iter().map(|item| self.one_of(item, words)).collect()
+    }
+
     pub(crate) fn list<'t>(&mut self, node: &'t Node, what: &str) -> Option<&'t [Node]> {
         let items = node.as_array();
         if items.is_none() {

@@ -78,6 +78,12 @@ pub enum AnomalyKind {
     ChangedResult,
     /// A transaction did not commit, and its application does not send its records again.
     Uncommitted,
+    /// A replica deleted local records that are not in the object store.
+    NotUploaded,
+    /// Committed records are neither on the leader's disk nor in the object store.
+    InNoTier,
+    /// A remote read returned other records than the log has at these offsets.
+    Misread,
 }
 
 impl AnomalyKind {
@@ -165,6 +171,8 @@ pub enum Subject {
     /// The keys that both of these producers send, given by their numbers in ascending order.
     /// It is affected as a whole, so [`Scope::range`] does not apply.
     SharedKeys(u32, u32),
+    /// Offsets of a log in the object store.
+    Remote(usize),
 }
 
 /// A subject and a range within it, such as offsets 5..9 of one log: where an anomaly was seen, or what a

@@ -19,6 +19,7 @@ const CHECK_MODULES: &[&str] = &[
     "quota",
     "share",
     "stream",
+    "tiered",
     "transaction",
     "zk_mode",
     "zookeeper",

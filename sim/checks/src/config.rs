@@ -362,6 +362,8 @@ pub struct CheckerConfig {
     pub groups: BTreeMap<String, GroupSpec>,
     /// The groups that are stream applications, by `group.id`.
     pub streams: BTreeMap<String, super::StreamSpec>,
+    /// The object store, if the brokers have tiered storage.
+    pub tiered_storage: Option<scenarios::model::TieredStorage>,
     /// The share groups whose members are all simulated, by `group.id`.
     pub share_groups: BTreeMap<Arc<str>, PlannedShareGroup>,
     /// The topics that each `[[application]]` reads, by its name.

@@ -97,6 +97,7 @@ pub fn config() -> CheckerConfig {
     CheckerConfig {
         streams: Default::default(),
         share_groups: Default::default(),
+        tiered_storage: None,
         threads: Default::default(),
         pull_clients: Default::default(),
         hosts: vec![

@@ -47,6 +47,7 @@ kinds! {
     GROUP = 24: "A group coordinator reported an assignment, membership or offset change.",
     CLEANING = 25: "The log cleaner made progress.",
     SHARE = 29: "A share-partition changed.",
+    TIERED = 30: "A broker uploaded, read or deleted segments of a tiered partition.",
     OTHER_NODE = 23: "Any other event of a node.",
     SENT = 32: "A record was passed to a producer's `send`.",
     ACKED = 33: "A batch was acknowledged.",
@@ -169,6 +170,7 @@ impl Interest {
             | Observation::OffsetCommitAccepted { .. }
             | Observation::OffsetForgotten { .. } => Interest::GROUP,
             Observation::QuotaChecked { .. } => Interest::THROTTLED,
+            Observation::Tiered(_) => Interest::TIERED,
             Observation::Share(_) => Interest::SHARE,
             _ => Interest::OTHER_NODE,
         }

@@ -23,6 +23,7 @@
 //! | `consumer/` | the records and offsets that consumers receive |
 //! | `group/` | consumer groups and their offsets |
 //! | `share/` | share groups: locks, acknowledgements, delivery counts |
+//! | `tiered.rs` | tiered storage: uploads, local and remote deletion, remote reads |
 //! | `transaction/` | transactions |
 //! | `stream/` | stream applications: results, stores, tasks |
 //! | `liveness/` | convergence after all faults heal, and time bounds on failover before that |
@@ -114,6 +115,7 @@ mod remedy;
 mod share;
 mod stream;
 mod suggestion;
+mod tiered;
 mod tolerated;
 mod transaction;
 mod witness;

@@ -38,6 +38,8 @@ pub enum PlanKind {
     Zookeeper,
     /// Like `zookeeper`, with a migration to KRaft that is sometimes rolled back.
     Migration,
+    /// Safe and other configurations with tiered topics and faults of the object store.
+    Tiered,
     /// Random SQL queries with exactly-once under chaos, compared with their plain evaluation.
     Queries,
     /// Safe and other configurations with a share group.
@@ -61,6 +63,7 @@ impl Parameters {
             Some(PlanKind::Deployments) => (Kind::Deployments, n),
             Some(PlanKind::Zookeeper) => (Kind::ZooKeeper, n),
             Some(PlanKind::Migration) => (Kind::Migration, n),
+            Some(PlanKind::Tiered) => (Kind::Tiered, n),
             Some(PlanKind::Queries) => (Kind::Queries, n),
             Some(PlanKind::Shares) => (Kind::Shares, n),
             None => ([Kind::Safe, Kind::Any][n % 2], n / 2),

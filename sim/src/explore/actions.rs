@@ -3,7 +3,7 @@
 use broker::wire::ApiKey;
 use scenarios::faults::{self, admin};
 use scenarios::model::Target::{Brokers, Controllers};
-use scenarios::model::{DiskMode, FaultAction, Heal, Links, Operation, Target};
+use scenarios::model::{DiskMode, FaultAction, Heal, Links, Operation, StoreCall, Target};
 
 use super::targets::Role::{Any, Broker, Client, Consumer, Controller, Follower, Member, Observer, Voter};
 use super::targets::TargetPicker;
@@ -142,6 +142,22 @@ const RESTARTS: &[ActionKind] = &[
     (1, &[|pick| pick.host(Client).map(faults::pause), |pick| pick.host(Client).map(faults::crash)]),
 ];
 
+/// Actions that change leaders and replace replicas while the object store fails or is slow.
+const TIERING: &[ActionKind] = &[
+    (
+        3,
+        &[
+            |_| Some(faults::store_outage(Brokers)),
+            |pick| pick.host(Broker).map(faults::store_outage),
+            |pick| Some(faults::store_fault(Brokers, &StoreCall::ALL, Some(pick.delay()))),
+        ],
+    ),
+    (3, &[MOVE_LEADER, CRASH, SHUTDOWN]),
+    (2, &[DISK_LOSS, POWER_LOSS]),
+    (2, &[BLOCK_REPLICATION, METADATA_LAG, |pick| pick.host(Broker).map(faults::pause)]),
+    (1, &[HEAL]),
+];
+
 const FAIL_CONTROLLER: &[Generator] = &[
     |pick| pick.host(Controller).map(faults::power_loss),
     |pick| pick.host(Controller).map(faults::pause),
@@ -230,6 +246,9 @@ impl ActionSet {
         }
         if plan.is_zookeeper_mode() {
             themes.extend([SESSIONS].repeat(6));
+        }
+        if plan.has_tiered_storage() {
+            themes.extend([TIERING].repeat(8));
         }
         if plan.has_group_members() {
             themes.extend([CLIENTS, REBALANCES].repeat(4));

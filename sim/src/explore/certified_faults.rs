@@ -124,6 +124,12 @@ impl FaultType {
                 Move,
                 each(&machines, faults::shutdown),
             ),
+            (
+                plan.has_tiered_storage(),
+                "an outage of the object store",
+                Stay,
+                vec![Step { action: faults::store_outage(Target::Brokers), duration }],
+            ),
             (has("pause"), "any 1 machine paused", Move, each(&machines, faults::pause)),
             (has("pause"), "any 1 application paused", Stay, each(&clients, faults::pause)),
             // A broker that loses only ZooKeeper keeps leading.

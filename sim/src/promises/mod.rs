@@ -12,6 +12,7 @@
 //! | `rules.rs` | the rules: failure modes, effect, setting responsible and source |
 //! | `storage.rs` | settings and rules for compaction, timestamps and disk space |
 //! | `shares.rs` | settings and rules for share groups |
+//! | `tiered.rs` | settings and rules for tiered topics |
 //! | `racks.rs` | rules for the placement of replicas and controllers in racks |
 //! | `recovery.rs` | rules for restart policies, replication throttles and checkpoints |
 //! | `idle.rs` | rules for idle connections that the network drops |
@@ -30,6 +31,7 @@ mod rules;
 mod settings;
 mod shares;
 mod storage;
+mod tiered;
 mod zookeeper;
 
 use broker::collections::VecSet;
@@ -155,8 +157,11 @@ fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Guarantee> {
 
 fn of_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee> {
     let (topic_storage, log) = (Storage::of(plan, topic, &writer), Log::of_topic(plan, topic, writer));
+    let tiered = tiered::Tiered::of(plan, topic, topic_storage.disk_bytes);
     let modes = FailureMode::ALL.into_iter().filter(|failure_mode| {
-        *failure_mode != FailureMode::Rebalance && topic_storage.is_exposed_to(*failure_mode, &log.writer)
+        *failure_mode != FailureMode::Rebalance
+            && topic_storage.is_exposed_to(*failure_mode, &log.writer)
+            && (tiered.is_some() || !tiered::FAILURE_MODES.contains(failure_mode))
     });
     let state = log.writer.config.transactional_id.is_some().then(|| Log::of_transactions(plan));
     let broken = |failure_mode| {
@@ -166,6 +171,7 @@ fn of_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee
             remedy::broken_rules(&log, failure_mode),
             of_state,
             rules::broken(storage::RULES, &topic_storage, failure_mode),
+            tiered.iter().flat_map(|one| rules::broken(tiered::RULES, one, failure_mode)).collect(),
         ]
         .concat()
     };

@@ -11,8 +11,9 @@ use super::rules::{Rule, Setting, Settings, with_remedy};
 use super::settings::Writer;
 use crate::plan::{Plan, PlannedTopic, clock_errors};
 
-/// The failure modes that only these rules cover.
-pub(super) const FAILURE_MODES: [FailureMode; 3] = [LongOutage, ClockSkew, LimitedDiskSpace];
+/// The failure modes that only these rules and those of tiered storage cover.
+pub(super) const FAILURE_MODES: [FailureMode; 5] =
+    [LongOutage, ClockSkew, LimitedDiskSpace, FailureMode::ObjectStoreOutage, FailureMode::MoveToObjectStore];
 
 /// The storage settings of a topic, together with one of its writers. Times are in milliseconds.
 pub(super) struct Storage {
@@ -28,7 +29,7 @@ pub(super) struct Storage {
     max_downtime: i64,
     has_transactions: bool,
     /// The smallest disk size in the scenario.
-    disk_bytes: Option<u64>,
+    pub disk_bytes: Option<u64>,
     /// For each topic, the maximum size of one replica of all its partitions, or `None` if it is unlimited.
     sizes: Vec<(String, Option<u64>)>,
 }
@@ -87,7 +88,8 @@ impl Settings for Storage {
 /// Returns the maximum size of a topic's partitions. Retention deletes whole segments, so each may exceed
 /// `retention.bytes` by one segment.
 fn max_topic_bytes(config: &TopicConfig, partitions: u32) -> Option<u64> {
-    let kept = u64::try_from(config.retention_bytes).ok().filter(|_| config.cleanup_policy.deletes)?;
+    let limit = config.tiering().map_or(config.retention_bytes, |tiering| tiering.local_retention_bytes);
+    let kept = u64::try_from(limit).ok().filter(|_| config.cleanup_policy.deletes)?;
     Some((kept + config.segment_bytes as u64).saturating_mul(partitions.into()))
 }
 

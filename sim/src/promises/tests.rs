@@ -48,6 +48,9 @@ const RECIPES: &[(&str, &str, FailureMode, &str)] = &[
     ("P40-share-renewal", "group jobs", Rebalance, "RENEW without commitSync()"),
     ("P41-share-dead-letters", "group jobs", BrokerCrash, "min.insync.replicas=2 of dlq.jobs"),
     ("P42-share-unclean-election", "orders", BrokerCrash, "unclean.leader.election.enable=true"),
+    ("P43-tiering-reenabled", "orders", FailureMode::MoveToObjectStore, "remote.log.delete.on.disable=true"),
+    ("P44-divergent-remote-read", "orders", FailureMode::MoveToObjectStore, "unclean.leader.election.enable"),
+    ("P45-stale-upload-offset", "orders", FailureMode::ObjectStoreOutage, "unclean.leader.election.enable"),
 ];
 
 fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, failure_mode: FailureMode) -> Guarantee {

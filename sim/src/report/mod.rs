@@ -80,6 +80,7 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.elections = events::elections(outcome);
     report.clients = clients(outcome);
     report.groups = measured.groups.clone();
+    report.tiered_topics = measured.tiered_topics.clone();
     report.share_groups = measured.share_groups.clone();
     report.streams = measured.streams.clone();
     report.coverage = findings::coverage(outcome);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker::ids::{NodeId, TopicPartition};
 use broker::share::{ShareChange, Trigger};
+use broker::tiered::TieredChange;
 use broker::trace::{
     BatchSummary, Election, MemberSnapshot, MetadataEvent, Observation, PartitionSnapshot, QuorumRole,
 };
@@ -16,7 +17,7 @@ use crate::history::{Acks, HistoryEvent, Outcome, PositionReason, ShareMemberEve
 use crate::plan::{HostId, NodeMode, Plan};
 use crate::trace::{
     Commit, CommittedMetadata, CrashMode, EventData, StopKind, TraceEvent, WorldEvent, describe_share,
-    describe_share_member,
+    describe_share_member, describe_tiered,
 };
 
 /// How much of a trace is printed.
@@ -284,6 +285,7 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         Observation::AssignmentStands { group, assignment } => {
             (Info, format!("group {group} keeps its assignment: {}", assignments(assignment)))
         }
+        Observation::Tiered(event) => (tiered_level(&event.change), describe_tiered(event)),
         Observation::Share(event) => (share_level(&event.change), describe_share(event)),
         Observation::GroupTarget { group, group_epoch, assignment } => (
             Info,
@@ -410,6 +412,15 @@ fn partition(state: &PartitionSnapshot) -> String {
         text = format!("{text} {word} {}", ids(nodes));
     }
     text
+}
+
+/// Returns the level that shows an event of a tiered partition. Those that move records between tiers are shown first.
+fn tiered_level(change: &TieredChange) -> TraceLevel {
+    use TieredChange::{Disabled, LocalDeleted, PrefixLoaded, Removed, Stored};
+    match change {
+        Stored(_) | Removed(_) | LocalDeleted { .. } | PrefixLoaded { .. } | Disabled => TraceLevel::Info,
+        _ => TraceLevel::Debug,
+    }
 }
 
 /// Returns the level that shows a change of a share-partition. A successful delivery is routine.

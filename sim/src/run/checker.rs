@@ -7,6 +7,7 @@ use broker::config::{BrokerConfig, TopicConfig};
 use broker::group::OFFSETS_TOPIC;
 use broker::metadata::SHARE_VERSION;
 use broker::share::SHARE_STATE_TOPIC;
+use broker::tiered::{REMOTE_METADATA_TOPIC, metadata_topic_configs};
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use reports::model::WITHIN_LIMITS;
@@ -126,6 +127,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         consumers: consumers.collect(),
         groups: groups(plan),
         streams: streams(plan),
+        tiered_storage: plan.has_tiered_storage().then(|| plan.tiered_storage.clone()),
         // External clients can join any group of a served cluster.
         share_groups: btree_map(
             plan.share_groups
@@ -426,6 +428,11 @@ fn settings(plan: &Plan) -> PlannedSettings {
     let shares = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("min.insync.replicas", &min_isr)];
     let shares = btree_map(shares.map(|(name, value)| (name.to_owned(), value.to_owned())));
     let shares = plan.features.contains_key(SHARE_VERSION).then(|| (SHARE_STATE_TOPIC.to_owned(), shares));
+    let remote = plan.has_tiered_storage().then(|| {
+        let configs =
+            metadata_topic_configs(plan.first_broker_config()).map(|(name, value)| (name.to_owned(), value));
+        (REMOTE_METADATA_TOPIC.to_owned(), btree_map(configs))
+    });
     let planned = plan.topics.iter().map(|topic| (topic.name.clone(), topic.config.clone()));
     let changes = operations(plan, |operation| match operation {
         Operation::Alter { whose, config } => Some((whose.clone(), config.clone())),
@@ -437,7 +444,7 @@ fn settings(plan: &Plan) -> PlannedSettings {
     });
     PlannedSettings {
         nodes,
-        topics: btree_map(internal.into_iter().chain(shares).chain(planned)),
+        topics: btree_map(internal.into_iter().chain(shares).chain(remote).chain(planned)),
         changes,
         throttled_reassignments,
     }

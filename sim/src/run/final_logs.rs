@@ -1,12 +1,14 @@
 //! Reads the logs at the end of a run. They are the final evidence of which records were written, how often
 //! and in which order.
 
+use broker::defects::{DefectSet, TieringDefect};
 use broker::ids::{LogId, Offset};
 use broker::io::Disk;
 use broker::log::{
     Batch, LogError, LogLocation, LogSettings, PartitionLog, RecoveryHints, batches, find_logs,
 };
 use broker::rpc::Outbox;
+use broker::tiered::{RemoteLog, RemoteSegments};
 use broker::time::Instant;
 
 use crate::checks::{FinalLog, FinalLogs, StreamContents};
@@ -48,7 +50,9 @@ pub(super) fn logs(
                         all.extend(records.map(|one| (one.offset, Value::of_record(&one), raw(&one))));
                     }
                 };
-                let mut records = records(location, log, committed, &mut *disk, keep).unwrap_or_default();
+                let remote = view.remote_segments.get(&log);
+                let mut records =
+                    records(location, log, committed, remote, &mut *disk, keep).unwrap_or_default();
                 if !plan.external_hosts.is_empty() {
                     // The records of external clients do not begin with an id.
                     records = records.iter().filter(|record| is_simulated(plan, record.value)).collect();
@@ -70,15 +74,29 @@ fn records(
     location: LogLocation,
     id: LogId,
     committed: Offset,
+    remote: Option<&RemoteSegments>,
     disk: &mut dyn Disk,
     mut keep: impl FnMut(&Batch),
 ) -> Result<FinalLog, LogError> {
     let (hints, out) = (RecoveryHints::default(), &mut Outbox::default());
-    let log = PartitionLog::open_at(location, id, LogSettings::default(), hints, Instant::ZERO, disk, out)?;
+    let defects = DefectSet::none().correcting([TieringDefect::DivergentRead]);
+    let settings = LogSettings { defects, ..LogSettings::default() };
+    let log = PartitionLog::open_at(location, id, settings, hints, Instant::ZERO, disk, out)?;
     let (mut held, mut next) = (FinalLog::default(), log.log_start_offset());
     loop {
         let from = next;
-        for batch in batches(log.read(from, committed, READ_BYTES, true, disk)?).map_while(Result::ok) {
+        let records = match remote.filter(|_| log.is_remote(from)) {
+            Some(segments) => {
+                // An offset that is in no remote segment is skipped.
+                next += 1;
+                RemoteLog { log: &log, segments }
+                    .read(from, usize::MAX, true, disk)
+                    .map(|read| read.records)
+                    .unwrap_or_default()
+            }
+            None => log.read(from, committed, READ_BYTES, true, disk)?,
+        };
+        for batch in batches(records).map_while(Result::ok) {
             next = batch.header.next_offset();
             if !batch.header.is_control() {
                 keep(&batch);

@@ -21,7 +21,7 @@ use crate::host::{ExternalInput, Live, PersistentDisk};
 use crate::plan::{HostId, Plan};
 use crate::seed::Seed;
 use crate::trace::Fingerprint;
-use crate::world::{Boot, Observer, Program, StartError};
+use crate::world::{Boot, Objects, Observer, Program, StartError};
 
 /// The links between a served cluster and the outside: addresses, disks, client input and the wall clock.
 pub struct ExternalIo<'a> {
@@ -31,6 +31,8 @@ pub struct ExternalIo<'a> {
     pub security: Option<Arc<SecurityConfig>>,
     /// The disks that persist beyond the process. All other disks are in memory.
     pub disks: Vec<PersistentDisk>,
+    /// The objects of tiered storage, if they persist beyond the process.
+    pub objects: Option<Box<dyn Objects>>,
     /// The channel on which client connections, requests and disk completions arrive.
     pub arrivals: &'a Receiver<ExternalInput>,
     /// The wall-clock time at the start, in milliseconds since 1970. Brokers use it for record timestamps.
@@ -58,6 +60,11 @@ pub fn serve(
     let factory = ServedPrograms { advertised: &external.advertised, security: external.security.clone() };
     let mut spec = world_spec(plan, &factory, options.wall_watchdog)?;
     spec.seed = external.entropy;
+    if let Some((store, objects)) =
+        spec.hosts.iter().find_map(|host| host.object_store.as_ref()).zip(external.objects)
+    {
+        store.replace_objects(objects);
+    }
     for host in &mut spec.hosts {
         host.starts |= plan.external_hosts.contains(&host.id);
         host.clock.offset_us = (external.unix_ms - START_UNIX_MS) * 1_000;

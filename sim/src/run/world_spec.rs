@@ -9,7 +9,9 @@ use super::ProgramFactory;
 use super::RunError;
 use crate::client::SlowRecordsSeen;
 use crate::plan::Plan;
-use crate::world::{ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, Timing, WorldSpec};
+use crate::world::{
+    ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, SharedStore, Timing, WorldSpec,
+};
 
 /// Builds the world in which a plan runs. Clients do not start by themselves: the first run phase starts
 /// them.
@@ -25,6 +27,9 @@ pub(super) fn world_spec(
     let (mut hosts, seen) = (Vec::new(), SlowRecordsSeen::default());
     let provisioned_later = plan.migration_controllers();
     let mut applications = factory.application_programs(plan);
+    let store = plan.has_tiered_storage().then(|| {
+        SharedStore::new(&LatencyDist::of(&plan.tiered_storage.latency), plan.tiered_storage.errors.0)
+    });
     for (id, host) in plan.hosts() {
         let is_node = host.kind.is_server();
         hosts.push(HostSpec {
@@ -37,6 +42,7 @@ pub(super) fn world_spec(
                 || Some(id) == plan.operator,
             is_node,
             clock: ClockSpec::default(),
+            object_store: store.clone().filter(|_| is_node),
         });
     }
     Ok(WorldSpec {
@@ -77,7 +83,10 @@ pub(super) fn approximation_warnings(plan: &Plan) -> Vec<String> {
     let links = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
     let all = disk
         .into_iter()
-        .chain([("network.latency", &plan.network.latency)])
+        .chain([
+            ("network.latency", &plan.network.latency),
+            ("tiered_storage.latency", &plan.tiered_storage.latency),
+        ])
         .chain(links.map(|latency| ("network.link.latency", latency)));
     let is_known = |distribution: &Distribution| {
         !matches!(distribution, Distribution::Normal { .. } | Distribution::Pareto { .. })

@@ -10,9 +10,10 @@ use scenarios::model::{CrashMode, FaultAction, RollingMode};
 
 use super::ServeError;
 use super::files::FileDisk;
+use super::objects::ObjectDir;
 use crate::host::{ExternalInput, PersistentDisk};
 use crate::plan::{HostId, Plan};
-use crate::world::StoredFiles;
+use crate::world::{Objects, StoredFiles};
 
 /// The lock file, held by the process that uses the directory.
 const LOCK: &str = ".lock";
@@ -84,6 +85,11 @@ impl DataDir {
         let named = File::open(&self.root).and_then(|root| root.sync_all());
         named.map_err(ServeError::data_dir("sync", &self.root))?;
         disks
+    }
+
+    /// Returns the object store of tiered storage, `DIR/remote`.
+    pub fn objects(&self) -> Box<dyn Objects> {
+        Box::new(ObjectDir(self.root.join("remote")))
     }
 
     fn disk(

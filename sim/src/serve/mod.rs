@@ -10,6 +10,7 @@
 //! | `control/` | the control port |
 //! | `security.rs`, `tls.rs` | the settings of TLS, SASL and the authorizer |
 //! | `data_dir.rs` | the directory in which a cluster persists its data |
+//! | `objects.rs` | a directory as the object store of tiered storage |
 //! | `files.rs` | a disk backed by real files |
 //! | `cluster.toml` | the default cluster, if no scenario is given |
 
@@ -17,6 +18,7 @@ pub mod control;
 mod data_dir;
 mod files;
 mod listen;
+mod objects;
 mod security;
 mod sockets;
 mod tls;
@@ -189,6 +191,7 @@ impl Cluster {
         let endpoints = ExternalIo {
             advertised: self.advertised.clone(),
             disks: std::mem::take(&mut self.disks),
+            objects: self.data.as_ref().map(DataDir::objects),
             security: self.security.as_ref().map(|security| security.nodes.clone()),
             arrivals: &self.inbox,
             unix_ms: unix_ms(),
@@ -205,9 +208,12 @@ impl Cluster {
     }
 }
 
-/// Removes the simulated network and disk latency from a plan. Faults can still add latency.
+/// Removes the simulated network, disk and object store latency from a plan. Faults can still add latency.
 pub fn remove_latency(plan: &mut Plan) {
     let at_once = Distribution::Constant { value: Micros(0) };
+    if plan.has_tiered_storage() {
+        plan.tiered_storage.latency = at_once.clone();
+    }
     (plan.disk.write, plan.disk.fsync, plan.network.latency) = (at_once.clone(), at_once.clone(), at_once);
     plan.network.links.iter_mut().for_each(|link| link.latency = None);
 }

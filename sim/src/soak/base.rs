@@ -43,6 +43,8 @@ pub(super) struct BaseScenario {
     pub has_share_group: bool,
     /// Whether the share group has a poison record.
     pub has_poison: bool,
+    /// Whether the topics use tiered storage.
+    pub is_tiered: bool,
     pub topics: Vec<Topic>,
     pub groups: Vec<&'static str>,
     /// Whether a classic group has static members, one of which computes the assignment.
@@ -128,14 +130,17 @@ impl BaseScenario {
             has_racks: rng.one_in(4),
             has_elr: !rng.one_in(4),
             resends: rng.one_in(8),
-            is_compacted: storage.one_in(5),
+            is_compacted: storage.one_in(5) && class != Kind::Tiered,
             has_log_dirs: storage.one_in(4),
-            retention: storage.one_in(6).then(|| storage.pick(&RETENTIONS)),
+            retention: storage
+                .one_in(if class == Kind::Tiered { 2 } else { 6 })
+                .then(|| storage.pick(&RETENTIONS)),
             has_compaction_lag: storage.one_in(3),
             expires_producers: storage.one_in(8) && kind == Kind::Any,
             has_stream: false,
             has_share_group: class == Kind::Shares,
             has_poison: false,
+            is_tiered: class == Kind::Tiered,
             topics: Vec::new(),
             groups: Vec::new(),
             has_static_leader: false,
@@ -183,6 +188,10 @@ impl BaseScenario {
         }
         if self.has_share_group {
             both.extend(super::shares::broker_configs(internal, min_isr, rng));
+        }
+        if self.is_tiered {
+            self.text += &super::tiered::store(rng);
+            both.extend(super::tiered::broker_configs(internal, min_isr, rng));
         }
         let controller = [
             format!("broker.session.timeout.ms = {}", timeouts.session),
@@ -232,7 +241,7 @@ impl BaseScenario {
         let parts = [
             (self.is_compacted, cleaner),
             (self.has_log_dirs, "\nlog.dirs = [\"/a\", \"/b\"]"),
-            (self.retention.is_some(), retention),
+            (self.retention.is_some() || self.is_tiered, retention),
             (self.expires_producers, expiry),
         ];
         parts.into_iter().filter_map(|(is_enabled, lines)| is_enabled.then_some(lines)).collect()
@@ -262,6 +271,7 @@ impl BaseScenario {
                 config.extend(self.has_compaction_lag.then(|| "min.compaction.lag.ms = 4000".to_owned()));
             }
             config.extend(self.retention.map(|retention| format!("{retention}, segment.ms = 1000")));
+            config.extend(self.is_tiered.then(|| super::tiered::topic_configs(rng)));
             // Kafka requires at least 1 MB (KIP-1030). Here a segment only has to hold a batch of the usual
             // size.
             if rng.one_in(6) {

@@ -17,6 +17,7 @@
 //! | `migration.rs` | the operator's actions of [`Kind::Migration`] |
 //! | `queries.rs` | the plans of [`Kind::Queries`] |
 //! | `shares.rs` | the share group of [`Kind::Shares`] |
+//! | `tiered.rs` | the configs and the faults of [`Kind::Tiered`] |
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
@@ -41,6 +42,7 @@ pub mod skipping;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod tiered;
 mod trial;
 mod zookeeper;
 
@@ -72,6 +74,8 @@ pub enum Kind {
     ZooKeeper,
     /// Like `ZooKeeper`, with a migration to KRaft and sometimes a rollback. Neither quorum loses a disk.
     Migration,
+    /// Plans with tiered topics: like `Safe` for an even seed, and like `Any` for an odd one.
+    Tiered,
     /// Random valid SQL with `exactly_once_v2` on a safe cluster under chaos. Its results must equal the plain
     /// evaluation.
     Queries,
@@ -87,6 +91,7 @@ impl fmt::Display for Kind {
             Kind::Deployments => "deployments",
             Kind::ZooKeeper => "zookeeper",
             Kind::Migration => "migration",
+            Kind::Tiered => "tiered",
             Kind::Queries => "queries",
             Kind::Shares => "shares",
         })
@@ -111,7 +116,7 @@ struct RandomScenario {
 
 fn generate(kind: Kind, seed: u64) -> RandomScenario {
     let scenario = match kind {
-        Kind::Safe | Kind::Any | Kind::ZooKeeper | Kind::Migration | Kind::Shares => {
+        Kind::Safe | Kind::Any | Kind::ZooKeeper | Kind::Migration | Kind::Shares | Kind::Tiered => {
             with_cluster_faults(kind, seed)
         }
         Kind::Deployments => deployments::generate(seed),
@@ -138,6 +143,9 @@ fn with_cluster_faults(kind: Kind, seed: u64) -> RandomScenario {
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/script"));
     let (mut faults, mut footer) = script::generate(&base, &mut rng);
     faults.extend(errors::generate(&mut SimRng::new(Seed(seed), &format!("soak/{kind}/errors"))));
+    if base.is_tiered {
+        faults.push(tiered::add_late_reader(&mut base.text, &mut rng));
+    }
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/data"));
     if rng.one_in(16) {
         footer.push_str(&data::add(base.kind, &mut faults, &mut rng));

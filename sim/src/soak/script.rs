@@ -52,13 +52,20 @@ const ACTIONS: [(ActionGenerator, u32); 20] = [
 const ZOOKEEPER_ACTIONS: [(ActionGenerator, u32); 3] =
     [(|s| s.disturb_zookeeper(), 6), (|s| s.disturb_zookeeper(), 6), (|s| s.reset_zookeeper(), 2)];
 
+/// The further generators for tiered topics.
+const TIERED_ACTIONS: [(ActionGenerator, u32); 3] =
+    [(|s| s.disturb_store(), 5), (|s| s.disturb_store(), 5), (|s| admin(s.alter_tiering()), 5)];
+
 /// Generates the faults of a scenario. Also returns the TOML text of its phases, checks and expectations.
 pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> (Vec<Fault>, String) {
+    // The first segments of a tiered topic have left the disks by then.
+    let clock_ms = if base.is_tiered { 3_000 } else { 0 };
     let mut script =
-        FaultGenerator { base, rng, faults: Vec::new(), bound: Vec::new(), clock_ms: 0, migration_ms: None };
+        FaultGenerator { base, rng, faults: Vec::new(), bound: Vec::new(), clock_ms, migration_ms: None };
     script.migration_ms = base.migrates.then(|| script.add_migration());
     script.add_faults();
-    let chaos_ms = script.clock_ms.max(script.migration_ms.unwrap_or(0)) + 3_000;
+    let chaos_ms =
+        script.clock_ms.max(script.migration_ms.unwrap_or(0)) + if base.is_tiered { 8_000 } else { 3_000 };
     let accepted = accepted(base, &script.faults);
     let footer = format!(
         "[[phase]]\nname = \"chaos\"\nfor = \"{chaos_ms}ms\"\n\n\
@@ -112,6 +119,9 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
         CauseKind::DeliveryLimit | CauseKind::DeadLetterDropped => base.has_share_group,
         CauseKind::CommittedSuffixLost
         | CauseKind::ShareStartReset
+        | CauseKind::TieringReenabled
+        | CauseKind::DivergentRemoteRead
+        | CauseKind::StaleUploadOffset
         | CauseKind::MetadataLost
         | CauseKind::WeakAck
         | CauseKind::OffsetsReset
@@ -127,7 +137,13 @@ impl FaultGenerator<'_> {
     /// otherwise mask rare failures.
     fn add_faults(&mut self) {
         let mut enabled: Vec<ActionGenerator> = Vec::new();
-        let more: &[_] = if self.base.is_zookeeper { &ZOOKEEPER_ACTIONS } else { &[] };
+        let more: &[_] = if self.base.is_zookeeper {
+            &ZOOKEEPER_ACTIONS
+        } else if self.base.is_tiered {
+            &TIERED_ACTIONS
+        } else {
+            &[]
+        };
         for &(generate, weight) in ACTIONS.iter().chain(more) {
             if self.rng.one_in(2) {
                 enabled.extend(std::iter::repeat_n(generate, weight as usize));

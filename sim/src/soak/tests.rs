@@ -9,7 +9,7 @@ use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::seed::Seed;
 
-const KINDS: [Kind; 4] = [Kind::Safe, Kind::Any, Kind::ZooKeeper, Kind::Migration];
+const KINDS: [Kind; 5] = [Kind::Safe, Kind::Any, Kind::ZooKeeper, Kind::Migration, Kind::Tiered];
 
 #[test]
 fn every_file_reproduces_its_plan_without_a_warning() {

@@ -56,6 +56,7 @@ mod summary;
 mod support;
 mod sweep;
 mod tables;
+mod tiered_storage;
 mod triage;
 mod unrelated_faults;
 mod values;

@@ -170,6 +170,7 @@ pub fn host(id: u32, behaviour: impl Fn(&mut Turn<'_>, Option<Input>) + Send + S
         starts: true,
         is_node: true,
         clock: ClockSpec::default(),
+        object_store: None,
     }
 }
 

@@ -7,6 +7,7 @@ mod ensemble;
 mod migration;
 mod recovery;
 mod shares;
+mod tiered;
 mod zk_mode;
 
 use std::sync::LazyLock;
@@ -93,6 +94,7 @@ pub static CHECKS: LazyLock<Vec<CheckDefinition>> = LazyLock::new(|| {
         clients::ROWS,
         shares::ROWS,
         cluster::ROWS,
+        tiered::ROWS,
         ensemble::ROWS,
         zk_mode::ROWS,
         migration::ROWS,

@@ -83,6 +83,7 @@ impl Causes {
         let config = model.config();
         let mut all = permanent::partition_blocks(model);
         all.extend(zk_defects::blocks(model));
+        all.extend(self.tiered.blocks(&self.taints, model));
         if !model.has_had_controller() {
             all.extend(blocked_by_setting(&config.quorum_blocking_setting, Subject::Quorum));
         }
@@ -320,6 +321,7 @@ pub(super) fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Mo
                 blocked.unreadable.extend((block.taint.scope.range.start < 0).then(|| partition(log)));
                 blocked.stuck.extend(model.election_block(model.log(*log)).map(|_| partition(log)));
             }
+            Subject::Reads(log, Reader::Standalone) => _ = blocked.unreadable.insert(partition(log)),
             Subject::Isr(log) => _ = blocked.stuck.insert(partition(log)),
             Subject::Client(host) => blocked.clients.extend(model.config().threads_with(*host)),
             Subject::Group(group) => {

@@ -93,6 +93,14 @@ pub const CAUSES: &[CauseRow] = &[
         source: "KIP-107",
     },
     CauseRow {
+        kind: DeletedByRequest,
+        recorded_when: "An operator turns tiered storage off.",
+        scope: "The remote segments, and the offsets that a replica had only there.",
+        closes: "Never.",
+        explains: "The removal; records that are lost or unread",
+        source: "KIP-950",
+    },
+    CauseRow {
         kind: TopicReplaced,
         recorded_when: "A topic is re-created, and a client carries over an offset, a leader epoch, an \
             assignment or a partition count.",
@@ -345,6 +353,14 @@ pub const CAUSES: &[CauseRow] = &[
         source: "KIP-595, KIP-966",
     },
     CauseRow {
+        kind: Blocked,
+        recorded_when: "Remote reads time out at the end, and the store's latency reaches `remote.fetch.max.wait.ms`.",
+        scope: "The readers of that partition.",
+        closes: "When no read has timed out for five seconds.",
+        explains: "Unread records, consumers that stall",
+        source: "`DelayedRemoteFetch`",
+    },
+    CauseRow {
         kind: MetadataLost,
         recorded_when: "The disk of a voter or ZooKeeper server was replaced or restored, and it has not fetched \
             the committed metadata again.",
@@ -443,6 +459,32 @@ pub const CAUSES: &[CauseRow] = &[
         closes: "Never.",
         explains: "Lost records",
         source: "KIP-1191",
+    },
+    CauseRow {
+        kind: TieringReenabled,
+        recorded_when: "Tiered storage was turned off and on, and a replica deletes local records that are not in the store.",
+        scope: "Those of them whose upload had begun before it was turned off. While the leader lacks them: the readers \
+                of the partition, and followers that need them to start.",
+        closes: "Never.",
+        explains: "Lost records, offset resets, consumers and followers that stall",
+        source: "recipe P43",
+    },
+    CauseRow {
+        kind: DivergentRemoteRead,
+        recorded_when: "A remote read begins in the leader's history and continues into a discarded branch.",
+        scope: "The offsets of that read on the discarded branch.",
+        closes: "Never.",
+        explains: "Unread records, two records at one offset, aborted reads",
+        source: "recipe P44",
+    },
+    CauseRow {
+        kind: StaleUploadOffset,
+        recorded_when: "A replica truncates below its highest uploaded offset and, without a restart, deletes local \
+                        records that are not in the store.",
+        scope: "Those of them between the two offsets. While the leader lacks them: as for `tiering-reenabled`.",
+        closes: "Never.",
+        explains: "Lost records, offset resets, consumers and followers that stall",
+        source: "recipe P45",
     },
 ];
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use broker::defects::TieringDefect;
 use broker::ids::{Offset, TopicPartition};
 use engine::history::Acks;
 use engine::plan::MetadataQuorum;
@@ -62,6 +63,8 @@ pub enum Cause {
     PartialMetadata(Arc<str>),
     /// A behaviour of share groups (KIP-932).
     ShareGroup(ShareCause),
+    /// A defect of tiered storage in Kafka 4.4.0.
+    Tiering(TieringDefect),
 }
 
 /// A documented behaviour of share groups.
@@ -182,6 +185,8 @@ pub enum RetentionRule {
 /// What was deleted on request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DeletionTarget {
+    /// The remote segments of a topic, by turning tiered storage off (KIP-950).
+    RemoteSegments,
     /// `DeleteRecords` (KIP-107).
     Records,
     /// Records that an external client of `serve` deleted.
@@ -510,6 +515,9 @@ impl Cause {
                 ShareCause::StaleLeader | ShareCause::Reinitialized => CauseKind::StaleAuthority,
                 ShareCause::StatePruned => CauseKind::Retention,
             },
+            Cause::Tiering(TieringDefect::Reenabled) => CauseKind::TieringReenabled,
+            Cause::Tiering(TieringDefect::DivergentRead) => CauseKind::DivergentRemoteRead,
+            Cause::Tiering(TieringDefect::StaleUploadOffset) => CauseKind::StaleUploadOffset,
             Cause::DiskDamaged => CauseKind::DiskDamaged,
             Cause::QuerySemantics(_) => CauseKind::QuerySemantics,
         }

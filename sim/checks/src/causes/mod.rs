@@ -37,6 +37,7 @@
 //! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
 //! | `stream_timeouts.rs` | stream threads that fail after timeouts |
 //! | `shares/` | the stored state, the delivery limit and the dead letters of share groups |
+//! | `tiered.rs` | turning tiered storage off, its defects in Kafka 4.4.0, and slow remote reads |
 //! | `permanent.rs` | what cannot recover because hosts stay out of service |
 //! | `migration.rs` | the breakdowns of a migration to KRaft |
 //! | `bootstrap.rs` | clients that reach no broker of their `bootstrap.servers` |
@@ -84,6 +85,7 @@ mod taint;
 mod tests;
 mod text;
 mod throttles;
+mod tiered;
 mod weak_acks;
 mod workers;
 mod zk_defects;
@@ -126,6 +128,7 @@ pub struct Causes {
     weak_acks: weak_acks::WeakAcks,
     quotas: quotas::Quotas,
     throttles: throttles::Throttles,
+    tiered: tiered::Tiered,
     exits: exits::Exits,
     oversized: oversized::OversizedBatches,
     aborts: aborts::Aborts,
@@ -211,6 +214,7 @@ impl Causes {
         self.weak_acks.observe(observed, taints);
         self.throttles.observe(observed, taints);
         retries::observe(observed, taints);
+        self.tiered.observe(observed, taints);
         self.deletions.observe(observed, taints);
         self.groups.observe(observed, taints);
         self.offset_resets.observe(observed, taints);

@@ -1,5 +1,6 @@
 //! Which cause may explain which kind of anomaly. This is the only such table.
 
+use broker::defects::TieringDefect;
 use reports::model::Anomaly as Harm;
 
 use super::cause::{
@@ -86,6 +87,7 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
                 (Exited, None),
             ],
             &[(Skipped, None), (OutputNotDelivered, None), (Unread, None), (OutputNotProduced, None)],
+            &[(NotUploaded, None), (InNoTier, None)],
         ],
         Cause::TopicReplaced(_, Carryover::PartitionCount) => &[&[(Reordered, REORDERED), (Conflict, None)]],
         Cause::TopicReplaced(..) => {
@@ -138,6 +140,16 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
             ShareCause::StaleLeader | ShareCause::Reinitialized => &[&[(Duplicate, DUPLICATED)]],
             ShareCause::StatePruned => &[&[(Removed, None)]],
         },
+        Cause::Tiering(TieringDefect::DivergentRead) => &[
+            &[(Misread, UNREAD), (Skipped, None), (Unread, None), (Rewind, None), (AbortedRead, ABORTED)],
+            &[(OutputNotProduced, None), (OutputNotDelivered, None)],
+            WRONG_RESULTS,
+        ],
+        Cause::Tiering(_) => &[
+            &[(InNoTier, LOST), (NotUploaded, None), (Removed, None), (Lost, None), (LostAfterRead, None)],
+            &[(Rewind, None), (OutputNotDelivered, None)],
+            NO_PROGRESS,
+        ],
         Cause::DiskDamaged => &[&[(Damaged, Some(Harm::Damaged))]],
         Cause::QuerySemantics(QueryRule::Row(_)) => &[WRONG_RESULTS],
         Cause::QuerySemantics(QueryRule::Malformed(_)) => &[&[(Unread, UNREAD)]],

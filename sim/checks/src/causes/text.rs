@@ -4,6 +4,7 @@ use engine::history::{Acks, STALE_ASSIGNMENT, STAYS_PAUSED};
 use scenarios::model::OnFailure;
 use streams::reference::DifferenceCause;
 
+use broker::defects::TieringDefect;
 use broker::share::DeadLetterDrop;
 use broker::wire::ErrorCode;
 use engine::plan::MetadataQuorum;
@@ -113,6 +114,10 @@ impl Cause {
                 "a broker listed too few partitions of {topic}, which the controller had not sent it yet \
                  (a defect of Kafka 3.9)"
             )),
+            Cause::Tiering(defect) => tiering(*defect),
+            Cause::DeletedByRequest(DeletionTarget::RemoteSegments) => {
+                plain("an operator turned tiered storage off with remote.log.delete.on.disable=true")
+            }
             Cause::ShareGroup(cause) => share_group(cause),
             Cause::QuerySemantics(rule) => query(rule),
             Cause::OffsetsReset(group, change) => plain(match change {
@@ -126,6 +131,25 @@ impl Cause {
             }),
         }
     }
+}
+
+fn tiering(defect: TieringDefect) -> CauseDescription {
+    let clean =
+        "unclean.leader.election.enable=false, and enough replicas that no leader lacks committed records";
+    let (reason, suggestion) = match defect {
+        TieringDefect::Reenabled => (
+            "after tiered storage was turned off and on, brokers deleted local segments as if they were still uploaded",
+            "remote.log.copy.disable=true to pause uploads, instead of remote.storage.enable=false",
+        ),
+        TieringDefect::DivergentRead => {
+            ("a remote read returned the discarded records of an earlier leader in their place", clean)
+        }
+        TieringDefect::StaleUploadOffset => (
+            "a replica kept its highest uploaded offset across a truncation, and deleted them without an upload",
+            clean,
+        ),
+    };
+    text(format!("{reason} (a known defect of Kafka 4.4.0)"), suggestion)
 }
 
 fn share_group(cause: &ShareCause) -> CauseDescription {

@@ -154,7 +154,8 @@ impl ReadsMonotonic {
             let summary = format!(
                 "{partition}: auto.offset.reset moved a consumer to offset {offset}, although its position {next} was in range"
             );
-            let anomaly = Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(index).at(next - 1)], summary);
+            let scopes = [Subject::Branch(index).at(next - 1), Subject::Remote(index).at(next)];
+            let anomaly = Anomaly::new(AnomalyKind::Rewind, scopes, summary);
             findings
                 .anomaly(anomaly.at(index, next..next + 1).since(since).seen_by(Observer::Consumer(host)));
         }

@@ -174,7 +174,8 @@ impl Check for ReplicasConverge {
         let conditions =
             partitions(model).flat_map(|(index, log)| replica_conditions(index, log, end, model));
         conditions.for_each(|conditions| {
-            report_if_unmet(conditions, Duration::ZERO, Vec::new(), end, model, findings)
+            let scopes = Vec::from_iter(conditions.log.map(|log| Subject::Remote(log).whole()));
+            report_if_unmet(conditions, Duration::ZERO, scopes, end, model, findings)
         });
     }
 }

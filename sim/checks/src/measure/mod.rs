@@ -52,6 +52,7 @@ mod shares;
 mod streams;
 #[cfg(test)]
 mod tests;
+mod tiered;
 mod unread;
 
 use super::model::{ACKED_BY_DELETED_TOPIC, PartitionStep, Rejection};
@@ -82,6 +83,8 @@ pub struct Measurements {
     pub controller_elections: Vec<ControllerElection>,
     /// Consumer groups, by `group.id`.
     pub groups: BTreeMap<String, Group>,
+    /// The topics that have used tiered storage, by name.
+    pub tiered_topics: BTreeMap<String, reports::model::TieredTopic>,
     /// Share groups, by `group.id`.
     pub share_groups: BTreeMap<String, reports::model::ShareGroup>,
     /// Stream applications, by `application.id`.
@@ -117,6 +120,7 @@ pub struct Meter {
     progress: progress::ProgressMeter,
     commit_times: commit_times::CommitTimes,
     shares: shares::ShareMeter,
+    tiered: tiered::TieredMeter,
     streams: streams::StreamMeter,
     notices: notices::NoticeMeter,
     broker_notices: broker_notices::BrokerNotices,
@@ -151,6 +155,7 @@ impl Meter {
         self.groups.observe(event, step.is_new_metadata, model);
         self.shares.observe(event, &self.commit_times, model);
         self.streams.observe(event, model);
+        self.tiered.observe(event, step, model);
         self.notices.observe(event, model);
         self.broker_notices.observe(event, step, model);
         self.migration_notices.observe(event, model);
@@ -524,6 +529,7 @@ impl Meter {
     pub fn finish(mut self, end: &EndOfRun, model: &Model) -> Measurements {
         self.measured.streams = std::mem::take(&mut self.streams).finish(end, model);
         self.measured.share_groups = self.shares.finish(model);
+        self.measured.tiered_topics = std::mem::take(&mut self.tiered).finish(model);
         self.measured.external = model.external().totals();
         self.measured.recreated_topics = recreated::topics(model);
         self.measured.groups = self.groups.finish(&mut self.measured.symptoms, end.at, model);

@@ -24,7 +24,8 @@ impl Model {
         let log = &mut self.logs[index];
         // Batches below the log start offset are not part of the log, even if they are still in its files.
         let batches = &batches[batches.partition_point(|batch| batch.last_offset < log_start)..];
-        let first = batches.first().map_or(log_start, |batch| batch.base_offset);
+        let local_start = log.remote.recovered_start.take().unwrap_or(log_start);
+        let first = batches.first().map_or(local_start, |batch| batch.base_offset);
         let own = log.replica(host).map(|replica| &replica.chain);
         let mut chain = HashChain::starting_at(first, own.into_iter().chain([&log.committed]));
         if log.compacted.predates_run {
@@ -45,11 +46,18 @@ impl Model {
         let known = log.replicas.contains_key(&host);
         let replica = log.replica_mut(host);
         if !known {
-            *replica =
-                Replica { chain, start: log_start, high_watermark, flushed: log_end, ..Replica::default() };
+            *replica = Replica {
+                chain,
+                start: log_start,
+                local_start,
+                high_watermark,
+                flushed: log_end,
+                ..Replica::default()
+            };
             return;
         }
         (replica.start, replica.is_offline, replica.is_closed) = (log_start, false, false);
+        replica.local_start = local_start;
         let (before_end, flushed) = (replica.chain.end(), replica.flushed);
         let power_loss = replica.power_loss.take();
         let unchanged_end = chain.divergence_offset(&replica.chain);
@@ -171,8 +179,12 @@ impl Model {
             .is_some_and(|one| to < one.chain.merged_end() && one.chain.batch_boundary(to) < to);
         let is_at_boundary =
             is_merged || log.replica(host).is_none_or(|replica| replica.chain.batch_boundary(to) == to);
-        let is_reset =
-            matches!(reason, TruncationReason::OutOfRange | TruncationReason::Snapshot) || !is_at_boundary;
+        let is_reset = matches!(
+            reason,
+            TruncationReason::OutOfRange
+                | TruncationReason::MovedToTieredStorage
+                | TruncationReason::Snapshot
+        ) || !is_at_boundary;
         let rebuilt = (is_reset || is_merged).then(|| HashChain::starting_at(to, [&log.committed]));
         let replica = log.replica_mut(host);
         replica.remember_truncation(replica.chain.clone());
@@ -181,6 +193,7 @@ impl Model {
             None => _ = replica.chain.truncate(to),
         }
         replica.start = if is_reset { to } else { replica.start };
+        replica.local_start = replica.local_start.min(to);
         // A snapshot is on disk and committed before it takes the log's place.
         let is_snapshot = reason == TruncationReason::Snapshot;
         replica.flushed = if is_snapshot { to } else { replica.flushed.min(to) };

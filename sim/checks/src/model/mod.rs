@@ -50,6 +50,7 @@ mod shares;
 mod step;
 mod summary;
 mod throttles;
+mod tiers;
 mod topics;
 mod transaction_owners;
 mod unclean;
@@ -86,6 +87,7 @@ pub use shares::{Acknowledgement, InFlight, ShareKey, SharePartition, batch_offs
 pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, Step};
 pub use summary::{SUMMARISED, Summary};
 pub use throttles::is_throttle_config;
+pub use tiers::agreeing;
 pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, TopicDeletion};
 pub use zookeeper::UnnoticedRestart;
 

@@ -220,6 +220,7 @@ impl Model {
                     host.voters.clone_from(voters);
                 }
             }
+            Observation::Tiered(tiered) => self.on_tiered_event(event, host, tiered, step),
             Observation::Share(share) => self.on_share_event(event, host, share),
             Observation::QuorumStatePersisted { .. }
             | Observation::VoteGranted { .. }

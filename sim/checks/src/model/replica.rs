@@ -58,6 +58,8 @@ pub struct Replica {
     pub rebuilt_event: u64,
     /// The event at which the periodic check last removed expired producers.
     pub expired_event: u64,
+    /// The local log start offset if it is above the log start offset, and otherwise at most that (KIP-405).
+    pub local_start: Offset,
 }
 
 impl Replica {
@@ -318,6 +320,8 @@ pub struct LogModel {
     pub compacted: Compacted,
     /// The progress of merging old records into offset ranges, to save memory.
     pub summary: Summary,
+    /// The remote segments, if the log is or was tiered.
+    pub remote: super::tiers::RemoteTier,
     /// Whether the topic was deleted.
     pub is_deleted: bool,
 }
@@ -366,6 +370,7 @@ impl LogModel {
             former_chains: Vec::new(),
             compacted: Compacted::default(),
             summary: Summary::default(),
+            remote: Default::default(),
             is_deleted: false,
         }
     }

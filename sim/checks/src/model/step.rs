@@ -142,6 +142,8 @@ pub struct Step {
     pub acked_hash: Option<u64>,
     /// Whether this event made the model compress more old records of the log into ranges.
     pub is_summarised: bool,
+    /// Whether the event is the first report that the deletion of a readable remote segment has started.
+    pub is_remote_deletion: bool,
     /// The topic that the event deleted.
     pub topic_deletion: Option<TopicDeletion>,
 }

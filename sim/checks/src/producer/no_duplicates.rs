@@ -117,7 +117,10 @@ impl NoDuplicates {
                     findings.anomaly(anomaly.at(log, base..batch.last_offset + 1));
                 }
             }
-            Observation::Truncated { reason: TruncationReason::OutOfRange, .. }
+            Observation::Truncated {
+                reason: TruncationReason::OutOfRange | TruncationReason::MovedToTieredStorage,
+                ..
+            }
             | Observation::LogCreated { .. }
             | Observation::LogDeleted { .. } => {
                 self.sequences.remove(&(log, host));

@@ -176,7 +176,11 @@ impl Check for ProducerStateIsFold {
         let written = self.written(index, host);
         match observation {
             Observation::Appended { batch, .. } => written.entries.extend(Entry::of(batch)),
-            Observation::Truncated { to, reason: TruncationReason::OutOfRange, .. } => {
+            Observation::Truncated {
+                to,
+                reason: TruncationReason::OutOfRange | TruncationReason::MovedToTieredStorage,
+                ..
+            } => {
                 *written = ProducerBatches { start: *to, ..ProducerBatches::default() };
             }
             Observation::Truncated { to, .. } => {
@@ -228,6 +232,10 @@ impl Check for ProducerStateIsFold {
                 });
             }
             Observation::ProducerStates { log_end, states, .. } => {
+                // `remote-state-matches` covers the batches that are only in the object store.
+                let tiered =
+                    model.log(index).replica(host).filter(|_| model.config().tiered_storage.is_some());
+                written.start = written.start.max(tiered.map_or(0, |replica| replica.local_start));
                 let problem = find_difference(host, written, *log_end, states, model);
                 findings.evaluations += u64::from(!states.is_empty() || problem.is_some());
                 findings.examined += states.len() as u64;

@@ -52,6 +52,7 @@ impl StepFormatter<'_> {
             TruncationReason::DivergingEpoch => "it diverges from the leader's log",
             TruncationReason::HighWatermark => "to its own high watermark",
             TruncationReason::OutOfRange => "out of the leader's range",
+            TruncationReason::MovedToTieredStorage => "the records before it are in the object store",
             TruncationReason::Recovery => "torn by a crash",
             TruncationReason::Snapshot => "replaced by a snapshot",
         };

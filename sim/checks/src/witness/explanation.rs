@@ -3,11 +3,12 @@
 use broker::collections::{VecSet, sort, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
 use broker::share::{ShareChange, ShareEvent};
+use broker::tiered::{TieredChange, TieredEvent};
 use broker::time::Instant;
 use broker::trace::{Observation, PartitionSnapshot, TruncationReason};
 use engine::history::{HistoryEvent, StreamEvent};
 use engine::plan::{HostId, Plan};
-use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent, describe_share};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent, describe_share, describe_tiered};
 
 use super::describe::{StepFormatter, record_name};
 use super::faults::{Firing, firings};
@@ -214,6 +215,7 @@ impl<'a> Selector<'a> {
             match &event.data {
                 EventData::World(data) => self.world(at, data),
                 EventData::Node(Observation::Share(event)) => self.share(at, event),
+                EventData::Node(Observation::Tiered(event)) => self.tiering(at, event),
                 EventData::Node(observation) => self.node(at, observation),
                 EventData::Client(HistoryEvent::Stream(stream_event)) => self.task(at, stream_event),
                 EventData::Client(data) => self.client(at, data),
@@ -241,6 +243,22 @@ impl<'a> Selector<'a> {
         let is_of_group = self.query.group.is_none_or(|group| *group == *event.group);
         if is_relevant && is_of_group && self.query.partition == Some(&event.log.partition) {
             self.pick(EvidenceKind::Share, at, describe_share(event), StepState::default(), None);
+        }
+    }
+
+    /// Selects an event of a tiered partition if it concerns the finding's first record.
+    fn tiering(&mut self, at: usize, event: &TieredEvent) {
+        let offsets = match &event.change {
+            TieredChange::Stored(segment) | TieredChange::Removed(segment) => &segment.offsets,
+            TieredChange::LocalDeleted { offsets } | TieredChange::Read { offsets, .. } => offsets,
+            _ => return,
+        };
+        let is_relevant = self.query.offsets.is_some_and(|(first, _)| offsets.contains(&first));
+        if is_relevant
+            && self.wants(EvidenceKind::Tiering)
+            && self.query.partition == Some(&event.log.partition)
+        {
+            self.pick(EvidenceKind::Tiering, at, describe_tiered(event), StepState::default(), None);
         }
     }
 

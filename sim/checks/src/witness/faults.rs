@@ -5,7 +5,7 @@ use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 /// The fault types whose effect lasts until they are healed. The others act once.
-const LASTING_FAULTS: [&str; 6] = ["partition", "link", "pause", "crash", "disk", "clock"];
+const LASTING_FAULTS: [&str; 7] = ["partition", "link", "pause", "crash", "disk", "clock", "object_store"];
 
 /// The fault types that only undo an earlier fault.
 const RECOVERY_FAULTS: [&str; 2] = ["heal", "restart"];

@@ -22,6 +22,8 @@ pub enum EvidenceKind {
     Task,
     /// A share group initialized or loaded its state, or the state of the record changed.
     Share,
+    /// The record was uploaded, read from the object store, or deleted from a tier.
+    Tiering,
     /// A fault was injected, or a machine stopped by itself.
     Fault,
     /// The leader appended the record.

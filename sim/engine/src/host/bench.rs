@@ -97,6 +97,7 @@ fn ring_host(id: u32) -> HostSpec {
         starts: true,
         is_node: true,
         clock: ClockSpec::default(),
+        object_store: None,
     }
 }
 

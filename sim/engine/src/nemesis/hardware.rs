@@ -1,12 +1,13 @@
-//! Faults of disks and clocks.
+//! Faults of disks, the object store and clocks.
 
 use broker::log::LogDir;
-use scenarios::model::{ClockFault, DiskFault, DiskMode, Micros};
+use broker::tiered::StoreOperation;
+use scenarios::model::{ClockFault, DiskFault, DiskMode, Micros, Ppm, StoreCall, StoreFault};
 
 use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
 use crate::plan::{HostId, Plan};
-use crate::world::DiskImpairment;
+use crate::world::{DiskImpairment, StoreImpairment};
 
 /// The default delay that a slow disk adds to an operation.
 const DELAY: Micros = Micros(500_000);
@@ -86,6 +87,38 @@ fn log_dir(plan: &Plan, host: HostId, path: &str) -> Option<LogDir> {
     plan.node_id(host)?;
     let config = plan.hosts[host.0 as usize].config.typed();
     config.effective_log_dirs().iter().position(|own| own == path).map(|place| LogDir(place as u32))
+}
+
+/// Makes the object store fail or slow for those targets that are brokers.
+pub(super) fn object_store(injection: &mut Injection<'_>, fault: &StoreFault) -> InjectionOutcome {
+    let (mut targets, brokers) = (injection.resolve(&fault.target), injection.plan.brokers());
+    targets.retain(|host| brokers.contains(host));
+    if targets.is_empty() {
+        return InjectionOutcome::NoTarget;
+    } else if fault.calls.is_empty() || !injection.plan.has_tiered_storage() {
+        return InjectionOutcome::NoEffect;
+    }
+    let (mut undo, mut names) = (Vec::new(), Vec::new());
+    let (delay_us, error_ppm) = (fault.delay.unwrap_or_default().0, fault.error_rate().0);
+    for call in &fault.calls {
+        let (operation, name) = match call {
+            StoreCall::Read => (StoreOperation::Read, "reads"),
+            StoreCall::Write => (StoreOperation::Write, "uploads"),
+            StoreCall::Delete => (StoreOperation::Delete, "deletions"),
+        };
+        let impairment = DiskImpairment::ObjectStore(StoreImpairment { operation, delay_us, error_ppm });
+        undo.extend(
+            targets.iter().map(|host| Undo::Heal(injection.control.impair_disk(*host, None, impairment))),
+        );
+        names.push(name);
+    }
+    let effect = match fault.delay {
+        Some(delay) if error_ppm == 0 => format!("take {delay} longer"),
+        _ if error_ppm == Ppm::ONE.0 => "fail".to_owned(),
+        _ => "sometimes fail".to_owned(),
+    };
+    let what = format!("object store: {} {effect} on {}", names.join(", "), injection.names(&targets));
+    InjectionOutcome::Applied { targets, what, undo, isolated: Vec::new() }
 }
 
 /// Skews the clocks of the targets, whether they run or not.

@@ -185,6 +185,7 @@ impl Injection<'_> {
             FaultAction::Znode(edit) => zookeeper::edit_znodes(self, edit),
             FaultAction::Migrate(_) => InjectionOutcome::MigrationRequested,
             FaultAction::Disk(fault) => hardware::disk(self, fault),
+            FaultAction::ObjectStore(fault) => hardware::object_store(self, fault),
             FaultAction::Clock(fault) => hardware::clock(self, fault),
             FaultAction::Heal { heal } => heal::heal(self, heal),
             FaultAction::Operate { operation, .. } => cluster::operate(self, operation),

@@ -36,6 +36,7 @@ use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicId, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::node::SHUTTING_DOWN;
 use broker::share::SHARE_STATE_TOPIC;
+use broker::tiered::{REMOTE_METADATA_TOPIC, RemoteSegments, TieredChange};
 
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
@@ -108,6 +109,8 @@ struct GroupReads {
 /// The cluster state that conditions and targets refer to. Metadata is what the quorum has committed.
 #[derive(Debug, Clone)]
 pub struct ClusterView {
+    /// The remote segments of each tiered log.
+    pub remote_segments: VecMap<LogId, RemoteSegments>,
     /// The host names.
     names: Vec<String>,
     cluster: Cluster,
@@ -210,6 +213,7 @@ fn topics_of(plan: &Plan) -> VecSet<String> {
         (plan.has_group_members(), OFFSETS_TOPIC),
         (has_transactions, TRANSACTION_STATE_TOPIC),
         (!plan.share_groups.is_empty(), SHARE_STATE_TOPIC),
+        (plan.has_tiered_storage(), REMOTE_METADATA_TOPIC),
     ];
     own.chain(caused.into_iter().filter(|(is_so, _)| *is_so).map(|(_, topic)| topic.to_owned())).collect()
 }
@@ -282,6 +286,7 @@ impl ClusterView {
             topics: topics_of(plan),
             reads,
             readers,
+            remote_segments: VecMap::new(),
             last_unsettled: LastUnsettled::new(groups.len()),
             groups,
             share_groups: plan
@@ -472,6 +477,12 @@ impl ClusterView {
             // The first request after a registration puts a broker into service.
             Observation::ZkMode(ZkModeEvent::ControlRequest { .. } | ZkModeEvent::RegistrationBlocked) => {
                 return Change::METADATA;
+            }
+            Observation::Tiered(event) => {
+                if let TieredChange::Recorded(segment, state) = &event.change {
+                    self.remote_segments.entry(event.log.clone()).or_default().apply(segment, *state);
+                }
+                return Change::NONE;
             }
             Observation::Share(event) => return self.on_share_event(host, event),
             Observation::ControllerActive { .. } | Observation::BrokerReplaced => return Change::METADATA,

@@ -61,6 +61,9 @@ pub enum PlanError {
     /// More replicas than brokers.
     #[error("topic {topic} has replication factor {wanted}, but there are {brokers} brokers")]
     ReplicationFactor { topic: String, wanted: u32, brokers: u32 },
+    /// The cluster cannot provide the tiered storage that the scenario uses.
+    #[error("{0}")]
+    TieredStorage(String),
     /// More replicas than brokers that take new logs.
     #[error(
         "topic {topic} has replication factor {wanted}, but cordoned.log.dirs leaves only {open} brokers a usable log directory: lower the factor or cordon less"
@@ -165,6 +168,7 @@ impl Plan {
                 }),
             },
             disk: PlannedDisk { write: scenario.disk.write.clone(), fsync: scenario.disk.fsync.clone() },
+            tiered_storage: scenario.tiered_storage.clone(),
             data: scenario.data.clone(),
             setup,
             operator: None,
@@ -203,6 +207,7 @@ impl Plan {
             waits_us.filter(|us| *us <= MAX_LONG_WAITS_US).fold(plan.time_limit_us, u64::saturating_add);
         plan.add_share_groups(scenario)?;
         plan.check_cordons()?;
+        plan.check_tiered_storage(scenario).map_err(PlanError::TieredStorage)?;
         plan.check_bootstrap_servers()?;
         plan.check_transactional_producers()?;
         plan.plan_producer_exits();
@@ -314,7 +319,7 @@ fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
     let observers = sample_value(&cluster.observers, &mut seed.stream("plan/cluster/observers"));
     let dedicated = if mode == Mode::Isolated { 0 } else { controllers }..controllers + observers;
     for k in dedicated {
-        hosts.push(controller_host(k, scenario.controller_config.clone())?);
+        hosts.push(controller_host(k, super::tiered::controller_config(scenario))?);
     }
     if scenario.cluster.features.get(ELIGIBLE_LEADER_REPLICAS).is_none_or(|level| *level > 0) {
         apply_cluster_min_isr(&mut hosts)?;

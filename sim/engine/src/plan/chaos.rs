@@ -2,8 +2,9 @@
 
 use scenarios::faults::{self, HostFault};
 use scenarios::model::{
-    ChaosClock, ChaosNodes, ChaosPartition, ChaosShape, ClockFault, ClockMode, Distribution, FaultAction,
-    Halves, LinkScope, Links, MaxDown, MessageFilter, Micros, PartitionShape, Scenario, Swarm, Target,
+    ChaosClock, ChaosNodes, ChaosPartition, ChaosShape, ChaosStore, ClockFault, ClockMode, Distribution,
+    FaultAction, Halves, LinkScope, Links, MaxDown, MessageFilter, Micros, PartitionShape, Scenario, Swarm,
+    Target,
 };
 
 use super::build::random_index;
@@ -83,6 +84,10 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
     if let Some(clock) = &chaos.clock {
         random_faults.kind("clock", clock.mean_every, &clock.hold, &mut all, |rng| skew(clock, rng));
     }
+    if let Some(store) = &chaos.object_store {
+        random_faults
+            .kind("object_store", store.mean_every, &store.hold, &mut all, |rng| store_fault(store, rng));
+    }
     let nodes: [(&str, &Option<ChaosNodes>, HostFault); 4] = [
         ("metadata_lag", &chaos.metadata_lag, faults::metadata_lag),
         ("fence", &chaos.fence, faults::fence),
@@ -159,6 +164,13 @@ impl FaultGenerator<'_> {
             }
         }
     }
+}
+
+fn store_fault(table: &ChaosStore, rng: &mut ChaCha8Rng) -> Option<FaultAction> {
+    let (target, one) = (weighted(&table.targets, rng)?.clone(), random_index(table.calls.len(), rng)?);
+    let calls = if below(2, rng) == 0 { &table.calls[..] } else { &table.calls[one..=one] };
+    let delay = table.delay.as_ref().filter(|_| below(2, rng) == 0).map(|delay| Micros(sample(delay, rng)));
+    Some(faults::store_fault(target, calls, delay))
 }
 
 fn skew(table: &ChaosClock, rng: &mut ChaCha8Rng) -> Option<FaultAction> {

@@ -43,6 +43,7 @@ mod replication_keys;
 mod sample;
 mod share;
 mod stream;
+mod tiered;
 mod transform;
 mod waits;
 mod zookeeper;

@@ -8,7 +8,7 @@ use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;
 use scenarios::model::{
     Bound, ClientLibrary, ConfigMap, Data, Distribution, Expect, Field, Heal, Keys, Level, MachineProfile,
-    PhaseEnd, PhaseKind, Ppm, Processing, SizeRange, Target, Timestamps,
+    PhaseEnd, PhaseKind, Ppm, Processing, SizeRange, Target, TieredStorage, Timestamps,
 };
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +42,9 @@ pub struct Plan {
     pub network: PlannedNetwork,
     /// Disk latencies.
     pub disk: PlannedDisk,
+    /// The object store of tiered storage.
+    #[serde(default, skip_serializing_if = "TieredStorage::is_default")]
+    pub tiered_storage: TieredStorage,
     /// The data that exists before the run.
     #[serde(default, skip_serializing_if = "Data::is_default")]
     pub data: Data,
@@ -574,6 +577,7 @@ impl Plan {
     /// Returns the injected defects. Unknown names are skipped; [`Plan::build`] rejects them.
     pub fn defect_set(&self) -> DefectSet {
         DefectSet::of(self.defects.iter().filter_map(|name| Defect::find(name)))
+            .correcting(self.corrected_defects())
     }
 
     /// Returns how strictly the correctness check with this id is enforced.

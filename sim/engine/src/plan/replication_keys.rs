@@ -25,6 +25,10 @@ impl ReplicationKeys {
             SHARE_STATE_TOPIC => {
                 ("share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr")
             }
+            broker::tiered::REMOTE_METADATA_TOPIC => (
+                "rlmm.config.remote.log.metadata.topic.replication.factor",
+                "rlmm.config.remote.log.metadata.topic.min.isr",
+            ),
             _ => ("replication.factor", "min.insync.replicas"),
         };
         ReplicationKeys { factor, min_isr }

@@ -79,6 +79,7 @@ pub(crate) fn scenario() -> Scenario {
         streams: Vec::new(),
         applications: Vec::new(),
         share_groups: Vec::new(),
+        tiered_storage: Default::default(),
         stream_topics: Default::default(),
         phases: vec![
             phase("start", PhaseKind::Start, Condition::AllIsrFull),

@@ -22,7 +22,7 @@ pub struct Blocked {
     pub lost_transactions: VecSet<String>,
     /// Partitions whose high watermark cannot advance, because hosts stay out of service or they are stuck.
     pub unwritable: VecSet<TopicPartition>,
-    /// Those of the unwritable partitions that cannot be read to their end either.
+    /// The partitions that cannot be read to their end.
     pub unreadable: VecSet<TopicPartition>,
     /// Partitions whose ISR cannot change, because the ZooKeeper controller has not recognised its own write.
     pub stuck: VecSet<TopicPartition>,

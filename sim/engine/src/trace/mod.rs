@@ -22,6 +22,7 @@ mod hashing;
 mod migration;
 mod migration_state;
 mod share;
+mod tiered;
 
 pub use blocked::Blocked;
 pub use cluster::{Broker, Cluster, HostState};
@@ -33,3 +34,4 @@ pub use migration::MigrationStep;
 pub use migration_state::{Migration, MigrationBreakdown};
 pub use scenarios::model::CrashMode;
 pub use share::{describe_drop, describe_share, describe_share_member, offset_runs};
+pub use tiered::describe_tiered;

@@ -133,6 +133,8 @@ pub enum DiskImpairment {
     Failing,
     /// Syncs of partition segments are acknowledged but not performed.
     IgnoresSyncs,
+    /// The machine's calls to the object store fail or are slow.
+    ObjectStore(super::StoreImpairment),
 }
 
 /// Identifies an active network partition, link effect, interception, or disk or clock fault, so that it can

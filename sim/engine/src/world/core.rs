@@ -93,7 +93,8 @@ impl Core {
             if host.starts {
                 starting.push(HostId(i));
             }
-            let disk = SimDisk::new(spec.seed, i, write.clone(), fsync.clone());
+            let mut disk = SimDisk::new(spec.seed, i, write.clone(), fsync.clone());
+            disk.connect(host.object_store, spec.seed, i);
             let clock = SkewedClock::new(host.clock);
             hosts.push(HostSlot::new(host.name, host.program, host.is_node, clock, disk));
         }

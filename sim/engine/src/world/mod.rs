@@ -37,7 +37,7 @@ pub use self::control::{
     NetworkPartition, Observer, TrafficClass,
 };
 pub use self::core::EndReason;
-pub use self::disk::{DiskBackend, StoredFiles};
+pub use self::disk::{DiskBackend, Objects, SharedStore, StoreImpairment, StoredFiles};
 pub use self::latency::LatencyDist;
 pub use self::machine::{Boot, Machine, Outputs, Program, StartError};
 pub use self::spec::{

@@ -91,6 +91,8 @@ pub struct HostSpec {
     pub is_node: bool,
     /// The offset and drift of the machine's clock.
     pub clock: ClockSpec,
+    /// The object store that the machine can reach (KIP-405).
+    pub object_store: Option<super::SharedStore>,
 }
 
 /// How a machine's clock differs from simulated time.

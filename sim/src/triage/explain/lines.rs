@@ -38,7 +38,7 @@ pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[Ex
         of(&evidence_steps, &[EvidenceKind::Ack]),
         of(&evidence_steps, &[EvidenceKind::Election]).into_iter().take(1).collect(),
         needed(context, faults, cause),
-        of(&evidence_steps, &[EvidenceKind::Share]),
+        of(&evidence_steps, &[EvidenceKind::Share, EvidenceKind::Tiering]),
         of(&evidence_steps, &[EvidenceKind::Truncation, EvidenceKind::Lost]),
         client_steps(context),
         of(&of_cause, &[EvidenceKind::Change, EvidenceKind::Proposal, EvidenceKind::Quorum]),

@@ -4,7 +4,7 @@ use broker::config::TopicConfig;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Duration;
 use reports::model::WITHIN_LIMITS;
-use scenarios::model::{ConfigMap, Producer, Scenario};
+use scenarios::model::{CORRECTIONS, ConfigMap, Producer, Scenario};
 
 use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::history::Acks;
@@ -52,6 +52,7 @@ pub(super) fn alternatives(scenario: &Scenario, plan: &Plan, check: &str) -> Vec
             all.add("without group.instance.id", format!("stream.{n}.static"), false);
         }
     }
+    all.of_tiered_storage(plan);
     all.of_restarts(plan);
     all.of_idle_timeout(scenario);
     all.of_cluster(plan, check);
@@ -108,6 +109,16 @@ impl ConfigChanges {
         }
         if !producer.client.is_java() {
             self.config(table, "partitioner", quoted("murmur2_random"));
+        }
+    }
+
+    fn of_tiered_storage(&mut self, plan: &Plan) {
+        if plan.has_tiered_storage() && plan.tiered_storage.corrected.len() < CORRECTIONS.len() {
+            self.add(
+                "without the defects of tiered storage in Kafka 4.4.0",
+                "tiered_storage.corrected",
+                format!("{CORRECTIONS:?}"),
+            );
         }
     }
 

@@ -98,7 +98,8 @@ fn tables(case: &Case) -> Vec<Edit> {
     let is_element =
         |part: &Part| part.depth() == 2 && is_in_list(part) && !matches!(head(part), "fault" | "defects");
     without(parts(case, |part| {
-        is_element(part) || matches!(part.path.as_str(), "network" | "disk" | "data" | "checks")
+        is_element(part)
+            || matches!(part.path.as_str(), "network" | "disk" | "data" | "tiered_storage" | "checks")
     }))
 }
 

@@ -15,6 +15,7 @@ mod diagnosis;
 mod durability;
 mod procedures;
 
+use broker::defects::TieringDefect;
 use broker::time::{Duration, Instant};
 use engine::history::Acks;
 use engine::plan::{Fix, MetadataQuorum};
@@ -97,7 +98,8 @@ impl<'a> Remedies<'a> {
                 Some(self.of_cause(&Cause::SendFailed(failure), output))
             }
             Cause::CommittedSuffixLost(reason) => self.of_loss_affecting(*reason, topic),
-            Cause::WeakAck(_) => Some(self.of_weak_ack(topic)),
+            Cause::Tiering(TieringDefect::DivergentRead | TieringDefect::StaleUploadOffset) => self.of_discarded_branch(topic),
+Cause::WeakAck(_) => Some(self.of_weak_ack(topic)),
             Cause::SentOnDroppedConnection(_) => self.shorter_idle_time(),
             Cause::MetadataLost { quorum, .. } if self.model.config().outline.has_wiping_roll => {
                 Some(Remedy::suggest(format!("persistent volumes for the {}s", quorum.host_name())))
@@ -162,6 +164,16 @@ impl<'a> Remedies<'a> {
         };
         let remedy = remedy.map(|remedy| self.unless_auto_created(remedy));
         remedy.or_else(|| cause.text().suggestion.map(Remedy::suggest)).unwrap_or_default()
+    }
+
+    /// Returns the remedy for the loss of committed records in a topic, if all such losses have the same reason.
+    fn of_discarded_branch(&self, topic: &str) -> Option<Remedy> {
+        let logs = self.model.logs_of(topic).filter_map(|log| self.model.index_of(&log.id));
+        let taints = logs.flat_map(|log| self.causes.taints.of(&crate::anomaly::Subject::Branch(log)));
+        let mut losses =
+            taints.map(|taint| &taint.cause).filter(|cause| matches!(cause, Cause::CommittedSuffixLost(_)));
+        let first = losses.next()?;
+        losses.all(|other| other == first).then(|| self.of_cause(first, topic))
     }
 
     /// Returns the remedy for a topic and for the outputs of the transforms that read it, where they stay unavailable.

@@ -13,6 +13,7 @@ mod derived;
 mod operations;
 mod rules;
 mod scopes;
+mod tiered;
 
 use engine::trace::CrashMode;
 use reports::model::CauseKind;

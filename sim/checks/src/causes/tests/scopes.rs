@@ -16,6 +16,7 @@ use streams::format::RawRecord;
 use streams::topology::Topology;
 
 use self::Case::{After, Inside, Outside};
+use super::tiered::{divergent_remote_read, stale_upload_offset, tiering_reenabled};
 use super::{assert_explained, assert_violated, under_replicated};
 use crate::fixture::*;
 use crate::group::fixture::{GROUP, group_config};
@@ -25,7 +26,7 @@ use crate::{CheckerConfig, EndOfRun, Finding, ProducerSpec, StreamContents, Stre
 
 /// Where the anomaly of a trace is, relative to the taint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Case {
+pub(super) enum Case {
     /// Inside the taint's scope: the cause explains the anomaly.
     Inside,
     /// Just outside the taint's scope: a violation.
@@ -88,6 +89,9 @@ cases! {
     ShareStartReset => share_start_reset,
     DeliveryLimit => delivery_limit,
     DeadLetterDropped => dead_letter_dropped,
+    TieringReenabled => tiering_reenabled,
+    DivergentRemoteRead => divergent_remote_read,
+    StaleUploadOffset => stale_upload_offset,
 }
 
 /// Returns a trace in which `batches` batches of two records are committed and acknowledged.

@@ -8,7 +8,9 @@
 
 mod backend;
 mod damage;
+mod object_store;
 mod sim_disk;
 
 pub use backend::{DiskBackend, StoredFiles};
+pub use object_store::{Objects, SharedStore, StoreImpairment};
 pub(crate) use sim_disk::SimDisk;

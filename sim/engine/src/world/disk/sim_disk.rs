@@ -8,11 +8,13 @@ use broker::disk::{LostData, MemoryDisk, UnsyncedData};
 use broker::ids::{LogId, METADATA_TOPIC};
 use broker::io::{Disk, DiskError, FileId, SyncToken};
 use broker::log::{LogDir, find_logs};
+use broker::tiered::ObjectStore;
 use broker::time::Duration;
 use bytes::Bytes;
 use scenarios::model::DiskMode;
 
 use super::backend::{BackendFiles, DiskBackend, StoredFiles};
+use super::object_store::{SharedStore, StoreClient};
 use crate::seed::{ChaCha8Rng, Seed};
 use crate::trace::WorldEvent;
 use crate::world::latency::Sampler;
@@ -41,6 +43,7 @@ pub(crate) struct SimDisk {
     backup: Option<Vec<(String, Bytes)>>,
     /// The active faults, each with the log directory that it is limited to, if any.
     impairments: VecMap<EffectId, (Option<LogDir>, DiskImpairment)>,
+    store: Option<Box<StoreClient>>,
 }
 
 impl SimDisk {
@@ -56,6 +59,7 @@ impl SimDisk {
             backend: None,
             backup: None,
             impairments: VecMap::new(),
+            store: None,
         }
     }
 
@@ -63,6 +67,12 @@ impl SimDisk {
     pub(crate) fn reseed(&mut self, seed: Seed, host: u32) {
         let fresh = SimDisk::new(seed, host, self.write.clone(), self.fsync.clone());
         (self.latency_rng, self.loss_rng) = (fresh.latency_rng, fresh.loss_rng);
+        self.store.iter_mut().for_each(|store| store.reseed(seed, host));
+    }
+
+    /// Gives the machine access to an object store.
+    pub(crate) fn connect(&mut self, store: Option<SharedStore>, seed: Seed, host: u32) {
+        self.store = store.map(|store| Box::new(StoreClient::new(store, seed, host)));
     }
 
     /// Attaches a backend whose existing files are `stored`. Call it before the first boot.
@@ -85,6 +95,10 @@ impl SimDisk {
 
     /// Injects a lasting fault.
     pub(crate) fn impairment(&mut self, id: EffectId, dir: Option<LogDir>, mut impairment: DiskImpairment) {
+        if let (DiskImpairment::ObjectStore(fault), Some(store)) = (impairment, &mut self.store) {
+            store.faults.insert(id, fault);
+            return;
+        }
         if let DiskImpairment::Full { bytes } = &mut impairment {
             bytes.get_or_insert(self.used(dir));
         }
@@ -113,7 +127,7 @@ impl SimDisk {
             .partition(|(.., dir)| self.sync_delay_us(*dir) >= HANG_US);
         self.hung = hung;
         self.requested.extend(released);
-        impairment.is_some()
+        impairment.is_some() || self.store.as_mut().is_some_and(|store| store.faults.remove(&id).is_some())
     }
 
     /// Returns the lost-sync events that a power loss would cause now.
@@ -306,6 +320,10 @@ impl Disk for SimDisk {
             Some(_) => self.memory.append_external(file, bytes.len() as u64),
             None => self.memory.append(file, bytes),
         }
+    }
+
+    fn object_store(&self) -> Option<&dyn ObjectStore> {
+        Some(self.store.as_deref()?)
     }
 
     fn check_writable(&self, dir: LogDir) -> Result<(), DiskError> {

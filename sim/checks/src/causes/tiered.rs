@@ -1,0 +1,269 @@
+//! The causes of tiered storage: turning it off, the three defects of Kafka 4.4.0, and a store that is too slow.
+//!
+//! A defect that the scenario corrects explains nothing.
+
+use std::ops::Range;
+
+use broker::collections::{VecMap, VecSet};
+use broker::defects::TieringDefect;
+use broker::ids::Offset;
+use broker::tiered::{RemoteSegment, TieredChange};
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use engine::plan::{Fix, HostId, Misconfiguration};
+use engine::trace::EventData;
+use scenarios::model::Correction;
+
+use super::blocked::Blocking;
+use super::cause::{BlockReason, Cause, DeletionTarget};
+use super::{Observed, Taint, Taints};
+use crate::anomaly::{Reader, Subject};
+use crate::model::{ContributingEvent, Model, agreeing};
+
+/// How long after a timeout a reader still counts as blocked.
+const RECENT: Duration = Duration::from_secs(5);
+const TURNED_OFF: Cause = Cause::DeletedByRequest(DeletionTarget::RemoteSegments);
+
+#[derive(Debug, Default)]
+struct TieredLog {
+    /// The end of the highest upload that has begun.
+    upload_end: Offset,
+    /// `upload_end` when tiered storage was last turned off, and that event.
+    turned_off: Option<(Offset, ContributingEvent)>,
+    /// The replicas that have not applied that change yet.
+    unaware: VecSet<HostId>,
+    /// The highest uploaded offset of each running replica.
+    highest: VecMap<HostId, Offset>,
+    /// The offsets that running replicas have truncated and still count as uploaded.
+    stale: Vec<(HostId, Range<Offset>, ContributingEvent)>,
+    /// The last remote read that has timed out, and its `remote.fetch.max.wait.ms`.
+    timed_out: Option<(Instant, Duration)>,
+}
+
+/// The state of the detectors, by log.
+#[derive(Debug, Default)]
+pub(super) struct Tiered(VecMap<usize, TieredLog>);
+
+fn is_simulated(defect: Correction, model: &Model) -> bool {
+    model.config().tiered_storage.as_ref().is_some_and(|own| !own.corrected.contains(&defect))
+}
+
+/// Records why these offsets are in no tier.
+fn add_loss(
+    cause: Cause,
+    log: usize,
+    offsets: Range<Offset>,
+    since: &ContributingEvent,
+    taints: &mut Taints,
+) {
+    for subject in [Subject::Remote(log), Subject::Log(log)] {
+        taints.add(Taint::caused_by(cause.clone(), subject.over(offsets.clone()), since.clone()));
+    }
+}
+
+impl Tiered {
+    pub(super) fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) {
+        let Observed { event, step, model } = observed;
+        let (EventData::Node(data), Some(index), Some(host)) = (&event.data, step.log, event.host) else {
+            return;
+        };
+        if let Observation::Tiered(tiered) = data {
+            return self.0.entry(index).or_default().on_change(
+                (index, host),
+                &tiered.change,
+                observed,
+                taints,
+            );
+        }
+        let Some(state) = self.0.get_mut(&index) else { return };
+        match data {
+            Observation::LogOpened { .. } | Observation::LogCreated { .. } => {
+                state.highest.remove(&host);
+                state.unaware.remove(&host);
+                state.stale.retain(|(own, ..)| *own != host);
+            }
+            Observation::Truncated { log, to, .. } if is_simulated(Correction::StaleUploadOffset, model) => {
+                let Some(highest) = state.highest.get(&host).filter(|highest| *highest >= to) else { return };
+                let text = format!(
+                    "{} truncates {log} to offset {to}, and still counts it as uploaded up to {highest}",
+                    model.name(host)
+                );
+                state.stale.push((host, *to..highest + 1, ContributingEvent::event(event, text)));
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the readers and followers that cannot get past missing or slow remote segments.
+    pub(super) fn blocks(&self, taints: &Taints, model: &Model) -> Vec<Blocking> {
+        let mut all = Vec::new();
+        for (&index, state) in &self.0 {
+            let log = model.log(index);
+            let mut causes = Vec::from_iter(state.slow_reads(index, model));
+            let leader = model.leader_of(log).and_then(|host| log.replica(host));
+            for gap in model.offsets_in_no_tier(log) {
+                let is_cause = |taint: &&Taint| {
+                    matches!(taint.cause, Cause::Tiering(_)) && taint.scope.range.contains(&(gap.end - 1))
+                };
+                let Some(taint) = taints.of(&Subject::Log(index)).find(is_cause) else { continue };
+                let block = Blocking::permanent(taint.clone());
+                if leader.is_some_and(|leader| leader.local_start == gap.end) {
+                    all.extend(
+                        [Subject::Isr(index), Subject::Remote(index)].map(|one| block.derive(one.whole())),
+                    );
+                }
+                causes.push(block);
+            }
+            let groups = model.config().groups.keys().map(|name| Reader::Group(name.as_str().into()));
+            for reader in groups.chain([Reader::Standalone]) {
+                all.extend(
+                    causes.iter().map(|block| block.derive(Subject::Reads(index, reader.clone()).whole())),
+                );
+            }
+        }
+        all
+    }
+}
+
+impl TieredLog {
+    fn on_change(
+        &mut self,
+        (index, host): (usize, HostId),
+        change: &TieredChange,
+        observed: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        match change {
+            TieredChange::UploadBegan(segment) => self.upload_end = self.upload_end.max(segment.offsets.end),
+            TieredChange::HighestUploaded { offset } => _ = self.highest.insert(host, *offset),
+            TieredChange::ReadFailed { timeout: Some(wait), .. } => {
+                self.timed_out = Some((observed.event.at, *wait))
+            }
+            TieredChange::Disabled => self.on_disabled((index, host), observed, taints),
+            TieredChange::Recorded(segment, _) if observed.step.is_remote_deletion => {
+                self.on_remote_deletion(index, segment, observed, taints)
+            }
+            TieredChange::LocalDeleted { offsets } => {
+                self.on_local_deletion((index, host), offsets, observed.model, taints)
+            }
+            TieredChange::Read { segment, offsets } => {
+                on_read((index, host), segment, offsets, observed, taints)
+            }
+            _ => {}
+        }
+    }
+
+    fn on_disabled(
+        &mut self,
+        (index, host): (usize, HostId),
+        Observed { event, model, .. }: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let log = model.log(index);
+        let mut configs = model.past_topic_configs(&log.id.partition.topic).iter();
+        if !model.config().has_external_clients
+            && !configs.any(|one| !one.is_tiered && one.deletes_on_disable)
+        {
+            return;
+        }
+        if !self.unaware.remove(&host) {
+            self.unaware = log.replicas.keys().copied().filter(|other| *other != host).collect();
+        }
+        let since = ContributingEvent::event(event, format!("tiered storage is turned off for {}", log.id));
+        let remote_end = log.replicas.values().map(|replica| replica.local_start).max().unwrap_or(0);
+        add_loss(TURNED_OFF, index, log.start..remote_end, &since, taints);
+        self.turned_off = Some((self.upload_end, since));
+    }
+
+    fn on_remote_deletion(
+        &mut self,
+        index: usize,
+        segment: &RemoteSegment,
+        Observed { event, model, .. }: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let log = model.log(index);
+        let began = log.remote.segments.get(&segment.id).and_then(|known| known.began);
+        if began.is_none() && segment.offsets.end > log.start {
+            // An earlier run of a served cluster may have turned tiered storage off.
+            let since = ContributingEvent::event(event, format!("remote segments of {} are deleted", log.id));
+            self.upload_end = self.upload_end.max(segment.offsets.end);
+            self.turned_off = Some((self.upload_end, since));
+        }
+        if let Some((_, since)) = self.turned_off.as_ref().filter(|(_, since)| began < Some(since.event)) {
+            let scope = Subject::Remote(index).over(segment.offsets.clone());
+            taints.add_for_current_event(Taint::caused_by(TURNED_OFF, scope, since.clone()));
+        }
+    }
+
+    fn on_local_deletion(
+        &self,
+        (index, host): (usize, HostId),
+        offsets: &Range<Offset>,
+        model: &Model,
+        taints: &mut Taints,
+    ) {
+        let log = model.log(index);
+        let Some(replica) = log.replica(host) else { return };
+        match &self.turned_off {
+            Some((end, since)) if self.unaware.contains(&host) => {
+                add_loss(TURNED_OFF, index, offsets.start..offsets.end.min(*end), since, taints)
+            }
+            Some((end, since)) if is_simulated(Correction::TieringReenabled, model) => add_loss(
+                Cause::Tiering(TieringDefect::Reenabled),
+                index,
+                offsets.start..offsets.end.min(*end),
+                since,
+                taints,
+            ),
+            _ => {}
+        }
+        for (_, stale, since) in self.stale.iter().filter(|(own, ..)| *own == host) {
+            for gap in
+                log.not_uploaded(&replica.chain, offsets.start.max(stale.start)..offsets.end.min(stale.end))
+            {
+                add_loss(Cause::Tiering(TieringDefect::StaleUploadOffset), index, gap, since, taints);
+            }
+        }
+    }
+
+    /// Returns the block of readers whose remote reads time out even without a fault.
+    fn slow_reads(&self, index: usize, model: &Model) -> Option<Blocking> {
+        let latency = Duration::from_micros(model.config().tiered_storage.as_ref()?.typical_latency().0);
+        let (_, wait) =
+            self.timed_out.filter(|(at, wait)| model.now() - *at < RECENT + *wait && latency >= *wait)?;
+        let setting = Misconfiguration {
+            reason: format!("remote reads take longer than remote.fetch.max.wait.ms={}", wait.as_millis()),
+            fix: Fix::Broker("remote.fetch.max.wait.ms", (3 * latency.as_millis()).to_string()),
+        };
+        Some(Blocking::temporary(Taint::new(
+            Cause::Blocked(BlockReason::Setting(setting)),
+            Subject::Remote(index).whole(),
+            0,
+        )))
+    }
+}
+
+/// Records a read that begins in the broker's history and continues into a discarded branch.
+fn on_read(
+    (index, host): (usize, HostId),
+    segment: &RemoteSegment,
+    offsets: &Range<Offset>,
+    Observed { event, model, .. }: Observed<'_>,
+    taints: &mut Taints,
+) {
+    let log = model.log(index);
+    let Some(end) = log.replica(host).map(|replica| agreeing(segment, &replica.chain).end) else { return };
+    if offsets.start < end && log.is_forked_at(end) && is_simulated(Correction::DivergentRemoteRead, model) {
+        let election =
+            taints.at(&Subject::Branch(index), end).map(|fork| fork.responsible.clone()).unwrap_or_default();
+        for subject in [Subject::Remote(index), Subject::Branch(index)] {
+            let taint = Taint::new(
+                Cause::Tiering(TieringDefect::DivergentRead),
+                subject.over(end..offsets.end),
+                event.event,
+            );
+            taints.add(taint.with_responsible(election.clone()));
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The part of a plan that concerns tiered storage (KIP-405).
+
+use broker::config::{TopicConfig, check_tiering};
+use broker::defects::TieringDefect;
+use broker::tiered::REMOTE_METADATA_TOPIC;
+use scenarios::model::{ConfigMap, Correction, FaultAction, Ppm, Scenario};
+
+use super::{Plan, ReplicationKeys};
+
+const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
+
+/// Returns the config of a dedicated controller. It validates topic configs, so it shares the brokers' switch.
+pub(super) fn controller_config(scenario: &Scenario) -> ConfigMap {
+    let mut config = scenario.controller_config.clone();
+    if let Some(value) = scenario.broker_config.get(SYSTEM_ENABLE) {
+        config.entry(SYSTEM_ENABLE.to_owned()).or_insert_with(|| value.clone());
+    }
+    config
+}
+
+impl Plan {
+    /// Returns whether the brokers have tiered storage.
+    pub fn has_tiered_storage(&self) -> bool {
+        self.first_broker_config().has_tiered_storage && !self.is_zookeeper_mode()
+    }
+
+    /// Returns the defects of Kafka 4.4.0 that the scenario corrects.
+    pub fn corrected_defects(&self) -> impl Iterator<Item = TieringDefect> {
+        self.tiered_storage.corrected.iter().map(|correction| match correction {
+            Correction::TieringReenabled => TieringDefect::Reenabled,
+            Correction::DivergentRemoteRead => TieringDefect::DivergentRead,
+            Correction::StaleUploadOffset => TieringDefect::StaleUploadOffset,
+        })
+    }
+
+    /// Checks that the cluster accepts the tiered topics and can create the metadata topic.
+    pub(super) fn check_tiered_storage(&self, scenario: &Scenario) -> Result<(), String> {
+        let broker = self.first_broker_config();
+        for topic in self.topics.iter().filter(|topic| topic.config.contains_key("remote.storage.enable")) {
+            let (name, config) =
+                (&topic.name, TopicConfig::resolve(broker, &topic.config).unwrap_or_default());
+            if config.is_tiered && self.is_zookeeper_mode() {
+                return Err(format!(
+                    "topic {name}: tiered storage is simulated only with KRaft; remove remote.storage.enable"
+                ));
+            }
+            check_tiering(&config, false, broker)
+                .map_err(|why| format!("topic {name} is refused with INVALID_CONFIG: {why}"))?;
+        }
+        let has_fault = scenario.chaos.object_store.is_some()
+            || scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::ObjectStore(_)));
+        let (factor, brokers) = (broker.remote_topic_replication_factor, self.initial_broker_count());
+        match self.has_tiered_storage() {
+            false if has_fault => Err(format!(
+                "an object_store fault needs KRaft and {SYSTEM_ENABLE} = true in [broker.config]"
+            )),
+            true if factor as usize > brokers => Err(format!(
+                "the brokers would stop, because {REMOTE_METADATA_TOPIC} cannot be created: lower {}={factor} to the \
+                 number of brokers, {brokers}",
+                ReplicationKeys::of(REMOTE_METADATA_TOPIC).factor
+            )),
+            true if self.tiered_storage.errors.0 > Ppm::ONE.0 / 2 => {
+                Err("`errors` in [tiered_storage] is above 0.5: use an object_store fault for an outage"
+                    .to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
+}
