@@ -38,6 +38,11 @@ fn random_plans_with_mirrors_show_only_permitted_anomalies() {
 }
 
 #[test]
+fn random_plans_with_tiered_topics_show_only_permitted_anomalies() {
+    soak(&[Kind::Tiered], 12);
+}
+
+#[test]
 fn random_plans_with_share_groups_show_only_permitted_anomalies() {
     soak(&[Kind::Shares], 12);
 }

@@ -4,7 +4,8 @@ use super::{Walk, coordination, length, lint, names, params, sites};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{
     APPLICATION, BROKER, Broker, CHAOS, CLUSTER, CLUSTER_LINK, CONSUMER, CONTROLLER, DATA, DISK, EXPECT,
-    GROUP, MIRROR, NETWORK, PRODUCER, RESTART_POLICY, SHARE_GROUP, SWARM, SWEEP, TRANSFORM, VARIANT,
+    GROUP, MIRROR, NETWORK, PRODUCER, RESTART_POLICY, SHARE_GROUP, SWARM, SWEEP, TIERED_STORAGE, TRANSFORM,
+    VARIANT,
 };
 use crate::model::{Micros, Scenario, Sites, Swarm};
 use crate::spec;
@@ -97,6 +98,7 @@ fn one_cluster(
         topics,
         network: walk.table_or_defaults(fields.node("network"), &NETWORK),
         disk: walk.table_or_defaults(fields.node("disk"), &DISK),
+        tiered_storage: walk.table_or_defaults(fields.node("tiered_storage"), &TIERED_STORAGE),
         data: walk.table_or_defaults(fields.node("data"), &DATA),
         producers,
         consumers,

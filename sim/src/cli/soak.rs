@@ -40,6 +40,8 @@ pub enum PlanKind {
     Migration,
     /// Two clusters with MirrorMaker, the loss of a site, and failovers.
     Mirrors,
+    /// Safe and other configurations with tiered topics and faults of the object store.
+    Tiered,
     /// Random SQL queries with exactly-once under chaos, compared with their plain evaluation.
     Queries,
     /// Safe and other configurations with a share group.
@@ -64,6 +66,7 @@ impl Parameters {
             Some(PlanKind::Zookeeper) => (Kind::ZooKeeper, n),
             Some(PlanKind::Migration) => (Kind::Migration, n),
             Some(PlanKind::Mirrors) => (Kind::Mirrors, n),
+            Some(PlanKind::Tiered) => (Kind::Tiered, n),
             Some(PlanKind::Queries) => (Kind::Queries, n),
             Some(PlanKind::Shares) => (Kind::Shares, n),
             None => ([Kind::Safe, Kind::Any][n % 2], n / 2),

@@ -8,6 +8,7 @@ mod migration;
 mod mirrors;
 mod recovery;
 mod shares;
+mod tiered;
 mod zk_mode;
 
 use std::sync::LazyLock;
@@ -94,6 +95,7 @@ pub static CHECKS: LazyLock<Vec<CheckDefinition>> = LazyLock::new(|| {
         clients::ROWS,
         shares::ROWS,
         cluster::ROWS,
+        tiered::ROWS,
         ensemble::ROWS,
         zk_mode::ROWS,
         mirrors::ROWS,

@@ -45,6 +45,7 @@ mod sample;
 mod share;
 mod sites;
 mod stream;
+mod tiered;
 mod transform;
 mod waits;
 mod zookeeper;

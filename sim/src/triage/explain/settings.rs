@@ -4,7 +4,7 @@ use broker::config::TopicConfig;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Duration;
 use reports::model::WITHIN_LIMITS;
-use scenarios::model::{ConfigMap, Producer, Scenario};
+use scenarios::model::{CORRECTIONS, ConfigMap, Producer, Scenario};
 
 use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::history::Acks;
@@ -55,6 +55,7 @@ pub(super) fn alternatives(scenario: &Scenario, plan: &Plan, check: &str) -> Vec
     for (n, mirror) in plan.sites.iter().flat_map(|sites| &sites.mirrors).enumerate() {
         all.of_mirror(&format!("mirror.{n}"), mirror.config.typed());
     }
+    all.of_tiered_storage(plan);
     all.of_restarts(plan);
     all.of_idle_timeout(scenario);
     all.of_cluster(plan, check);
@@ -123,6 +124,16 @@ impl ConfigChanges {
         }
         if !config.consumer.is_read_committed {
             self.config(table, "consumer.isolation.level", quoted("read_committed"));
+        }
+    }
+
+    fn of_tiered_storage(&mut self, plan: &Plan) {
+        if plan.has_tiered_storage() && plan.tiered_storage.corrected.len() < CORRECTIONS.len() {
+            self.add(
+                "without the defects of tiered storage in Kafka 4.4.0",
+                "tiered_storage.corrected",
+                format!("{CORRECTIONS:?}"),
+            );
         }
     }
 
