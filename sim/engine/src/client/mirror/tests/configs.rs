@@ -40,14 +40,15 @@ fn a_copied_timestamp_limit_fails_the_task() {
 }
 
 #[test]
-fn the_producer_creates_a_copy_that_the_target_has_refused() {
-    let mut sites =
-        Sites::new("replication.factor=2 sync.topic.configs.enabled=false", "retention.ms=-1", "");
+fn a_tiered_topic_loses_all_its_configs_on_a_target_without_tiered_storage() {
+    let tiering =
+        "remote.log.storage.system.enable=true rlmm.config.remote.log.metadata.topic.replication.factor=1";
+    let mut sites = Sites::new("", "remote.storage.enable=true retention.ms=-1", tiering);
     sites.write(0..10);
     sites.start(NODE);
-    let refusal =
-        MirrorEvent::TopicConfigsRefused { topic: "t".into(), error: "INVALID_REPLICATION_FACTOR".into() };
-    assert!(sites.events().any(|event| *event == refusal));
+    sites.pass(10);
+    let refusal = MirrorEvent::TopicConfigsRefused { topic: "t".into(), error: "INVALID_CONFIG".into() };
+    assert_eq!(sites.events().filter(|event| **event == refusal).count(), 3, "the creation and two syncs");
     assert_eq!((sites.copy(0), sites.overrides(B, "A.t")), (vec![(0, 9)], map("")));
 }
 
