@@ -111,9 +111,10 @@ fn assert_faults_round_trip(parsed: &Parsed) {
 #[test]
 fn every_shipped_fault_round_trips_through_the_printer() {
     let paths = shipped::files(root()).unwrap().into_iter().map(|file| file.path);
-    for path in
-        paths.chain(["tests/all-keys.toml", "tests/all-keys-zookeeper.toml"].map(|path| root().join(path)))
-    {
+    for path in paths.chain(
+        ["tests/all-keys.toml", "tests/all-keys-zookeeper.toml", "tests/all-keys-clusters.toml"]
+            .map(|path| root().join(path)),
+    ) {
         assert_faults_round_trip(&LANGUAGE.load(&path).unwrap());
     }
 }

@@ -519,6 +519,25 @@ fn the_preludes_of_share_groups_have_their_effect() {
     assert_preludes_explain("museum/Q02-acquired-during-release.toml", Needs::ShareGroup);
 }
 
+/// A lag that ends and a group that returns explain nothing.
+#[test]
+fn the_preludes_of_mirrors_have_their_effect() {
+    let cases = cases_of("museum/M01-translation-adds-distance.toml", false);
+    let after = |prelude: &str| {
+        let case = cases.iter().find(|case| case.title.contains(prelude)).expect("the prelude applies");
+        let plan = Plan { defects: Vec::new(), ..case.plan(1) };
+        let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
+        assert_eq!(violations(&outcome), [""; 0], "{prelude}");
+        outcome.check_results
+    };
+    let explained = Vec::from_iter(after("mirror-restart").findings.into_iter().flat_map(|one| one.causes));
+    assert!(
+        [CauseKind::MirroredAgain, CauseKind::MirrorGap].iter().all(|one| explained.contains(one)),
+        "{explained:?}"
+    );
+    assert_eq!(after("groups-fail-over").measurements.mirroring.map(|one| one.failovers.len()), Some(2));
+}
+
 #[test]
 fn the_preludes_of_tiered_storage_have_their_effect() {
     assert_preludes_explain("museum/T05-restart-forgets-remote-log.toml", Needs::TieredTopic);

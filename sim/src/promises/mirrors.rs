@@ -85,13 +85,7 @@ const RULES: &[Rule<Flow>] = &[
     Rule {
         modes: &[SiteFailover, SiteLoss],
         effect: "are skipped where a group has no offset",
-        setting: |flow| {
-            setting(
-                true,
-                format!("auto.offset.reset={}", flow.reset_policy.as_ref()?),
-                &["auto.offset.reset=earliest"],
-            )
-        },
+        setting: |flow| setting(true, flow.reset_policy.clone()?, &["auto.offset.reset=earliest"]),
         causes: &[GroupMoved],
         source: "KIP-545",
     },

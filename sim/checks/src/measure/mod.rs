@@ -546,6 +546,7 @@ impl Meter {
         self.measured
             .groups
             .retain(|id, _| !model.is_mixed_group(id) && !model.moved_groups.contains_key(id));
+        end.sites.iter().for_each(|sites| mirrors::end_groups_of_lost_site(sites, &mut self.measured));
         self.notices.finish(&mut self.measured, &self.commit_times, end, model);
         let of_brokers = self.broker_notices.finish(end.at, model);
         self.measured.notices.extend(of_brokers.into_iter().chain(self.migration_notices.finish()));

@@ -537,7 +537,7 @@ impl Plan {
     /// Returns the client with this name.
     pub fn client(&self, name: &str) -> Option<HostId> {
         let is_it = |host: &PlannedHost| matches!(&host.kind, HostKind::Client { name: n } if n == name);
-        self.hosts().find(|(_, host)| is_it(host)).map(|(id, _)| id)
+        self.hosts().find(|(id, host)| is_it(host) && !self.is_foreign(*id)).map(|(id, _)| id)
     }
 
     /// Returns the hosts of a fault target that is known before the run, such as a broker id or a rack.

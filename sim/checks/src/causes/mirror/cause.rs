@@ -116,12 +116,9 @@ impl MirrorCause {
                     .to_owned(),
                 None,
             ),
-            NoOffset { group, policy, why } => (
-                format!(
-                    "group {group} had no offset after the failover ({why}), and auto.offset.reset={policy}"
-                ),
-                None,
-            ),
+            NoOffset { group, policy, why } => {
+                (format!("group {group} had no offset after the failover ({why}), and {policy}"), None)
+            }
             GroupReset { group, is_rewind: true } => (
                 format!(
                     "group {group} was rewound on the source, and MirrorMaker never lowers an offset on the target"

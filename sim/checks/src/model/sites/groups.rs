@@ -31,7 +31,7 @@ pub struct Jump {
 #[derive(Debug, Clone, Default)]
 pub struct MovableGroup {
     pub topics: VecSet<String>,
-    /// The value of `auto.offset.reset`, unless it is `earliest`.
+    /// The setting, as in `auto.offset.reset=latest`, unless its value is `earliest`.
     pub reset_policy: Option<String>,
     /// Whether that value is `none`.
     pub needs_offsets: bool,
