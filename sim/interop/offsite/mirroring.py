@@ -37,7 +37,7 @@ def simulated_failover(options, home):
     moved = json.loads(done.stdout)["mirroring"]["failovers"][0]
     results = {"records missing": moved["recovery_point"]["records"]}
     for group, result in moved["groups"].items():
-        results[f"group {group}"] = {key: result["offsets"][0][key] for key in ("committed", "translated", "repeats")}
+        results[f"group {group}"] = {key: int(result["offsets"][0][key]) for key in ("committed", "translated", "repeats")}
     return results
 
 

@@ -48,8 +48,11 @@ impl ClusterDescription {
             self.topics.push(Topic { name: topic, ..Topic::default() });
         }
         if self.groups.is_empty() {
-            self.note("a consumer group with the defaults of the Java client is assumed: add --from consumer.properties");
-            self.groups.push(Group { id, ..Group::default() });
+            self.note(
+                "a consumer group with auto.offset.reset=earliest is assumed: add --from consumer.properties",
+            );
+            let config = ConfigMap::from([("auto.offset.reset".into(), "earliest".into())]);
+            self.groups.push(Group { id, config, ..Group::default() });
         }
     }
 

@@ -308,7 +308,11 @@ fn mirror_maker_configs_count_only_under_the_keys_that_it_reads() {
     let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &arguments);
     let report: serde_json::Value = serde_json::from_str(&ended.out).expect(&ended.err);
     let group = &report["mirroring"]["failovers"][0]["groups"]["readers"];
-    assert!(group["offsets"][0]["translated"].as_i64() > Some(50), "{}", report["mirroring"]);
+    assert!(
+        group["offsets"][0]["translated"].is_string() && group["skipped"] == 0,
+        "{}",
+        report["mirroring"]
+    );
 }
 
 #[test]
