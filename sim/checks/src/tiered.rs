@@ -107,7 +107,10 @@ impl Check for LocalDeletionSafe {
 
 /// Checks that a remote read returns batches of the leader epochs that the broker's log has at their offsets.
 #[derive(Debug, Default)]
-pub struct ReadsMatch;
+pub struct ReadsMatch {
+    /// By log and first divergent offset, the end of the offsets that were reported.
+    reported: VecMap<(usize, Offset), Offset>,
+}
 
 impl Check for ReadsMatch {
     fn interest(&self) -> Interest {
@@ -117,9 +120,11 @@ impl Check for ReadsMatch {
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let Some((TieredChange::Read { segment, offsets }, at)) = change(event, step, model) else { return };
         findings.count_comparison((offsets.end - offsets.start).unsigned_abs());
-        let wrong =
-            agreeing(segment, &at.replica.chain).end.max(offsets.start).max(at.log.start)..offsets.end;
+        let divergence = agreeing(segment, &at.replica.chain).end;
+        let reported = self.reported.get(&(at.index, divergence)).copied().unwrap_or(divergence);
+        let wrong = reported.max(offsets.start).max(at.log.start)..offsets.end;
         if !wrong.is_empty() {
+            self.reported.insert((at.index, divergence), wrong.end);
             let summary = format!(
                 "{} serves offsets {wrong:?} of {} from a remote segment that has other records there than the log",
                 model.name(at.host),

@@ -52,7 +52,9 @@ fn a_topic_that_is_deleted_during_an_outage_leaves_unreferenced_segments() {
 
 #[test]
 fn a_store_that_is_slower_than_the_fetch_wait_blocks_consumers() {
-    let out = run(&format!("{TIERED}[tiered_storage]\nlatency = '700ms'"), 1);
+    let late = "[[consumer]]\ntopic = 't'\nconfig.auto.offset.reset = 'earliest'\n\
+                [[fault]]\nat = '0s'\ncrash = 'client(c-0)'\nfor = '30s'\n";
+    let out = run(&format!("{TIERED}{late}[tiered_storage]\nlatency = '700ms'"), 1);
     assert_has(&out, &["made no progress in t/0", "remote.fetch.max.wait.ms=2100"]);
 }
 

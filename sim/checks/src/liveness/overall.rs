@@ -9,7 +9,7 @@ use engine::plan::HostId;
 use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::{IMPAIRED, stalled};
-use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicDeletion};
 
 /// Checks that after all faults are healed the cluster recovers within the time limit, the planned topics
@@ -58,11 +58,10 @@ impl Liveness {
                     offsets.end
                 );
                 let mut scopes = Scope::of_unread(index, offsets.clone(), is_read_committed);
-                scopes.retain(|scope| {
-                    matches!(
-                        scope.subject,
-                        Subject::Reads(_, crate::anomaly::Reader::ReadCommitted) | Subject::Log(_)
-                    )
+                scopes.retain(|scope| match scope.subject {
+                    Subject::Reads(_, Reader::ReadCommitted) | Subject::Log(_) => true,
+                    Subject::Reads(_, Reader::Standalone) => model.config().tiered_storage.is_some(),
+                    _ => false,
                 });
                 scopes.push(Subject::Client(consumer.host).over(offsets.clone()));
                 let anomaly = stalled(end, started, end.at.saturating_since(started), scopes, &description);
