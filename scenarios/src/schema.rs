@@ -18,9 +18,12 @@ impl Language {
         for (name, definition) in self.shared() {
             definitions.insert(name.to_owned(), definition);
         }
-        for section in
-            Section::ALL.into_iter().chain([Section::Transform, Section::Stream, Section::ShareGroup])
-        {
+        for section in Section::ALL.into_iter().chain([
+            Section::Transform,
+            Section::Stream,
+            Section::ShareGroup,
+            Section::Mirror,
+        ]) {
             definitions.insert(config_name(section), configs(self.configs.of(section)));
         }
         let mut schema = match root {
@@ -184,6 +187,9 @@ impl Writer<'_> {
             Kind::Tables(spec) => {
                 let table = self.table_reference(spec);
                 json!({ "type": "array", "items": table })
+            }
+            Kind::TableOrTables(spec) => {
+                json!({ "anyOf": [self.kind(Kind::Table(spec)), self.kind(Kind::Tables(spec))] })
             }
             Kind::Config(section) => reference(&config_name(section)),
             Kind::AlteredConfig => json!({

@@ -50,6 +50,8 @@ enum Needs {
     PartitionedTopic,
     Coordinator,
     ThreeControllers,
+    /// A topic in a scenario with a flow from `primary` to `backup`.
+    Mirror,
     /// A replicated topic in ZooKeeper mode.
     ZooKeeper,
     /// A topic in a scenario that has a share group.
@@ -91,6 +93,8 @@ const PRELUDES: &[Prelude] = {
         of("coordinator-load", 19, &[], Needs::Coordinator),
         of("poison-record", 5, &[Blocked], Needs::Coordinator),
         of("offsets-reset", 5, &[OffsetsReset], Needs::Coordinator),
+        of("mirror-restart", 45, &[MirroredAgain, MirrorGap, NotMirrored], Needs::Mirror),
+        of("groups-fail-over", 10, &[GroupMoved], Needs::Mirror),
         of("resent-write", 25, &[ResentWrite], Needs::ZooKeeper),
         of("partial-metadata", 18, &[PartialMetadata], Needs::ZooKeeper),
         of("share-start-reset", 20, &[ShareStartReset], Needs::ShareGroup),
@@ -156,6 +160,7 @@ impl Prelude {
             Needs::ZooKeeper => {
                 topics.find(replicated).filter(|_| plan.is_zookeeper_mode()).into_iter().collect()
             }
+            Needs::Mirror => topics.next().filter(|_| plan.has_other_clusters()).into_iter().collect(),
             Needs::TieredTopic => topics.filter(replicated).filter(|_| plan.has_tiered_storage()).collect(),
             Needs::PartitionedTopic => topics.filter(|topic| topic.partitions >= 2).collect(),
             Needs::Coordinator => {
@@ -267,6 +272,9 @@ impl Case {
             end: PhaseEnd::For { length: Micros(*length) },
             heal: None,
         });
+        for other in plan.sites.iter_mut().flat_map(|sites| &mut sites.others) {
+            other.phases.splice(1..1, phases.clone());
+        }
         plan.phases.splice(1..1, phases);
         // A bug that a prelude has already triggered may keep the schedule waiting, and the settle phase
         // needs its time too.
@@ -509,6 +517,25 @@ fn every_prelude_has_its_effect() {
 #[test]
 fn the_preludes_of_share_groups_have_their_effect() {
     assert_preludes_explain("museum/Q02-acquired-during-release.toml", Needs::ShareGroup);
+}
+
+/// A lag that ends and a group that returns explain nothing.
+#[test]
+fn the_preludes_of_mirrors_have_their_effect() {
+    let cases = cases_of("museum/M01-translation-adds-distance.toml", false);
+    let after = |prelude: &str| {
+        let case = cases.iter().find(|case| case.title.contains(prelude)).expect("the prelude applies");
+        let plan = Plan { defects: Vec::new(), ..case.plan(1) };
+        let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
+        assert_eq!(violations(&outcome), [""; 0], "{prelude}");
+        outcome.check_results
+    };
+    let explained = Vec::from_iter(after("mirror-restart").findings.into_iter().flat_map(|one| one.causes));
+    assert!(
+        [CauseKind::MirroredAgain, CauseKind::MirrorGap].iter().all(|one| explained.contains(one)),
+        "{explained:?}"
+    );
+    assert_eq!(after("groups-fail-over").measurements.mirroring.map(|one| one.failovers.len()), Some(2));
 }
 
 #[test]

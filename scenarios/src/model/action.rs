@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::hardware::{CLOCK_FAULT, DISK_FAULT};
 use super::message::{DROP, ERROR_FAULT, ErrorFault, HOLD};
 use super::migration::{MIGRATE, MIGRATION_PHASES, Migrate, ZNODE, ZnodeEdit};
+use super::mirror::{FAILOVER, SiteAction};
 use super::operation::{ELECT, MOVE_LEADER, REASSIGN};
 use super::tiered::{STORE_FAULT, StoreFault};
 use super::{ClockFault, DiskFault, Distribution, MessageFilter, Micros, Operation, Ppm, Target};
@@ -75,6 +76,8 @@ pub enum FaultAction {
     Migrate(Migrate),
     /// `znode = { controller_epoch, delete }`: edits znodes.
     Znode(ZnodeEdit),
+    /// `lose_site`, `partition_sites`, `failover`: an action that concerns several clusters.
+    Site(SiteAction),
     /// `disk = { target, mode, delay, bytes, as }`: a disk failure.
     Disk(DiskFault),
     /// `clock = { target, jump, drift, freeze, as }`: a clock fault.
@@ -244,6 +247,24 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
         Kind::WordOr(MIGRATION_PHASES, &MIGRATE.spec),
         "Action: an operator migrates the cluster from ZooKeeper to KRaft up to a phase, or rolls back.",
         |walk, node| walk.value_or_table(node, "to", &MIGRATE).map(FaultAction::Migrate),
+    ),
+    action(
+        "lose_site",
+        Kind::Text,
+        "Action: a cluster and all clients at its site are gone for good.",
+        |walk, node| walk.cluster_name(node).map(SiteAction::Lose).map(FaultAction::Site),
+    ),
+    action(
+        "partition_sites",
+        Kind::Texts,
+        "Action: the network between the sites of two clusters fails.",
+        |walk, node| walk.two_clusters(node).map(SiteAction::Partition).map(FaultAction::Site),
+    ),
+    action(
+        "failover",
+        Kind::Table(&FAILOVER.spec),
+        "Action: an operator moves producers and consumer groups to another cluster.",
+        |walk, node| walk.table(node, &FAILOVER).map(SiteAction::Failover).map(FaultAction::Site),
     ),
     action(
         "znode",
@@ -444,6 +465,7 @@ impl FaultAction {
             FaultAction::BackupZookeeper { .. } => "backup_zookeeper",
             FaultAction::RestoreZookeeper { .. } => "restore_zookeeper",
             FaultAction::Migrate(_) => "migrate",
+            FaultAction::Site(action) => action.keyword(),
             FaultAction::Znode(_) => "znode",
             FaultAction::Disk(_) => "disk",
             FaultAction::Clock(_) => "clock",
@@ -492,6 +514,7 @@ impl FaultAction {
                 LinkScope::Node { target } => vec![target],
             },
             FaultAction::Heal { .. }
+            | FaultAction::Site(_)
             | FaultAction::Migrate(_)
             | FaultAction::Znode(_)
             | FaultAction::Expire(_) => Vec::new(),
@@ -523,6 +546,7 @@ impl FaultAction {
             | FaultAction::Drop { .. }
             | FaultAction::Error(_)
             | FaultAction::Heal { .. }
+            | FaultAction::Site(_)
             | FaultAction::Migrate(_)
             | FaultAction::Znode(_)
             | FaultAction::Expire(_)
@@ -545,6 +569,7 @@ impl FaultAction {
             | FaultAction::Znode(_)
             | FaultAction::Expire(_)
             | FaultAction::Operate { .. } => false,
+            FaultAction::Site(action) => matches!(action, SiteAction::Partition(_)),
             FaultAction::Clock(clock) => clock.speed().is_some(),
             _ => true,
         }
@@ -574,6 +599,7 @@ impl FaultAction {
             | FaultAction::Reset { .. }
             | FaultAction::HalfOpen { .. }
             | FaultAction::Heal { .. }
+            | FaultAction::Site(_)
             | FaultAction::Migrate(_)
             | FaultAction::Znode(_)
             | FaultAction::Expire(_)

@@ -82,6 +82,7 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.groups = measured.groups.clone();
     report.tiered_topics = measured.tiered_topics.clone();
     report.share_groups = measured.share_groups.clone();
+    report.mirroring = measured.mirroring.clone();
     report.streams = measured.streams.clone();
     report.coverage = findings::coverage(outcome);
     report.config = config(origin);

@@ -88,7 +88,8 @@ impl RunChecker for KafkaChecker {
     fn finish(&mut self, ending: &FinalState) -> CheckResults {
         let Some(checker) = self.checker.take() else { return CheckResults::default() };
         checker.finish(&EndOfRun {
-            event: self.last_event,
+            event: ending.sites.as_ref().map_or(self.last_event, |(_, event)| *event),
+            sites: ending.sites.as_ref().map(|(model, _)| model.clone()),
             at: ending.at,
             settle_started: ending.settle_started,
             settled: ending.is_settled,
@@ -152,6 +153,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         group_operations: operations(plan, group_operation),
         quotas: operations(plan, quota),
         has_external_clients,
+        has_mirrors: plan.sites.is_some(),
         settings: settings(plan),
         max_clock_skew: clocks.max_skew,
         max_clock_gain: clocks.gain,
@@ -161,7 +163,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         first_fetch_delays: btree_map(plan.first_fetch_delays()),
         client_ids: btree_map(plan.client_ids()),
         bootstrap_lists: btree_map(plan.partial_bootstrap_lists()),
-        has_compaction: has_external_clients || has_compaction(plan),
+        has_compaction: has_external_clients || plan.has_other_clusters() || has_compaction(plan),
         has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
             || plan.members.iter().any(|member| member.stream.is_some()),
         unclean_by_default: TopicConfig::resolve(controller, &ConfigMap::new())
@@ -418,14 +420,9 @@ fn settings(plan: &Plan) -> PlannedSettings {
     let compacted = || ConfigMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
     let mut transactions = compacted();
     transactions.insert("unclean.leader.election.enable".to_owned(), "false".to_owned());
-    transactions.insert(
-        "min.insync.replicas".to_owned(),
-        plan.first_broker_config().transaction_topic_min_isr.to_string(),
-    );
     let internal =
         [(OFFSETS_TOPIC.to_owned(), compacted()), (TRANSACTION_STATE_TOPIC.to_owned(), transactions)];
-    let min_isr = plan.first_broker_config().share_topic_min_isr.to_string();
-    let shares = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("min.insync.replicas", &min_isr)];
+    let shares = [("cleanup.policy", "delete"), ("retention.ms", "-1")];
     let shares = btree_map(shares.map(|(name, value)| (name.to_owned(), value.to_owned())));
     let shares = plan.features.contains_key(SHARE_VERSION).then(|| (SHARE_STATE_TOPIC.to_owned(), shares));
     let remote = plan.has_tiered_storage().then(|| {
@@ -445,7 +442,23 @@ fn settings(plan: &Plan) -> PlannedSettings {
     PlannedSettings {
         nodes,
         topics: btree_map(internal.into_iter().chain(shares).chain(remote).chain(planned)),
+        has_mirrored_topics: plan.has_other_clusters(),
+        initial_min_isr: initial_min_isr(plan),
         changes,
         throttled_reassignments,
     }
+}
+
+/// Returns [`PlannedSettings::initial_min_isr`].
+fn initial_min_isr(plan: &Plan) -> BTreeMap<String, Vec<i32>> {
+    let of_brokers = |value: fn(&BrokerConfig) -> i32| {
+        let configs = plan.brokers().into_iter().map(|host| plan.hosts[host.0 as usize].config.typed());
+        let mut values = Vec::from_iter(configs.map(value));
+        values.dedup();
+        values
+    };
+    btree_map([
+        (TRANSACTION_STATE_TOPIC.to_owned(), of_brokers(|config| config.transaction_topic_min_isr)),
+        (SHARE_STATE_TOPIC.to_owned(), of_brokers(|config| config.share_topic_min_isr)),
+    ])
 }

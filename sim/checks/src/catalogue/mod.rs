@@ -5,6 +5,7 @@ mod clients;
 mod cluster;
 mod ensemble;
 mod migration;
+mod mirrors;
 mod recovery;
 mod shares;
 mod tiered;
@@ -97,6 +98,7 @@ pub static CHECKS: LazyLock<Vec<CheckDefinition>> = LazyLock::new(|| {
         tiered::ROWS,
         ensemble::ROWS,
         zk_mode::ROWS,
+        mirrors::ROWS,
         migration::ROWS,
         recovery::ROWS,
     ]

@@ -41,6 +41,7 @@ mod dropped;
 mod groups;
 mod metadata_loss;
 mod migration;
+mod mirrors;
 mod notices;
 mod producer_waits;
 mod progress;
@@ -93,6 +94,8 @@ pub struct Measurements {
     pub availability: BTreeMap<String, Availability>,
     /// The totals of external clients.
     pub external: reports::model::ExternalClients,
+    /// The flows, lost sites and failovers of a run with several clusters.
+    pub mirroring: Option<reports::model::Mirroring>,
     /// The effects above that a suggestion can reduce. Reports do not list them.
     pub symptoms: Vec<Symptom>,
 }
@@ -531,6 +534,7 @@ impl Meter {
         self.measured.share_groups = self.shares.finish(model);
         self.measured.tiered_topics = std::mem::take(&mut self.tiered).finish(model);
         self.measured.external = model.external().totals();
+        self.measured.mirroring = end.sites.as_deref().map(mirrors::measure);
         self.measured.recreated_topics = recreated::topics(model);
         self.measured.groups = self.groups.finish(&mut self.measured.symptoms, end.at, model);
         for (partition, mut current) in self.partitions {
@@ -539,7 +543,10 @@ impl Meter {
         }
         self.progress.finish(&mut self.measured, end.at, model);
         // These measurements see only simulated members.
-        self.measured.groups.retain(|id, _| !model.is_mixed_group(id));
+        self.measured
+            .groups
+            .retain(|id, _| !model.is_mixed_group(id) && !model.moved_groups.contains_key(id));
+        end.sites.iter().for_each(|sites| mirrors::end_groups_of_lost_site(sites, &mut self.measured));
         self.notices.finish(&mut self.measured, &self.commit_times, end, model);
         let of_brokers = self.broker_notices.finish(end.at, model);
         self.measured.notices.extend(of_brokers.into_iter().chain(self.migration_notices.finish()));

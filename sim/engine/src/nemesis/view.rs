@@ -694,6 +694,7 @@ impl ClusterView {
             | WorldEvent::PhaseStarted { .. }
             | WorldEvent::Configured { .. }
             | WorldEvent::MigrationStep { .. }
+            | WorldEvent::GroupMoved { .. }
             | WorldEvent::DiskLost { .. }
             | WorldEvent::SyncsLost
             | WorldEvent::SyncsLostOf { .. }
