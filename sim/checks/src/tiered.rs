@@ -130,7 +130,9 @@ impl Check for ReadsMatch {
                 model.name(at.host),
                 at.log.id
             );
-            findings.anomaly(anomaly(AnomalyKind::Misread, at.index, wrong, summary));
+            let replaced = (wrong.end.min(at.log.committed.end()) - wrong.start).max(1).unsigned_abs();
+            findings
+                .anomaly(anomaly(AnomalyKind::Misread, at.index, wrong, summary).with_record_count(replaced));
         }
     }
 }

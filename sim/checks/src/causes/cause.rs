@@ -67,6 +67,8 @@ pub enum Cause {
     ShareGroup(ShareCause),
     /// A defect of tiered storage in Kafka 4.4.0.
     Tiering(TieringDefect),
+    /// `__remote_log_metadata` has lost committed records about these remote segments.
+    SegmentsForgotten,
 }
 
 /// A documented behaviour of share groups.
@@ -521,6 +523,7 @@ impl Cause {
             Cause::Tiering(TieringDefect::Reenabled) => CauseKind::TieringReenabled,
             Cause::Tiering(TieringDefect::DivergentRead) => CauseKind::DivergentRemoteRead,
             Cause::Tiering(TieringDefect::StaleUploadOffset) => CauseKind::StaleUploadOffset,
+            Cause::SegmentsForgotten => CauseKind::CommittedSuffixLost,
             Cause::DiskDamaged => CauseKind::DiskDamaged,
             Cause::QuerySemantics(_) => CauseKind::QuerySemantics,
         }

@@ -217,6 +217,7 @@ impl Causes {
         self.throttles.observe(observed, taints);
         retries::observe(observed, taints);
         self.tiered.observe(observed, taints);
+        branch.into_iter().for_each(|branch| self.tiered.on_fork(branch, observed, taints));
         self.deletions.observe(observed, taints);
         self.groups.observe(observed, taints);
         self.offset_resets.observe(observed, taints);

@@ -152,6 +152,11 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
             &[(Rewind, None), (OutputNotDelivered, None)],
             NO_PROGRESS,
         ],
+        Cause::SegmentsForgotten => &[
+            &[(Removed, None), (Lost, LOST), (LostAfterRead, LOST)],
+            &[(Skipped, None), (Rewind, None), (OutputNotDelivered, None)],
+            NO_PROGRESS,
+        ],
         Cause::DiskDamaged => &[&[(Damaged, Some(Harm::Damaged))]],
         Cause::QuerySemantics(QueryRule::Row(_)) => &[WRONG_RESULTS],
         Cause::QuerySemantics(QueryRule::Malformed(_)) => &[&[(Unread, UNREAD)]],

@@ -116,6 +116,9 @@ impl Cause {
                  (a defect of Kafka 3.9)"
             )),
             Cause::Tiering(defect) => tiering(*defect),
+            Cause::SegmentsForgotten => {
+                plain("__remote_log_metadata lost the records of their remote segments")
+            }
             Cause::DeletedByRequest(DeletionTarget::RemoteSegments) => {
                 plain("an operator turned tiered storage off with remote.log.delete.on.disable=true")
             }

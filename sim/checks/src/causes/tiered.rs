@@ -6,8 +6,8 @@ use std::ops::Range;
 
 use broker::collections::{VecMap, VecSet};
 use broker::defects::TieringDefect;
-use broker::ids::Offset;
-use broker::tiered::{RemoteSegment, TieredChange};
+use broker::ids::{Offset, TopicPartition};
+use broker::tiered::{REMOTE_METADATA_TOPIC, RemoteSegment, TieredChange, metadata_partition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::plan::{Fix, HostId, Misconfiguration};
@@ -16,6 +16,7 @@ use scenarios::model::Correction;
 
 use super::blocked::Blocking;
 use super::cause::{BlockReason, Cause, DeletionTarget};
+use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::{Reader, Subject};
 use crate::model::{ContributingEvent, Model, agreeing};
@@ -38,6 +39,8 @@ struct TieredLog {
     stale: Vec<(HostId, Range<Offset>, ContributingEvent)>,
     /// The last remote read that has timed out, and its `remote.fetch.max.wait.ms`.
     timed_out: Option<(Instant, Duration)>,
+    /// By first offset of a remote segment, the end of the metadata partition when a broker last read of it.
+    recorded: VecMap<Offset, Offset>,
 }
 
 /// The state of the detectors, by log.
@@ -46,6 +49,14 @@ pub(super) struct Tiered(VecMap<usize, TieredLog>);
 
 fn is_simulated(defect: Correction, model: &Model) -> bool {
     model.config().tiered_storage.as_ref().is_some_and(|own| !own.corrected.contains(&defect))
+}
+
+/// Returns the partition of `__remote_log_metadata` that describes a log.
+fn metadata_log(index: usize, model: &Model) -> Option<usize> {
+    let id = &model.log(index).id;
+    let count = model.logs_of(REMOTE_METADATA_TOPIC).count();
+    let number = metadata_partition((id.topic_id, id.partition.partition), count);
+    model.log_of(&TopicPartition::new(REMOTE_METADATA_TOPIC, number))
 }
 
 /// Records why these offsets are in no tier.
@@ -94,6 +105,23 @@ impl Tiered {
         }
     }
 
+    /// Records the offsets whose remote segments a discarded branch of `__remote_log_metadata` may describe.
+    pub(super) fn on_fork(
+        &self,
+        branch: TaintId,
+        Observed { event, step, model }: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let Some(fork) = &step.fork else { return };
+        for (&index, state) in self.0.iter().filter(|(index, _)| metadata_log(**index, model) == step.log) {
+            if let Some((first, _)) = state.recorded.iter().find(|(_, end)| **end > fork.offsets.start) {
+                let scope = Subject::Log(index).over(*first..state.upload_end);
+                let loss = taints.get(branch).responsible.clone();
+                taints.add(Taint::new(Cause::SegmentsForgotten, scope, event.event).with_responsible(loss));
+            }
+        }
+    }
+
     /// Returns the readers and followers that cannot get past missing or slow remote segments.
     pub(super) fn blocks(&self, taints: &Taints, model: &Model) -> Vec<Blocking> {
         let mut all = Vec::new();
@@ -112,6 +140,16 @@ impl Tiered {
                         [Subject::Isr(index), Subject::Remote(index)].map(|one| block.derive(one.whole())),
                     );
                 }
+                causes.push(block);
+            }
+            let is_forgotten =
+                |taint: &&Taint| taint.cause == Cause::SegmentsForgotten && taint.scope.range.end > log.start;
+            for block in
+                taints.of(&Subject::Log(index)).filter(is_forgotten).cloned().map(Blocking::temporary)
+            {
+                all.extend(
+                    [Subject::Isr(index), Subject::Remote(index)].map(|one| block.derive(one.whole())),
+                );
                 causes.push(block);
             }
             let groups = model.config().groups.keys().map(|name| Reader::Group(name.as_str().into()));
@@ -140,8 +178,13 @@ impl TieredLog {
                 self.timed_out = Some((observed.event.at, *wait))
             }
             TieredChange::Disabled => self.on_disabled((index, host), observed, taints),
-            TieredChange::Recorded(segment, _) if observed.step.is_remote_deletion => {
-                self.on_remote_deletion(index, segment, observed, taints)
+            TieredChange::Recorded(segment, _) => {
+                if let Some(metadata) = metadata_log(index, observed.model) {
+                    self.recorded.insert(segment.offsets.start, observed.model.log(metadata).committed.end());
+                }
+                if observed.step.is_remote_deletion {
+                    self.on_remote_deletion(index, segment, observed, taints);
+                }
             }
             TieredChange::LocalDeleted { offsets } => {
                 self.on_local_deletion((index, host), offsets, observed.model, taints)
