@@ -46,7 +46,7 @@ fn flow(flow: &MirrorFlow) -> Vec<String> {
         first += &format!(", with {}", counted(flow.duplicates, "duplicate"));
     }
     if let MirrorLag { records: records @ 1.., age_us } = flow.max_lag {
-        first += &format!("; at most {records} were missing on {}, for up to {}", flow.to, seconds(age_us));
+        first += &format!("; {} lacked at most {records}, for up to {}", flow.to, seconds(age_us));
     }
     let groups =
         flow.offsets.iter().map(|(id, offsets)| match offsets.iter().any(|one| one.translated.is_some()) {

@@ -361,7 +361,11 @@ impl Check for AckedDurable {
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (index, log) in model.logs() {
             let host = model.final_leader(log).and_then(|node| model.host_of(node));
-            let Some((host, replica)) = host.and_then(|host| Some((host, log.replica(host)?))) else {
+            // A site can be lost before the election after a restart. `mirror-copies-all` reports its records.
+            let leader = host.and_then(|host| Some((host, log.replica(host)?)));
+            let is_cut_short = model.config().has_mirrored_topics && end.settle_started.is_none();
+            let Some((host, replica)) = leader.filter(|(_, own)| !is_cut_short || own.led_until == u64::MAX)
+            else {
                 findings.skip(
                     self.acked_ranges.get(&index).map_or(0, BTreeMap::len) as u64,
                     "the partition has no leader at the end",

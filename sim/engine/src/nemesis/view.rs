@@ -125,7 +125,7 @@ pub struct ClusterView {
     groups: Vec<GroupReads>,
     share_groups: BTreeMap<String, shares::ShareProgress>,
     group_states: Option<groups::GroupStates>,
-    /// Whether topics that the plan lacks must be healthy too, because external clients can create them.
+    /// Whether topics that the plan lacks must be healthy too, because external clients or MirrorMaker can create them.
     expects_all_topics: bool,
     /// The `client.id`s with which external clients have sent a request.
     external_clients: VecSet<Arc<str>>,
@@ -297,7 +297,7 @@ impl ClusterView {
                 })
                 .collect(),
             group_states: groups::GroupStates::if_needed(plan),
-            expects_all_topics: !plan.external_hosts.is_empty(),
+            expects_all_topics: !plan.external_hosts.is_empty() || plan.has_other_clusters(),
             external_clients: VecSet::new(),
             serving: VecSet::new(),
             cached: VecSet::new(),

@@ -50,7 +50,8 @@ mod transform;
 mod waits;
 mod zookeeper;
 
-pub use crate::config::KeyHash;
+pub use crate::config::{GroupProtocol, KeyHash, MirrorConfig, OffsetReset};
+pub use crate::seed::Seed;
 pub use application::{PlannedTransactions, ProducerExit};
 pub use build::PlanError;
 pub use clocks::{ClockErrors, clock_errors, clock_errors_of, max_timestamp_age};

@@ -237,7 +237,11 @@ impl Plan {
             producer.transactions.iter_mut().for_each(|own| own.version = own.version.min(version));
         }
         for member in &mut members {
-            let work = member.processing.clone().filter(|_| crate::workload::slow_poll(member).is_none());
+            let limit = member.config.typed().consumer.max_poll_interval;
+            let work = member
+                .processing
+                .clone()
+                .filter(|_| Duration::from_micros(member.max_processing_us()) < limit);
             member.processing =
                 work.map(|work| Processing { failures: Ppm(0), poison: None, slow_record: None, ..work });
             (member.topics, member.pattern) = (sites.subscription(cluster, &member.topics), None);

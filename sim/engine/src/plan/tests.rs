@@ -25,6 +25,8 @@ pub(crate) fn scenario() -> Scenario {
         defects: Vec::new(),
         params: BTreeMap::new(),
         cluster: Cluster {
+            name: None,
+            config: ConfigMap::new(),
             machine: scenarios::model::MachineProfile::Instant,
             brokers: Value::Fixed(3),
             first_broker_id: 0,
@@ -80,6 +82,7 @@ pub(crate) fn scenario() -> Scenario {
         applications: Vec::new(),
         share_groups: Vec::new(),
         tiered_storage: Default::default(),
+        sites: Default::default(),
         stream_topics: Default::default(),
         phases: vec![
             phase("start", PhaseKind::Start, Condition::AllIsrFull),

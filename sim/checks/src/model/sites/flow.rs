@@ -6,9 +6,8 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use engine::config::MirrorConfig;
 use engine::history::{CopiedRecord, MirrorEvent, PositionReason, Value};
-use engine::plan::{HostId, PlannedMirror};
+use engine::plan::{HostId, MirrorConfig, PlannedMirror};
 use engine::trace::TraceEvent;
 
 use crate::ContributingEvent;

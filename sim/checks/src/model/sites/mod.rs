@@ -22,8 +22,7 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use engine::config::{GroupProtocol, OffsetReset};
-use engine::plan::{HostId, Plan, Sites};
+use engine::plan::{GroupProtocol, HostId, OffsetReset, Plan, Sites};
 use scenarios::model::{ConfigMap, Failover};
 
 pub use copies::{CopiedPartition, Record};
