@@ -110,7 +110,8 @@ pub struct SiteFailover {
     pub is_planned: bool,
     /// The records that the new cluster lacked when the first clients started there.
     pub recovery_point: MirrorLag,
-    /// The longest interruption of the writes or of a group, in microseconds; null if none of them resumed.
+    /// The longest interruption of the writes or of a group, in microseconds; null if none of them resumed, or if
+    /// a group with unread records did not.
     pub recovery_time_us: Option<u64>,
     /// The time from the last acknowledgement on the old cluster to the first on the new one, in microseconds.
     pub writes_unavailable_us: Option<u64>,

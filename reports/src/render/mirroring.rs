@@ -93,7 +93,7 @@ fn failover(failover: &SiteFailover) -> Vec<String> {
     );
     first += &failover
         .recovery_time_us
-        .map_or("no client resumed".to_owned(), |us| format!("recovery time: {}", seconds(us)));
+        .map_or("not all clients resumed".to_owned(), |us| format!("recovery time: {}", seconds(us)));
     first.extend(failover.writes_unavailable_us.map(|us| format!(" ({} for writes)", seconds(us))));
     let groups = failover.groups.iter().map(|(id, group)| {
         let mut text = format!("group {id} read {} again on {to}", counted(group.read_again, "record"));

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::migration;
 use super::script::{Script, Step};
 use super::tree::Chooser;
+use crate::history::{HistoryEvent, MirrorEvent};
 use crate::nemesis::POINTS;
 use crate::plan::{HostId, Plan};
 use crate::run::{PlanUpdate, RunState, SearchStrategy};
@@ -94,6 +95,8 @@ pub(super) struct State {
     choice: u32,
     /// The time at which the run is compared with other runs; `None` once it has been.
     compare_at: Option<Instant>,
+    /// The number of batches that MirrorMaker has copied.
+    copied_batches: u64,
     /// Whether all faults are healed or scheduled to be.
     is_over: bool,
     /// Whether the run was stopped because another run covers the rest of it.
@@ -151,6 +154,7 @@ impl Enumeration {
     ) -> bool {
         let mut hasher = DefaultHasher::new();
         hasher.write_usize(self.script.len());
+        (self.state.copied_batches > 0).hash(&mut hasher);
         run_state.view.hash_abstract_state(&mut hasher);
         // Hash the sender, receiver and kind of the messages in flight, but not their number.
         let mut in_flight = world.in_flight_messages();
@@ -165,7 +169,7 @@ impl Enumeration {
         let now = run_state.now;
         if let Some(compare_at) = self.state.compare_at.take_if(|compare_at| now >= *compare_at) {
             let exactly = |hasher: &mut DefaultHasher| {
-                (compare_at, self.state.choice).hash(hasher);
+                (compare_at, self.state.choice, self.state.copied_batches).hash(hasher);
                 run_state.view.hash_progress(hasher);
             };
             if !self.is_new(run_state, world, exactly) {
@@ -204,7 +208,14 @@ impl SearchStrategy for Enumeration {
         if self.script.begins(run_state, data) {
             (self.state.since, self.state.last_new_state) = (run_state.now, run_state.now);
         }
-        if run_state.is_operator_busy && run_state.plan.migrates() || run_state.view.awaits_share_fetch() {
+        let is_copy = matches!(data, EventData::Client(HistoryEvent::Mirror(MirrorEvent::Copied { .. })));
+        self.state.copied_batches += u64::from(is_copy);
+        let awaits_copy = self.state.copied_batches == 0
+            && run_state.plan.sites.iter().any(|sites| !sites.mirrors.is_empty());
+        if run_state.is_operator_busy && run_state.plan.migrates()
+            || awaits_copy
+            || run_state.view.awaits_share_fetch()
+        {
             self.state.last_new_state = run_state.now;
         }
         if !self.state.is_over && !self.steps().is_empty() {

@@ -26,6 +26,11 @@ fn mirrored(producer: &str, rest: &[&str]) -> String {
     scenario(producer, &(flow("a", "b") + &rest.join("\n"))).replace("cluster.brokers = 1", clusters)
 }
 
+/// Like [`mirrored`], with a third cluster `c`.
+fn with_third(rest: &[&str]) -> String {
+    mirrored("", rest).replace("brokers = 1 }]", "brokers = 1 }, { name = 'c', brokers = 1 }]")
+}
+
 fn at(seconds: u32, keys: &str) -> String {
     fault(keys).replacen("12s", &format!("{seconds}s"), 1)
 }
@@ -53,6 +58,39 @@ fn the_recovery_point_is_what_was_written_since_the_link_failed() {
     );
     let group = &failover["groups"]["g"];
     assert!(group["read_again"].as_u64() > Some(45) && group["skipped"] == 0, "{group}");
+}
+
+#[test]
+fn a_record_survives_if_any_site_has_a_copy() {
+    let faults = [at(20, "partition_sites = ['a', 'b']"), at(25, "lose_site = 'a'")].concat();
+    let results = results(&with_third(&[&flow("a", "c"), &faults]), 0);
+    assert_eq!(results["lost_sites"][0]["recovery_point"]["records"], 0);
+    assert_eq!(results["flows"][0]["max_lag"]["records"], 10);
+}
+
+#[test]
+fn an_excluded_topic_counts_towards_the_recovery_point() {
+    let failover = &results(&mirrored("", &["topics = 'u'", &at(20, FAILOVER)]), 0)["failovers"][0];
+    assert!(failover["recovery_point"]["records"].as_u64() > Some(30), "{failover}");
+}
+
+#[test]
+fn a_group_that_cannot_follow_its_producers_misses_their_records() {
+    let stays = mirrored("", &[&group(""), &at(20, "failover = { to = 'b', clients = 'producers' }")]);
+    assert_has(&run(&stays, 1), &["PERMITTED", "moved their producers, but not group g"]);
+    let unsupported = mirrored("", &[&group("config.group.protocol = 'consumer'"), &at(20, FAILOVER)])
+        .replace("name = 'b',", "name = 'b', coordination = 'zookeeper',");
+    assert_has(
+        &run(&unsupported, 1),
+        &["PERMITTED", "lacks group.protocol=consumer", "not all clients resumed"],
+    );
+}
+
+#[test]
+fn certify_crashes_a_node_that_has_copied_records() {
+    let files = directory(&[("a.toml", &mirrored("", &[]))]);
+    let ended = kafkasim(files.path(), &["certify", "a.toml", "--only", "crash of any 1 application"]);
+    assert_has(&ended.out, &["duplicated"]);
 }
 
 #[test]
@@ -126,7 +164,7 @@ fn silent_losses_name_their_cause() {
     let excluded = mirrored("", &["topics = 'u'", &fault("lose_site = 'a'")]);
     assert_has(&run(&excluded, 1), &["PERMITTED", "they exist only on a"]);
     let large = mirrored("value_bytes = 3000", &["producer.max.request.size = 2000"]);
-    assert_has(&run(&large, 1), &["PERMITTED", "source task failed with"]);
+    assert_has(&run(&large, 1), &["PERMITTED", "source task failed with", "producer.max.request.size"]);
 }
 
 #[test]
@@ -165,7 +203,11 @@ fn a_mistake_is_reported_with_its_remedy() {
         (mirrored("", &[&fault("lose_site = 'a'\nfor = '1s'")]), "for an outage, crash its brokers"),
         (mirrored("", &[&flow("a", "b")]), "there is already a flow"),
         (mirrored("", &[]).replace("\nreplication.factor = 1", ""), "set replication.factor = 1"),
-        (mirrored("", &[identity, &flow("b", "a"), identity]), "back and forth without end"),
+        (mirrored("", &[identity, &flow("b", "a"), identity]), "each record without end"),
+        (
+            with_third(&[identity, &flow("b", "c"), identity, &flow("c", "a"), identity]),
+            "each record without end",
+        ),
         (scenario("", &fault(FAILOVER)), "the file has only one cluster"),
     ] {
         let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &["run", "a.toml"]);

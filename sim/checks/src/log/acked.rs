@@ -363,7 +363,7 @@ impl Check for AckedDurable {
             let host = model.final_leader(log).and_then(|node| model.host_of(node));
             // A site can be lost before the election after a restart. `mirror-copies-all` reports its records.
             let leader = host.and_then(|host| Some((host, log.replica(host)?)));
-            let is_cut_short = model.config().has_mirrored_topics && end.settle_started.is_none();
+            let is_cut_short = model.config().settings.has_mirrored_topics && end.settle_started.is_none();
             let Some((host, replica)) = leader.filter(|(_, own)| !is_cut_short || own.led_until == u64::MAX)
             else {
                 findings.skip(

@@ -16,7 +16,8 @@ pub(super) fn measure(sites: &SiteModel) -> Mirroring {
     let lost = sites.lost.iter().map(|(cluster, loss)| {
         let is_only = |one: &CopiedPartition| one.flow == sites.flows_of(one.cluster, &one.partition).next();
         let own = durable(sites, |one| one.cluster == *cluster && is_only(one));
-        let recovery_point = lag(own.filter(|one| one.copies.is_empty()), loss.at);
+        let copied = sites.copied_by(|flow| flow.planned.from == *cluster);
+        let recovery_point = lag(own.filter(|one| !copied.contains(&one.value())), loss.at);
         m::LostSite { cluster: sites.name(*cluster).to_owned(), t_us: loss.at.0, recovery_point }
     });
     Mirroring {
@@ -49,9 +50,15 @@ fn lag<'a>(records: impl Iterator<Item = &'a Record>, at: Instant) -> MirrorLag 
 
 /// Returns the most records that were waiting for their copy at once, and the longest wait, after the flow had started.
 fn max_lag(sites: &SiteModel, flow: usize) -> MirrorLag {
-    let waits = Vec::from_iter(
-        durable(sites, |one| one.flow == Some(flow)).filter_map(|one| one.acked_at.zip(one.copied_at)),
-    );
+    let end = sites.lost.get(&sites.flows[flow].planned.from).map(|loss| loss.at).or(sites.completed_at);
+    let mut waits = Vec::new();
+    for copied in sites.copied.iter().filter(|one| one.flow == Some(flow)) {
+        let position = copied.position();
+        let durable = copied.records.iter().enumerate().filter(|(_, one)| one.is_durable);
+        waits.extend(
+            durable.filter_map(|(n, one)| one.acked_at.zip(if n < position { one.copied_at } else { end })),
+        );
+    }
     let started = waits.iter().map(|(_, copied)| *copied).min().unwrap_or(NEVER);
     let (mut acks, mut copies): (Vec<_>, Vec<_>) =
         waits.into_iter().filter(|(acked, _)| *acked >= started).unzip();
@@ -82,7 +89,8 @@ fn flow(sites: &SiteModel, index: usize) -> m::MirrorFlow {
     errors.sort();
     errors.dedup();
     let mut offsets = translations(sites, index, &sites.offsets, NEVER);
-    offsets.retain(|group, _| sites.groups_at.is_none() || !sites.groups.contains_key(group.as_str()));
+    let has_moved = |group: &str| sites.groups_at.is_some() && sites.groups.contains_key(group);
+    offsets.retain(|group, _| !has_moved(group) && !sites.is_lost(flow.planned.to));
     m::MirrorFlow {
         from: sites.name(flow.planned.from).to_owned(),
         to: sites.name(flow.planned.to).to_owned(),
@@ -176,7 +184,9 @@ fn failover(sites: &SiteModel, index: usize) -> m::SiteFailover {
     let is_missing = |one: &&Record| {
         one.acked_at <= Some(switched) && (one.copies.is_empty() || one.copied_at > Some(switched))
     };
-    let missing = durable(sites, |one| (one.cluster, one.flow) == (*from, flow)).filter(is_missing);
+    let flow_of =
+        |one: &CopiedPartition| sites.flows_of(*from, &one.partition).find(|own| Some(*own) == flow);
+    let missing = durable(sites, |one| (one.cluster, one.flow) == (*from, flow_of(one))).filter(is_missing);
     let acks = sites
         .logs
         .iter()
@@ -186,6 +196,7 @@ fn failover(sites: &SiteModel, index: usize) -> m::SiteFailover {
     let writes_unavailable_us =
         producers_started.and_then(|at| interruption(acks.map(|ack| ack.at), began.at, at, next));
     let groups = moved_groups(sites, index, flow);
+    let is_any_stuck = groups.values().any(|group| group.unavailable_us.is_none() && group.skipped > Some(0));
     m::SiteFailover {
         t_us: began.at.0,
         from: sites.name(*from).to_owned(),
@@ -195,7 +206,8 @@ fn failover(sites: &SiteModel, index: usize) -> m::SiteFailover {
         recovery_time_us: groups
             .values()
             .map(|group| group.unavailable_us)
-            .fold(writes_unavailable_us, Option::max),
+            .fold(writes_unavailable_us, Option::max)
+            .filter(|_| !is_any_stuck),
         writes_unavailable_us,
         groups,
     }

@@ -48,6 +48,10 @@ fn overdue_retention(topic: &str, times: &CommitTimes, model: &Model) -> Option<
         ),
         detail: "a segment is deleted only when its highest timestamp has expired".to_owned(),
     })?;
+    if config.tiering().is_some() {
+        let detail = format!("{}, and in a tiered topic only after its upload", notice.detail);
+        return Some((Notice { detail, ..notice }, None));
+    }
     let mut producers = model.config().producers.iter().filter(|one| one.topic == topic);
     let suggestion =
         if !config.log_append_time && producers.any(|one| one.limits.timestamps_ahead > retention) {

@@ -12,7 +12,10 @@ pub struct CopiesAll;
 
 impl SiteCheck for CopiesAll {
     fn check(sites: &SiteModel, findings: &mut Findings) {
+        // A record is lost with its site only once, however many flows it has.
+        let mut accounted = if sites.lost.is_empty() { Default::default() } else { sites.survivors() };
         for (index, copied) in sites.copied.iter().enumerate() {
+            let position = copied.position();
             let (source, is_lost) = (sites.name(copied.cluster), sites.is_lost(copied.cluster));
             let flow = copied.flow.map(|flow| &sites.flows[flow]);
             if flow.is_none()
@@ -22,7 +25,7 @@ impl SiteCheck for CopiesAll {
             }
             let is_target_lost = flow.is_some_and(|flow| sites.is_lost(flow.planned.to));
             let could_finish = is_lost || sites.completed_at.is_some() && !is_target_lost;
-            let end = if could_finish { copied.records.len() } else { copied.position() };
+            let end = if could_finish { copied.records.len() } else { position };
             findings.count_comparison(end as u64);
             findings.skip(
                 (copied.records.len() - end) as u64,
@@ -34,7 +37,11 @@ impl SiteCheck for CopiesAll {
                 n < end
                     && one.is_durable
                     && is_wanted(one.log, one.offset)
-                    && (one.copies.is_empty() || is_lost && is_target_lost)
+                    && if is_lost && (n >= position || is_target_lost) {
+                        accounted.insert(one.value())
+                    } else {
+                        one.copies.is_empty()
+                    }
             }) {
                 let describe = |records| format!("{source} acknowledged {records}, but {target} has no copy");
                 let history = flow.and_then(|flow| flow.partitions.get(&copied.partition));
@@ -110,14 +117,16 @@ fn copied_late(copied: &CopiedPartition) -> Vec<bool> {
     late
 }
 
-/// A group that a failover has moved receives every record that it had not passed before, on one cluster or another.
+/// After a failover, a group receives every record that it had not passed before, on one cluster or another.
 #[derive(Debug, Default)]
 pub struct FailoverReadsAll;
 
 impl SiteCheck for FailoverReadsAll {
     fn check(sites: &SiteModel, findings: &mut Findings) {
-        let Some(cluster) = sites.groups_at else { return };
-        if sites.completed_at.is_none() || sites.is_lost(cluster) {
+        if sites.failovers.is_empty() {
+            return;
+        }
+        if sites.completed_at.is_none() || sites.groups_at.is_some_and(|cluster| sites.is_lost(cluster)) {
             return findings.skip(
                 sites.groups.len() as u64,
                 "the run ended, or their site was lost, before the groups had caught up",
@@ -130,10 +139,10 @@ impl SiteCheck for FailoverReadsAll {
                 for unread in input
                     .select(|_, one| sites.is_due(group, input, one) && !delivered.contains(&one.value()))
                 {
-                    let (source, target) = (sites.name(input.cluster), sites.name(cluster));
-                    let describe = |records| {
-                        format!("group {id} moved to {target}, and never received {records} of {source}")
-                    };
+                    let (source, target) =
+                        (sites.name(input.cluster), sites.name(sites.groups_at.unwrap_or(0)));
+                    let describe =
+                        |records| format!("group {id} on {target} never received {records} of {source}");
                     let anomaly = of_records(
                         AnomalyKind::Unread,
                         (Subject::MovedReads(index, id.clone()), input),

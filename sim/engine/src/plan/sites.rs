@@ -4,6 +4,8 @@
 //! [foreign hosts](Plan::foreign_hosts), so a cluster's host ids are a rotation of the world's ([`HostIds`]). The
 //! first cluster's ids are the world's. Its plan has the [`Sites`], and MirrorMaker's nodes are among its clients.
 
+use std::collections::BTreeSet;
+
 use broker::time::Duration;
 use scenarios::model::{Micros, Mirror, PhaseEnd, Ppm, Processing, Scenario};
 use serde::{Deserialize, Serialize};
@@ -343,18 +345,23 @@ impl Plan {
                 too_high.join(", ")
             ));
         }
-        let incoming = sites.mirrors.iter().filter(|other| other.to == mirror.from);
-        let copies = incoming.flat_map(|other| {
-            plan(other.from).topics.iter().filter_map(|topic| sites.copy_of(other, &topic.name))
-        });
-        let sources = plan(mirror.from).topics.iter().map(|topic| topic.name.clone()).chain(copies);
+        // Each round follows the copies through one more flow.
+        let own = |cluster| plan(cluster).topics.iter().map(move |topic| (cluster, topic.name.clone()));
+        let mut topics = BTreeSet::from_iter((0..sites.all.len()).flat_map(own));
+        for flow in (1..sites.all.len()).flat_map(|_| &sites.mirrors) {
+            let sources = topics.iter().filter(|(cluster, _)| *cluster == flow.from);
+            let copies = Vec::from_iter(sources.filter_map(|(_, topic)| sites.copy_of(flow, topic)));
+            topics.extend(copies.into_iter().map(|copy| (flow.to, copy)));
+        }
+        let sources =
+            topics.into_iter().filter(|(cluster, _)| *cluster == mirror.from).map(|(_, topic)| topic);
         match sources
             .filter_map(|topic| sites.copy_of(mirror, &topic))
             .find(|copy| plan(mirror.to).topics.iter().any(|own| own.name == *copy))
         {
             Some(copy) => refuse(format!(
                 "it would write to {copy}, which is a [[topic]] of {}: exclude it with `topics.exclude`. With \
-                 IdentityReplicationPolicy in both directions, MirrorMaker copies each record back and forth without end",
+                 IdentityReplicationPolicy in a cycle of flows, MirrorMaker copies each record without end",
                 name(mirror.to)
             )),
             None => Ok(()),

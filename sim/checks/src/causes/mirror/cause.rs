@@ -13,10 +13,14 @@ use crate::{Change, Remedy};
 pub enum MirrorCause {
     /// This site was lost with records beyond the position of its flow.
     SiteLost(String),
+    /// The sites of the original and of the copy were lost.
+    SitesLost,
     /// No flow copies the records from this cluster to where they are needed.
     NotMirrored(String),
     /// A source task has failed with this error.
     TaskFailed(String),
+    /// The target had accepted later batches when a task failed with this error, and another task filled the gap.
+    CopiedAfterFailure(String),
     /// The flow or the group cannot make progress, for this reason.
     Blocked(String),
     /// The source deleted the records before they were copied.
@@ -25,6 +29,8 @@ pub enum MirrorCause {
     OffsetsReused { is_recreated: bool },
     /// The target has lost acknowledged copies, or the state of the flow.
     TargetLost,
+    /// An operator has deleted the topic with the copies.
+    CopyDeleted,
     /// A task has started from the position of the last offset flush, whose interval has this many milliseconds.
     Restarted { flush_ms: u128 },
     /// The producer, which is not idempotent, has sent a batch again.
@@ -41,6 +47,8 @@ pub enum MirrorCause {
     GroupReset { group: Arc<str>, is_rewind: bool },
     /// The group's new cluster deleted or truncated records before the group had read them.
     GoneBeforeRead(Arc<str>),
+    /// A failover has moved the producers, but not this group.
+    GroupStayed(Arc<str>),
     /// A failover has moved the group away from the cluster.
     GroupMoved,
 }
@@ -49,11 +57,15 @@ impl MirrorCause {
     pub(in crate::causes) fn kind(&self) -> CauseKind {
         use MirrorCause::*;
         match self {
-            SiteLost(_) | NotMirrored(_) | TaskFailed(_) | Blocked(_) => CauseKind::NotMirrored,
-            SourceDeleted | OffsetsReused { .. } | TargetLost => CauseKind::MirrorGap,
-            Restarted { .. } | Retried | Reset | Overtaken => CauseKind::MirroredAgain,
+            SitesLost | SiteLost(_) | NotMirrored(_) | TaskFailed(_) | Blocked(_) => CauseKind::NotMirrored,
+            CopyDeleted | SourceDeleted | OffsetsReused { .. } | TargetLost => CauseKind::MirrorGap,
+            CopiedAfterFailure(_) | Restarted { .. } | Retried | Reset | Overtaken => {
+                CauseKind::MirroredAgain
+            }
             ReadUncommitted => CauseKind::ClientSetting,
-            NoOffset { .. } | GroupReset { .. } | GoneBeforeRead(_) | GroupMoved => CauseKind::GroupMoved,
+            NoOffset { .. } | GroupReset { .. } | GroupStayed(_) | GoneBeforeRead(_) | GroupMoved => {
+                CauseKind::GroupMoved
+            }
         }
     }
 
@@ -72,9 +84,20 @@ impl MirrorCause {
             ),
             TaskFailed(error) => (
                 format!("MirrorMaker's source task failed with {error}, which stops all its partitions"),
-                Some(
-                    "size and timestamp limits on MirrorMaker's producer and on the copy that admit every record of the source",
-                ),
+                Some(limits(error)),
+            ),
+            CopiedAfterFailure(error) => (
+                format!("MirrorMaker had written later batches when its task failed with {error}"),
+                Some(limits(error)),
+            ),
+            SitesLost => ("the site with their copies was lost too".to_owned(), None),
+            CopyDeleted => (
+                "the topic with their copies was deleted, and MirrorMaker kept its position".to_owned(),
+                Some("resetting the connector's offsets"),
+            ),
+            GroupStayed(group) => (
+                format!("a failover moved their producers, but not group {group}"),
+                Some("a failover of the groups too"),
             ),
             Blocked(reason) => (reason.clone(), None),
             SourceDeleted => (
@@ -91,7 +114,7 @@ impl MirrorCause {
                 None,
             ),
             TargetLost => (
-                "the target lost or deleted what MirrorMaker had written".to_owned(),
+                "the target lost what MirrorMaker had written".to_owned(),
                 Some(
                     "replication.factor=3 in MirrorMaker with min.insync.replicas=2 on the target's brokers: neither is copied from the source",
                 ),
@@ -141,7 +164,9 @@ impl MirrorCause {
 
     pub(in crate::causes) fn remedy(&self) -> Option<Remedy> {
         let (change, trade_off) = match self {
-            MirrorCause::SiteLost(_) | MirrorCause::GroupReset { is_rewind: false, .. } => {
+            MirrorCause::SitesLost
+            | MirrorCause::SiteLost(_)
+            | MirrorCause::GroupReset { is_rewind: false, .. } => {
                 return Some(Remedy::Unavoidable);
             }
             MirrorCause::Restarted { .. } | MirrorCause::Retried => (
@@ -159,4 +184,16 @@ impl MirrorCause {
         };
         Some(Remedy::Changes { changes: vec![change], trade_off: trade_off.map(str::to_owned) })
     }
+}
+
+/// Returns what lets MirrorMaker copy a batch that was rejected with this error.
+fn limits(error: &str) -> &'static str {
+    let remedies = [
+        ("RecordTooLarge", "a higher producer.max.request.size in MirrorMaker"),
+        ("MESSAGE_TOO_LARGE", "a higher message.max.bytes on the target"),
+        ("RECORD_LIST_TOO_LARGE", "a producer.batch.size in MirrorMaker below the segment.bytes of the copy"),
+        ("INVALID_TIMESTAMP", "a higher message.timestamp.before.max.ms or message.timestamp.after.max.ms"),
+    ];
+    let known = remedies.into_iter().find(|(name, _)| error.contains(name));
+    known.map_or("configs of the copy that admit every record of the source", |(_, remedy)| remedy)
 }

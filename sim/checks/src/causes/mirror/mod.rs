@@ -2,6 +2,7 @@
 
 mod cause;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker::ids::Offset;
@@ -24,6 +25,10 @@ const REJECTIONS: [&str; 5] = [
     "INVALID_TIMESTAMP",
     "INVALID_RECORD",
 ];
+
+fn is_rejection(error: &str) -> bool {
+    REJECTIONS.iter().any(|known| error.contains(known))
+}
 
 /// Records the causes of one subject. Of two that cover a record, the one that is added first explains it.
 struct Detector<'a> {
@@ -48,6 +53,7 @@ pub(super) fn record(sites: &SiteModel, taints: &mut Taints) {
         let none = FlowPartition::default();
         let history = flow.partitions.get(&copied.partition).unwrap_or(&none);
         detector.of_repetitions(flow, history);
+        detector.of_failed_tasks(history);
         detector.of_gaps(flow, history);
         detector.of_lag(flow, history);
         detector.of_translations(history);
@@ -119,6 +125,18 @@ impl Detector<'_> {
         }
     }
 
+    /// Records why the records that a failed task had read and not stored were copied late.
+    fn of_failed_tasks(&mut self, history: &FlowPartition) {
+        for (index, pair) in history.passes.windows(2).enumerate() {
+            if let Some((error, event)) = pair[0].failure.as_ref().filter(|(error, _)| is_rejection(error)) {
+                self.add(MirrorCause::CopiedAfterFailure(error.clone()), Some(event), |_, one| {
+                    one.first_read.is_some_and(|read| history.reads[read].pass <= index)
+                        && Some(one.offset) > pair[1].stored
+                });
+            }
+        }
+    }
+
     /// Records why the flow has passed records without leaving a copy.
     fn of_gaps(&mut self, flow: &Flow, history: &FlowPartition) {
         let (logs, position) = (&self.sites.logs, self.copied.position());
@@ -127,6 +145,9 @@ impl Detector<'_> {
             one.read_again_by.is_some()
                 || is_exactly_once && one.first_read.is_some() && one.copies.len() != 1
         };
+        let deleted = history.copies.iter().filter(|copy| logs[copy.log].is_deleted);
+        let deleted = BTreeSet::from_iter(deleted.map(|copy| copy.record.value));
+        self.add(MirrorCause::CopyDeleted, None, |_, one| deleted.contains(&one.value()));
         self.add(MirrorCause::TargetLost, None, |_, one| {
             one.has_lost_copy || has_lost_state && is_affected(one)
         });
@@ -147,17 +168,14 @@ impl Detector<'_> {
     fn of_lag(&mut self, flow: &Flow, history: &FlowPartition) {
         let (sites, position) = (self.sites, self.copied.position());
         let (from, to) = (flow.planned.from, flow.planned.to);
-        if let Some((error, event)) =
-            history.failure().filter(|(error, _)| REJECTIONS.iter().any(|known| error.contains(known)))
-        {
+        if let Some((error, event)) = history.failure().filter(|(error, _)| is_rejection(error)) {
             self.add(MirrorCause::TaskFailed(error.clone()), Some(event), |_, one| {
                 Some(one.offset) > history.stored
             });
         }
         if let Some(loss) = sites.lost.get(&from) {
-            self.add(MirrorCause::SiteLost(sites.name(from).to_owned()), Some(loss), |n, _| {
-                n >= position || sites.is_lost(to)
-            });
+            self.add(MirrorCause::SiteLost(sites.name(from).to_owned()), Some(loss), |n, _| n >= position);
+            self.add(MirrorCause::SitesLost, sites.lost.get(&to), |_, _| sites.is_lost(to));
         }
         let lacks_topics = history.copies.is_empty()
             && [from, to].iter().any(|cluster| sites.clusters[*cluster].lacks_broker);
@@ -219,6 +237,10 @@ impl Detector<'_> {
     fn of_group(&mut self, id: &Arc<str>, group: &MovableGroup) {
         let (sites, copied) = (self.sites, self.copied);
         let flow = copied.flow.map(|flow| &sites.flows[flow]);
+        if sites.groups_at.is_none() {
+            let failover = sites.failovers.first().map(|first| &first.began);
+            return self.add(MirrorCause::GroupStayed(id.clone()), failover, |_, _| true);
+        }
         if flow.is_none() && sites.groups_at != Some(copied.cluster) {
             return self.add(
                 MirrorCause::NotMirrored(sites.name(copied.cluster).to_owned()),
@@ -258,13 +280,24 @@ impl Detector<'_> {
         flow.and_then(|flow| flow.partitions.get(&copied.partition))
             .into_iter()
             .for_each(|history| self.of_translations(history));
+        self.of_blocked_group(id, group);
+    }
+
+    /// Records why a moved group has not received the records after its position.
+    fn of_blocked_group(&mut self, id: &str, group: &MovableGroup) {
+        let (sites, copied) = (self.sites, self.copied);
         let delivered = group.delivered(..);
         let position = copied.records.iter().rposition(|one| delivered.contains(&one.value()));
         let impairment = sites.groups_at.and_then(|cluster| sites.clusters[cluster].impairment.clone());
+        let plan = sites.groups_at.and_then(|cluster| sites.sites.others.get(cluster.checked_sub(1)?));
+        let unsupported = plan
+            .filter(|plan| group.needs_kraft && plan.is_zookeeper_mode() && !plan.migrates())
+            .map(|_| "ZooKeeper mode lacks group.protocol=consumer".to_owned());
         let without_offset = group
             .needs_offsets
             .then(|| "it has no offset for some of its partitions, and auto.offset.reset=none".to_owned());
         if let Some(reason) = impairment
+            .or(unsupported)
             .or(without_offset)
             .or(group.exit.as_ref().map(|error| format!("a member exited ({error})")))
         {

@@ -1,6 +1,6 @@
 //! Joins the records of each source partition with their copies, at the end of a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use broker::ids::{Offset, TopicPartition};
@@ -83,6 +83,25 @@ impl CopiedPartition {
 type Records = BTreeMap<Value, Record>;
 
 impl SiteModel {
+    /// Returns the records that any of the selected flows has copied.
+    pub(crate) fn copied_by(&self, is_selected: impl Fn(&Flow) -> bool) -> BTreeSet<Value> {
+        let selected =
+            self.copied.iter().filter(|one| one.flow.is_some_and(|flow| is_selected(&self.flows[flow])));
+        selected
+            .flat_map(|one| &one.records)
+            .filter(|one| !one.copies.is_empty())
+            .map(Record::value)
+            .collect()
+    }
+
+    /// Returns the records of which a site that is not lost has the original or a copy.
+    pub(crate) fn survivors(&self) -> BTreeSet<Value> {
+        let mut all = self.copied_by(|flow| !self.is_lost(flow.planned.to));
+        let originals = self.copied.iter().filter(|one| one.flow.is_none() && !self.is_lost(one.cluster));
+        all.extend(originals.flat_map(|one| &one.records).filter(|one| one.is_durable).map(Record::value));
+        all
+    }
+
     /// Returns a partition's records with their copies by a flow.
     pub(super) fn join(
         &self,

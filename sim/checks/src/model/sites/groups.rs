@@ -35,6 +35,8 @@ pub struct MovableGroup {
     pub reset_policy: Option<String>,
     /// Whether that value is `none`.
     pub needs_offsets: bool,
+    /// Whether it has `group.protocol=consumer`, which ZooKeeper mode lacks.
+    pub needs_kraft: bool,
     pub deliveries: Vec<Delivery>,
     /// By log of the first cluster, the position before the first failover. That cluster's checks cover what is below it.
     pub passed: VecMap<usize, Offset>,
@@ -78,6 +80,8 @@ pub enum MissingOffset {
     Excluded,
     /// The group has the streams protocol.
     StreamsGroup,
+    /// The flow has sent no offset sync for the partition.
+    NoSync,
     /// The flow has written no checkpoint for the group. The values are the seconds between two listings of the groups,
     /// and between two checkpoints.
     NoCheckpoint(u64, u64),
@@ -91,6 +95,7 @@ impl fmt::Display for MissingOffset {
             MissingOffset::OwnTopic => f.write_str("it had never read this topic on its new cluster"),
             MissingOffset::SyncDisabled => f.write_str("sync.group.offsets.enabled=false"),
             MissingOffset::Excluded => f.write_str("the flow excludes the group"),
+            MissingOffset::NoSync => f.write_str("MirrorMaker had sent no offset sync for the partition"),
             MissingOffset::StreamsGroup => {
                 f.write_str("MirrorMaker does not list groups with group.protocol=streams")
             }
@@ -117,10 +122,12 @@ impl SiteModel {
     ) -> MissingOffset {
         let config = flow.config();
         let first = flow.partitions.get(partition).and_then(|own| own.checkpoints.get(group)?.first());
+        let first_sync = flow.partitions.get(partition).and_then(|own| own.syncs.first());
         match () {
             () if self.streams_groups.contains(group) => MissingOffset::StreamsGroup,
             () if !config.syncs_group_offsets => MissingOffset::SyncDisabled,
             () if !config.mirrors_group(group) => MissingOffset::Excluded,
+            () if first_sync.is_none_or(|sync| sync.at > at) => MissingOffset::NoSync,
             () if first.is_some_and(|first| first.at < at) => {
                 MissingOffset::NotCommitted(config.group_sync_interval.as_secs())
             }
@@ -132,7 +139,7 @@ impl SiteModel {
     }
 
     /// Returns the partitions that producers have written for a moved group, each with its index and with the copies on
-    /// the group's last cluster.
+    /// the group's last cluster. If only the producers have moved, these are the partitions of the other clusters.
     pub(crate) fn inputs_of<'a>(
         &'a self,
         group: &'a MovableGroup,
@@ -143,7 +150,8 @@ impl SiteModel {
                 (flow.planned.from, Some(flow.planned.to)) == (one.cluster, cluster)
                     && flow.topics.contains_key(&one.partition.topic)
             };
-            cluster.is_some()
+            let is_left_behind = self.groups_at.is_none() && !self.failovers.is_empty() && one.cluster != 0;
+            (cluster.is_some() || is_left_behind)
                 && self.sites.accepts_clients(one.cluster)
                 && group.topics.contains(&*one.partition.topic)
                 && one.flow == self.flows.iter().position(leads_there)

@@ -124,6 +124,7 @@ impl SiteModel {
             group.topics.extend(member.topics.iter().cloned());
             group.reset_policy =
                 group.reset_policy.take().or(config.skipping_reset_policy().map(|policy| policy.to_string()));
+            group.needs_kraft |= config.is_assigned_by_broker();
             group.needs_offsets |= config.auto_offset_reset == OffsetReset::None;
         }
         let members = plan.movable_members().chain(sites.all.iter().flat_map(|site| &site.standby_members));
