@@ -108,6 +108,8 @@ const PRELUDES: &[Prelude] = {
 const PREVENTED: &[(&[&str], &[&str])] = &[
     // The stream application exits, because its topics are no longer co-partitioned.
     (&["add-partitions"], &["W01", "W02", "W03", "W04", "W05", "W06", "W07", "W08", "W10"]),
+    // The bug needs a partition that MirrorMaker has never copied.
+    (&["mirror-restart"], &["M02"]),
     // The bug needs controllers that started together.
     (&["controller-disk"], &["K07"]),
     // The bug needs a log that begins in leader epoch 0. With R22 `replicas-converge` fails instead, and with

@@ -70,10 +70,6 @@ impl Walk<'_> {
         self.warn_no_effect(section, &accepted, Effect::Served, "an effect in `kafkasim serve` only");
         self.warn_no_effect(section, &accepted, Effect::NoEffect, "no effect yet");
         for (name, span) in accepted {
-            if name == "remote.storage.enable" && configs[name] == "true" {
-                let message = "tiered storage is not simulated: all records stay on the disks of brokers";
-                self.report(Diagnostic::warning("scn::unmodelled_config", message).at(span, ""));
-            }
             if let Some(help) = refused_by_brokers(name, &configs[name]) {
                 let message = format!("Kafka's brokers refuse {name}={}", configs[name]);
                 let finding = Diagnostic::warning("scn::refused_by_brokers", message).at(span, "");

@@ -10,7 +10,7 @@ use crate::plan::Plan;
 use crate::seed::Seed;
 
 const KINDS: [Kind; 6] =
-    [Kind::Safe, Kind::Any, Kind::ZooKeeper, Kind::Migration, Kind::Tiered, Kind::Mirrors];
+    [Kind::Mirrors, Kind::Tiered, Kind::Safe, Kind::Any, Kind::ZooKeeper, Kind::Migration];
 
 #[test]
 fn every_file_reproduces_its_plan_without_a_warning() {

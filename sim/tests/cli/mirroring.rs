@@ -177,7 +177,8 @@ fn aborted_records_are_copied_by_default() {
     };
     let reason = "MirrorMaker reads with isolation.level=read_uncommitted";
     assert_has(&run(&text(""), 1), &["PERMITTED", reason]);
-    run(&text("consumer.isolation.level = 'read_committed'"), 0);
+    let out = run(&text("consumer.isolation.level = 'read_committed'"), 1);
+    assert!(out.contains("PERMITTED") && !out.contains("read_uncommitted"), "{out}");
 }
 
 #[test]
@@ -200,7 +201,7 @@ fn a_mistake_is_reported_with_its_remedy() {
     let identity = "replication.policy.class = 'org.apache.kafka.connect.mirror.IdentityReplicationPolicy'";
     for (text, expected) in [
         (mirrored("cluster = 'c'", &[]), "unknown cluster `c`"),
-        (mirrored("", &[&fault("lose_site = 'a'\nfor = '1s'")]), "for an outage, crash its brokers"),
+        (mirrored("", &[&fault("lose_site = 'a'\nfor = '1s'")]), "crash its brokers"),
         (mirrored("", &[&flow("a", "b")]), "there is already a flow"),
         (mirrored("", &[]).replace("\nreplication.factor = 1", ""), "set replication.factor = 1"),
         (mirrored("", &[identity, &flow("b", "a"), identity]), "each record without end"),

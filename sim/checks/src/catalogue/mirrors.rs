@@ -2,6 +2,7 @@
 
 use super::{CheckDefinition, CheckKind, row};
 use crate::mirror;
+use crate::witness::EvidenceKind::Fault;
 
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<mirror::CopiesAll>(
@@ -9,7 +10,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         CheckKind::History,
         "every record that a mirrored or lost cluster has acknowledged has a copy on another cluster",
         "KIP-382",
-        &[],
+        &[Fault],
         |config| config.has_mirrors,
     ),
     row::<mirror::CopiesOnce>(
@@ -17,7 +18,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         CheckKind::History,
         "a mirrored partition has the committed records of its source once and in order",
         "KIP-382, KIP-618",
-        &[],
+        &[Fault],
         |config| config.has_mirrors,
     ),
     row::<mirror::OffsetSyncs>(
@@ -25,7 +26,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         CheckKind::History,
         "an offset sync names a record and its copy, and the last record of an idle partition gets one",
         "KIP-382, KAFKA-15906",
-        &[],
+        &[Fault],
         |config| config.has_mirrors,
     ),
     row::<mirror::Translation>(
@@ -33,7 +34,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         CheckKind::History,
         "a group's offset is translated, to an offset within the copy that skips no record, and is never lowered",
         "KIP-545, KAFKA-12468",
-        &[],
+        &[Fault],
         |config| config.has_mirrors && !config.groups.is_empty(),
     ),
     row::<mirror::TopicConfigs>(
@@ -41,7 +42,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         CheckKind::History,
         "a mirrored topic is created with the overrides of its source, apart from the excluded ones",
         "KIP-382, KAFKA-12254",
-        &[],
+        &[Fault],
         |config| config.has_mirrors,
     ),
     row::<mirror::FailoverReadsAll>(
@@ -49,7 +50,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         CheckKind::History,
         "a group that moves to another cluster receives every record that it had not passed before",
         "KIP-545",
-        &[],
+        &[Fault],
         |config| config.has_mirrors && !config.groups.is_empty(),
     ),
 ];

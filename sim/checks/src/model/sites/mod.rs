@@ -28,7 +28,7 @@ use scenarios::model::{ConfigMap, Failover};
 pub use copies::{CopiedPartition, Record};
 pub use flow::{Flow, FlowPartition, OffsetPair};
 pub use groups::{Jump, MissingOffset, MovableGroup};
-use log::SiteLog;
+use log::{Ack, SiteLog};
 
 use super::ContributingEvent;
 use crate::FinalLogs;
@@ -220,7 +220,7 @@ impl SiteModel {
         for (cluster, partitions) in self.newest.iter().enumerate() {
             for partition in partitions.keys() {
                 let flows = self.flows_of(cluster, partition).map(Some);
-                let original = (self.is_lost(cluster) || self.groups_at.is_some()).then_some(None);
+                let original = (!self.lost.is_empty() || !self.failovers.is_empty()).then_some(None);
                 copied.extend(flows.chain(original).map(|flow| self.join(cluster, partition, flow)));
             }
         }

@@ -8,7 +8,7 @@ use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::flow::{AckedCopy, Read};
 use super::groups::{Delivery, Jump};
-use super::log::{Ack, SiteLog};
+use super::{Ack, SiteLog};
 use super::{SiteModel, TopicConfigs};
 use crate::ContributingEvent;
 

@@ -2,7 +2,7 @@
 
 use broker::time::Instant;
 
-use super::log::SiteLog;
+use super::SiteLog;
 use super::{Flow, SiteModel};
 
 /// How many of a partition's last acknowledgements and copies are examined. Those of several writers interleave.
