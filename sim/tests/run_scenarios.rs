@@ -130,6 +130,10 @@ const FAULTS: &[&str] = &[
     r#"restore_zookeeper = "random(zookeepers - zookeeper_leader)""#,
     r#"migrate = "hybrid""#,
     r#"znode = { delete = "/controller" }"#,
+    r#"object_store = "brokers""#,
+    r#"lose_site = "b""#,
+    r#"partition_sites = ["a", "b"]"#,
+    r#"failover = { to = "b" }"#,
 ];
 
 fn with_one_fault(fault: &str) -> Plan {
@@ -139,6 +143,13 @@ fn with_one_fault(fault: &str) -> Plan {
     let earlier = match action {
         "heal" => "[[fault]]\nat = \"8s\"\npause = \"broker(1)\"",
         "restore_zookeeper" => "[[fault]]\nat = \"8s\"\nbackup_zookeeper = \"zookeepers\"",
+        "object_store" => {
+            "[[topic]]\nname = 'tiered'\nconfig.remote.storage.enable = true\n\
+             [broker.config]\nremote.log.storage.system.enable = true"
+        }
+        "lose_site" | "partition_sites" | "failover" => {
+            "[[cluster]]\nname = 'b'\n[[mirror]]\nfrom = 'a'\nto = 'b'"
+        }
         _ => "",
     };
     let needs_zookeeper =
@@ -150,7 +161,8 @@ format = 1
 name   = "test/one-fault"
 about  = "One fault."
 allow  = ["crash_shorter_than_session", "partition_shorter_than_lag"]
-[cluster]
+[[cluster]]
+name        = "a"
 brokers     = 3
 standby     = 1
 controllers = 3

@@ -171,11 +171,11 @@ impl Plan {
         let mut writers = self.writers().map(|(number, _)| number).max().unwrap_or(0);
         for (other, site) in scenario.sites.others.iter().zip(&mut sites.all[1..]) {
             let seed = Seed(self.seed.derive(&format!("cluster/{}", site.name)));
-            let plan = Plan::of_one_cluster(other, &self.source_digest, seed, writers + 1)?.named(&site.name);
+            let plan = Plan::of_one_cluster(other, "", seed, writers + 1)?.named(&site.name);
             writers += plan.producers.len() as u32;
             site.ids.first = self.hosts.len() as u32;
             site.hosts.extend(plan.hosts.iter().map(|host| push_client(&mut self.hosts, host.name.clone())));
-            sites.others.push(plan);
+            sites.others.push(Plan { variant: None, ..plan }); // The first plan names the source.
         }
         for cluster in Vec::from_iter((0..sites.all.len()).filter(|cluster| sites.accepts_clients(*cluster)))
         {
