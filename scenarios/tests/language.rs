@@ -273,7 +273,11 @@ fn misplaced_kafka_configs_and_report_names_get_a_hint() {
             "[[topic]]\nname = \"t\"\nmin.insync.replicas = 2",
             "write `config = { min.insync.replicas = ... }`",
         ),
-        ("[cluster]\nbroker.session.timeout.ms = 9000", "write it in [broker.config]"),
+        (
+            "[cluster]\nbroker.session.timeout.ms = 9000",
+            "write `config = { broker.session.timeout.ms = ... }`",
+        ),
+        ("[network]\nbroker.session.timeout.ms = 9000", "write it in [broker.config]"),
         ("[[producer]]\ntopic = \"t\"\nacks = 1\n[[topic]]\nname = \"t\"", "write `config = { acks = ... }`"),
         ("[[fault]]\nat = \"9s\"\ncrash = \"broker-1\"", "write `broker(1)`"),
         ("[[fault]]\nat = \"9s\"\npause = \"billing-0\"", "write `client(billing-0)`"),
