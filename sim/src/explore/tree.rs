@@ -252,7 +252,8 @@ impl Choices {
                 && to_parent.write_all(b"\n").is_ok()
                 && serde_json::to_writer(&mut to_parent, &leaves).is_ok();
             drop(to_parent);
-            std::process::exit(i32::from(!is_written));
+            // An ordinary exit takes locks that another thread may have held at the fork.
+            signal_hook::low_level::exit(i32::from(!is_written));
         }
         match self.error.take() {
             Some(error) => Err(TreeError::Fork(error)),
