@@ -53,13 +53,13 @@ class Client:
     def consumer(self, group, config={}):
         return Consumer(self.config | {"group.id": group, "enable.auto.commit": False} | config)
 
-    def read(self, topic, offset):
+    def read(self, topic, offset, decode=int):
         """Returns the numbers from an offset to the end, or None if the offset is out of range."""
         with self.consumer("reader", {"enable.partition.eof": True, "auto.offset.reset": "error"}) as consumer:
             consumer.assign([TopicPartition(topic, 0, offset)])
             numbers = []
             while not (message := consumer.poll(TIMEOUT_S)).error():
-                numbers.append(int(message.value()))
+                numbers.append(decode(message.value()))
         if message.error().name() not in ("_PARTITION_EOF", "_AUTO_OFFSET_RESET"):
             raise KafkaException(message.error())
         return numbers if message.error().name() == "_PARTITION_EOF" else None

@@ -11,6 +11,8 @@ from client import Client, wait_until
 
 HERE = Path(__file__).parent
 RECORDED = HERE / "../../engine/src/client/mirror/tests/translations.tsv"
+MEASURED = RECORDED.with_name("measured_translations.tsv")
+COMMITTED = [*range(10_000, 90_000, 10_000), *range(90_000, 100_000, 1_000), 99_300, 99_500, 99_700, 99_900, 99_990, 99_999, 100_000]
 SCENARIO = HERE / "failover.toml"
 SYNCS = "mm2-offset-syncs.B.internal"
 STEP = 500
@@ -23,7 +25,47 @@ def translations(options, home):
     real = subprocess.check_output(["java", "-cp", class_path, "org.apache.kafka.connect.mirror.Translations"])
     if options.update:
         RECORDED.write_bytes(real)
+        record_translations(options, home)
     return [{"checksum": hashlib.sha256(text).hexdigest()[:12]} for text in (real, RECORDED.read_bytes())]
+
+
+def record_translations(options, home):
+    """Mirrors 100,000 records, and writes the offset syncs and the translations of 25 groups for two values of `offset.lag.max`."""
+    config = tomllib.loads(SCENARIO.read_text())["mirror"][0]["config"] | {"offset.flush.interval.ms": 60_000}
+    lines = ["runs of syncs: upstream,downstream,step,count\tcommitted=translated"]
+    for lag in (100, 0):
+        with clusters.single_kafka(options.jars / "kafka", {}) as source_port, clusters.single_kafka(options.jars / "kafka", {}) as target_port:
+            source, target = Client(source_port), Client(target_port)
+            source.create("t", {})
+            with mirror_maker(options, home, config | {"offset.lag.max": lag}, source, target):
+                source.write("t", range(100))
+                wait_until("the first copy", lambda: target.end("A.t") == 100)
+                source.write("t", range(100, 100_000))
+                wait_until("the last sync", lambda: source.end(SYNCS) and syncs(source, source.end(SYNCS) - 1)[-1] == 99_999)
+                for offset in COMMITTED:
+                    source.commit(f"g{offset}", "t", offset)
+                wait_until("the group offset sync", lambda: all(target.committed(f"g{offset}", "A.t") >= 0 for offset in COMMITTED))
+            assert target.end("A.t") == 100_000, "the offsets of the copy differ from those of the source"
+            translated = (f"{offset}={target.committed(f'g{offset}', 'A.t')}" for offset in COMMITTED)
+            lines.append(" ".join(runs(syncs(source, 0))) + "\t" + " ".join(translated))
+    MEASURED.write_text("\n".join(lines) + "\n")
+
+
+def syncs(source, start):
+    """Returns the upstream offset of each offset sync from an offset of their topic on."""
+    return source.read(SYNCS, start, lambda value: int.from_bytes(value[:8], "big"))
+
+
+def runs(offsets):
+    """Describes the syncs of a copy that has the offsets of its source, as evenly spaced runs."""
+    first = 0
+    while first < len(offsets):
+        end = first + 1
+        step = offsets[end] - offsets[first] if end < len(offsets) else 1
+        while end < len(offsets) and offsets[end] - offsets[end - 1] == step:
+            end += 1
+        yield f"{offsets[first]},{offsets[first]},{step},{end - first}"
+        first = end
 
 
 def failover(options, home):

@@ -21,8 +21,19 @@ fn translate_all(sites: &mut Sites) -> [Offset; 8] {
 /// `sim/interop/run offsite` checks the file against the real class.
 #[test]
 fn translations_equal_those_of_the_real_offset_sync_store() {
+    assert_eq!(compare_translations(include_str!("translations.tsv")), 569);
+}
+
+/// `sim/interop/run offsite --update` records the syncs and translations of two runs of the real MirrorMaker.
+#[test]
+fn translations_equal_those_of_the_real_mirror_maker() {
+    assert_eq!(compare_translations(include_str!("measured_translations.tsv")), 50);
+}
+
+/// Asserts that the syncs in each line of a file give its translations, and returns their number.
+fn compare_translations(file: &str) -> usize {
     let mut count = 0;
-    for line in include_str!("translations.tsv").lines().skip(1) {
+    for line in file.lines().skip(1) {
         let (runs, translations) = line.split_once('\t').unwrap();
         let mut syncs = runs.split(' ').flat_map(|run| {
             let numbers: Vec<i64> = run.split(',').map(|number| number.parse().unwrap()).collect();
@@ -38,11 +49,12 @@ fn translations_equal_those_of_the_real_offset_sync_store() {
             count += 1;
         }
     }
-    assert!(count >= 50, "{count}");
+    count
 }
 
-/// The syncs of the measured run are not known. These are the regular ones without the two that follow the first
-/// ten, as when the limit of syncs in flight is reached while their producer starts.
+/// Another real run, whose syncs are not known, gave four results that are 202 higher. These are the regular syncs
+/// without the two that follow the first ten,
+/// as when the limit of syncs in flight is reached while their producer starts.
 #[test]
 fn two_replaced_syncs_explain_the_measured_translations() {
     let sync = |offset| OffsetPair { upstream: offset, downstream: offset };
@@ -53,8 +65,7 @@ fn two_replaced_syncs_explain_the_measured_translations() {
     assert_eq!(Vec::from_iter(translated), [1, 1, 51_915, 77_771, 98_779, 99_890, 99_990, 100_000, 93_931]);
 }
 
-/// No sync is replaced here, so the results are those of the first line of `translations.tsv`. Four of the
-/// measured ones are 202 higher.
+/// No sync is replaced here, so the results are those of the first line of `measured_translations.tsv`.
 #[test]
 fn a_lagging_group_is_translated_coarsely_and_not_at_all_after_compaction() {
     let mut sites = Sites::mirrored("", 100_000);
@@ -73,8 +84,7 @@ fn a_lagging_group_is_translated_coarsely_and_not_at_all_after_compaction() {
     assert_eq!(sites.translate("old", 100_000), Some(100_000));
 }
 
-/// Which syncs find a free slot depends on timing. The real run sent 10,041, and gave 51,310, 89,810 and
-/// 98,810 for the third to fifth group.
+/// Which syncs find a free slot depends on timing. Two real runs translated 70,000 to 51,310 and to 54,710.
 #[test]
 fn offset_lag_max_of_zero_is_not_exact() {
     let mut sites = Sites::mirrored("offset.lag.max=0", 100_000);
