@@ -2,7 +2,7 @@
 //! (KIP-360), or the leader has no state by which to recognise a retry. The scope is always what the producer
 //! had in flight to one partition.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
@@ -10,7 +10,7 @@ use broker::time::Instant;
 use broker::trace::{AppendRole, BatchSummary, Observation};
 use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::EventData;
+use engine::trace::{EventData, WorldEvent};
 
 use super::cause::{Carryover, Cause, Expiry, ResetTrigger};
 use super::taint::TaintId;
@@ -60,6 +60,8 @@ pub(super) struct Sequences {
     lost: VecMap<(usize, ProducerId), (ProducerEpoch, TaintId)>,
     /// The re-created topics for whose deleted predecessor a client has stale metadata.
     stale_metadata: Vec<(HostId, String)>,
+    /// The first and last record in flight when a fault held a Produce request. It can arrive after its retry.
+    held: BTreeSet<(TopicPartition, Value, Value)>,
 }
 
 /// Records that `cause` may duplicate or reorder the records that the idempotent producer on `host` has in
@@ -156,6 +158,14 @@ impl Sequences {
                     taints,
                 );
             }
+            (EventData::World(WorldEvent::MessageHeld { from, message, .. }), _)
+                if message == "Produce request" =>
+            {
+                for partition in model.logs().map(|(_, log)| &log.id.partition) {
+                    let pending = model.client(*from).pending(partition);
+                    self.held.extend(pending.map(|[(first, _), (last, _)]| (partition.clone(), first, last)));
+                }
+            }
             (EventData::Client(HistoryEvent::TopicReplaced { topic, topic_id }), _) => {
                 self.on_topic_replaced(host, topic, *topic_id, observed, taints)
             }
@@ -189,6 +199,12 @@ impl Sequences {
             && recent.iter().rev().find(is_in_log).is_none_or(|last| last.may_have_expired(log, host, model))
         {
             on_producer_expired(log, host, batch, observed, taints);
+            let partition = &model.log(log).id.partition;
+            let is_late = recent.back().is_some_and(|last| last.identity >= identity);
+            for (_, first, last) in self.held.iter().filter(|(own, ..)| is_late && own == partition) {
+                let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
+                taints.add(Taint::new(producer_expired(model), scope, observed.event.event));
+            }
         }
         // A leader that does not continue a sequence does not have it.
         while recent.back().is_some_and(|last| last.identity >= identity) {

@@ -95,6 +95,18 @@ impl Check for IsrProposalsResolve {
             Observation::MetadataCommitted { .. } => {
                 let epoch = model.log(index).newest_epoch;
                 self.close(index, |pending| pending.epoch < epoch);
+                // The response to a late retry is still on its way.
+                let isr = model
+                    .log(index)
+                    .partition
+                    .as_ref()
+                    .filter(|_| step.is_new_metadata)
+                    .map(|state| &state.isr);
+                if let Some(Some(pending)) = self.pending.get_mut(index)
+                    && isr == Some(&pending.to)
+                {
+                    pending.at = event.at;
+                }
             }
             _ => {}
         }
@@ -383,6 +395,20 @@ mod tests {
             let mut trace = proposed();
             trace.world(0, WorldEvent::Stopped { kind: StopKind::End });
             assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Violated);
+        }
+
+        #[test]
+        fn the_response_is_due_only_some_time_after_the_commit() {
+            let is_violated = |ms| {
+                let mut trace = proposed();
+                let settle_started = Some(trace.at());
+                let end = EndOfRun {
+                    settle_started,
+                    ..trace.wait(60_000).elect(Some(0), 0, &[0, 1]).wait(ms).end()
+                };
+                trace.verdict_at(&end, NAME).result == CheckResult::Violated
+            };
+            assert_eq!([0, 60_000].map(is_violated), [false, true]);
         }
 
         #[test]

@@ -26,6 +26,21 @@ struct Instance {
 impl Instances {
     const INTEREST: Interest = Interest::STREAM.and(Interest::STOPPED);
 
+    /// Returns whether no process of an application would still have more tasks per thread than another after giving up one.
+    fn are_processes_balanced(&self, application: &str, model: &Model) -> bool {
+        let mut loads: VecMap<HostId, (usize, usize)> = VecMap::new();
+        for (host, thread) in
+            self.0.iter().filter(|(host, _)| model.config().group_of(**host) == Some(application))
+        {
+            let (tasks, threads) = loads.entry(model.config().process_of(*host)).or_default();
+            (*tasks, *threads) = (*tasks + thread.tasks.len(), *threads + 1);
+        }
+        loads.len() > 1
+            && loads
+                .values()
+                .all(|one| loads.values().all(|other| one.0.saturating_sub(1) * other.1 <= other.0 * one.1))
+    }
+
     /// Updates the state with an event. Returns the instance if it joined a generation or opened a task.
     fn observe(&mut self, event: &TraceEvent) -> Option<&Instance> {
         let stream_event = match &event.data {
@@ -170,7 +185,11 @@ impl Check for TasksBalanced {
                 continue;
             };
             findings.count_comparison(instances().count() as u64);
-            if most - least > 1 {
+            // `StickyTaskAssignor` breaks ties between processes without regard to their threads.
+            let is_by_process = !config.groups[name].has_classic_members;
+            let is_tie =
+                is_by_process && most - least == 2 && self.instances.are_processes_balanced(name, model);
+            if most - least > 1 && !is_tie {
                 let summary = format!(
                     "one instance of {name} has {most} tasks and another has {least}, expected a \
                      difference of at most 1 when no rebalance is pending"
