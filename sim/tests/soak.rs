@@ -56,6 +56,13 @@ fn a_migrating_cluster_is_not_told_to_enable_eligible_leader_replicas() {
     }
 }
 
+/// The only replica loses power, so that records are discarded with or without unclean elections.
+#[test]
+fn a_divergent_remote_read_after_a_crash_has_no_certain_remedy() {
+    let trial = Trial::run(Kind::Tiered, 2_027_010_101_777).unwrap_or_else(|error| panic!("{error}"));
+    assert_eq!(trial.problem.map(|problem| problem.cause()), None);
+}
+
 #[test]
 #[ignore = "a campaign"]
 fn many_random_plans_show_only_permitted_anomalies() {

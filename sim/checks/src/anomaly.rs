@@ -289,6 +289,8 @@ pub struct Anomaly {
     pub log: Option<usize>,
     /// The partition under which the anomaly is listed if it is explained; by default the partition of `log`.
     pub reported_partition: Option<TopicPartition>,
+    /// The cluster of `reported_partition`, unless it is the checker's own.
+    pub cluster: Option<String>,
     /// The offsets concerned.
     pub offsets: Option<Range<Offset>>,
     /// The consumer group concerned.
@@ -322,6 +324,7 @@ impl Anomaly {
             summary,
             log: None,
             reported_partition: None,
+            cluster: None,
             offsets: None,
             group: None,
             is_about_stored_offset: false,

@@ -347,8 +347,10 @@ impl Checker {
                 self.model.config(),
             )
         });
+        let mut findings = Vec::from_iter(findings);
+        crate::tolerated::list_deletions_once(&mut findings);
         CheckResults {
-            findings: findings.collect(),
+            findings,
             coverage: self.coverage,
             measurements,
             outages,

@@ -102,6 +102,8 @@ pub struct EndOfRun {
     pub is_unsettled_by_cause: bool,
     /// Whether every client that is not blocked had finished writing and reading.
     pub is_drained: bool,
+    /// Whether the run ended for this cluster with the loss of its site.
+    pub is_site_lost: bool,
     /// A description of what kept the cluster from settling, or else of why the run ended.
     pub reason: String,
     /// The records in the logs at the end of the run, whether acknowledged or not.

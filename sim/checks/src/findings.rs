@@ -101,6 +101,8 @@ pub struct PermittedLoss {
     pub cause: Cause,
     /// The partition; its number may be [`WHOLE_TOPIC`].
     pub partition: TopicPartition,
+    /// The partition's cluster, if a check across clusters has found the anomaly in another than the first.
+    pub cluster: Option<String>,
     /// First and last offset concerned; -1 where the records have none.
     pub offsets: (Offset, Offset),
     /// Number of records concerned.
@@ -128,7 +130,10 @@ impl PermittedLoss {
             }
             _ if matches!(self.cause, Cause::MigrationBrokeDown(_)) => MIGRATION.to_owned(),
             WHOLE_TOPIC => self.partition.topic.to_string(),
-            _ => self.partition.to_string(),
+            _ => match &self.cluster {
+                Some(cluster) => format!("{}@{cluster}", self.partition),
+                None => self.partition.to_string(),
+            },
         }
     }
 

@@ -710,6 +710,7 @@ impl TraceBuilder {
             settled: true,
             is_unsettled_by_cause: false,
             is_drained: true,
+            is_site_lost: false,
             reason: "ended".to_owned(),
             logs: Arc::new(self.final_logs.clone()),
             contents: Arc::default(),

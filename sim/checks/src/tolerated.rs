@@ -8,10 +8,10 @@ use engine::trace::TraceEvent;
 use reports::model::{Anomaly as Harm, CauseKind};
 
 use crate::anomaly::{Anomaly, RecordCount};
-use crate::causes::{ExplainedPart, Remedies, Taints};
+use crate::causes::{Cause, ExplainedPart, MirrorCause, Remedies, Taints};
 use crate::findings::inclusive;
 use crate::model::{ContributingEvent, EvidenceStep};
-use crate::{Findings, Model, PermittedLoss, Remedy, Violation, WHOLE_TOPIC};
+use crate::{Finding, Findings, Model, PermittedLoss, Remedy, Violation, WHOLE_TOPIC};
 
 /// Beyond this many entries, a permitted loss is added to one with the same reason in another partition.
 const MAX_LISTED_LOSSES: usize = 256;
@@ -119,6 +119,7 @@ impl ExplainedAnomalies {
                 .clone()
                 .or_else(of_log)
                 .unwrap_or_else(|| TopicPartition::new("", WHOLE_TOPIC)),
+            cluster: anomaly.cluster.clone(),
             offsets: offsets.map_or((-1, -1), inclusive),
             records,
             event: event.event,
@@ -145,8 +146,9 @@ impl ExplainedAnomalies {
             (known.anomaly, known.cause.kind(), &known.reason)
                 == (loss.anomaly, loss.cause.kind(), &loss.reason)
         };
-        let is_same_entry =
-            |known: &PermittedLoss| has_same_reason(known) && known.partition == loss.partition;
+        let is_same_entry = |known: &PermittedLoss| {
+            has_same_reason(known) && (&known.partition, &known.cluster) == (&loss.partition, &loss.cluster)
+        };
         let keeps_details = self.permitted.len() < Findings::MAX_VIOLATIONS;
         let same = self.permitted.iter().rposition(|known| {
             is_same_entry(known) && (!keeps_details || known.responsible == loss.responsible)
@@ -161,6 +163,29 @@ impl ExplainedAnomalies {
         } else {
             self.permitted.push(loss);
         }
+    }
+}
+
+/// Removes the records that the first cluster deleted before they were copied from its own losses, so that the totals
+/// count them once.
+pub(crate) fn list_deletions_once(findings: &mut [Finding]) {
+    let is_uncopied = |loss: &&PermittedLoss| {
+        loss.cause == Cause::Mirror(MirrorCause::SourceDeleted) && loss.cluster.is_none()
+    };
+    for uncopied in
+        Vec::from_iter(findings.iter().flat_map(|one| &one.permitted).filter(is_uncopied).cloned())
+    {
+        let has_others = |own: &mut PermittedLoss| {
+            let is_deletion = matches!(own.cause.kind(), CauseKind::DeletedByRequest | CauseKind::Retention);
+            let shared = own.offsets.1.min(uncopied.offsets.1) + 1 - own.offsets.0.max(uncopied.offsets.0);
+            if !is_deletion || own.anomaly != Harm::Lost || own.partition != uncopied.partition || shared <= 0
+            {
+                return true;
+            }
+            own.records = own.records.saturating_sub(uncopied.records.min(shared as u64));
+            own.records > 0
+        };
+        findings.iter_mut().for_each(|finding| finding.permitted.retain_mut(has_others));
     }
 }
 

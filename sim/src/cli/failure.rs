@@ -43,8 +43,10 @@ impl Failure {
     }
 
     /// Creates a failure for a scenario and seed that give no valid plan (exit code 65).
-    pub fn plan(file: &str, error: &PlanError) -> Failure {
-        Failure::new(Exit::ScenarioInvalid, format!("{file}: {error}"))
+    pub fn plan(file: &str, parsed: &scenarios::Parsed, error: &PlanError) -> Failure {
+        let in_file = error.span().filter(|span| span.start < parsed.text.len());
+        let line = in_file.map(|span| format!(":{}", parsed.warnings.position(span.start).0));
+        Failure::new(Exit::ScenarioInvalid, format!("{file}{}: {error}", line.unwrap_or_default()))
     }
 
     /// Creates a failure for a scenario that cannot be explored, or for a worker process that failed.

@@ -126,7 +126,10 @@ fn statuses(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, RegressionStatus)>,
         let _shown = progress.begin(files[n].name.clone());
         let status = RegressionStatus::of(&origins[n].parsed, Seed(select::default_seed(&origins[n])));
         progress.done(status.as_ref().is_ok_and(is_passing));
-        Ok((files[n].path.clone(), status.map_err(|error| Failure::plan(&origins[n].path, &error))?))
+        Ok((
+            files[n].path.clone(),
+            status.map_err(|error| Failure::plan(&origins[n].path, &origins[n].parsed, &error))?,
+        ))
     });
     progress.finish();
     let interrupted = || Err(Failure::new(Exit::Interrupted, "interrupted; no file was changed"));

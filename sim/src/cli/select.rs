@@ -210,7 +210,8 @@ pub fn default_seed(origin: &ScenarioSource) -> u64 {
 
 /// Builds the plan of a run: the scenario with all its random values sampled from the seed.
 pub fn plan(origin: &ScenarioSource, seed: u64) -> Result<Plan, Failure> {
-    Plan::build(&origin.parsed, Seed(seed)).map_err(|error| Failure::plan(&origin.path, &error))
+    Plan::build(&origin.parsed, Seed(seed))
+        .map_err(|error| Failure::plan(&origin.path, &origin.parsed, &error))
 }
 
 #[cfg(test)]

@@ -22,6 +22,10 @@ struct Flow {
     /// The `auto.offset.reset` of a movable group that does not start at the earliest offset.
     reset_policy: Option<String>,
     has_groups: bool,
+    /// A topic of the source's producers that the flow does not copy.
+    excluded_topic: Option<String>,
+    /// Whether a movable group has a protocol that the target lacks.
+    lacks_group_protocol: bool,
 }
 
 impl Settings for Flow {
@@ -41,6 +45,32 @@ const RULES: &[Rule<Flow>] = &[
         setting: |_| setting(true, "asynchronous replication", &[]),
         causes: &[NotMirrored],
         source: "KIP-382",
+    },
+    Rule {
+        modes: &[SiteFailover, SiteLoss],
+        effect: "are missing on the target",
+        setting: |flow| {
+            setting(
+                true,
+                format!("a flow that excludes {}", flow.excluded_topic.as_ref()?),
+                &["topics=.*", "the default topics.exclude"],
+            )
+        },
+        causes: &[NotMirrored],
+        source: "KIP-382",
+    },
+    Rule {
+        modes: &[SiteFailover, SiteLoss],
+        effect: "are not consumed on the target",
+        setting: |flow| {
+            setting(
+                flow.lacks_group_protocol,
+                "group.protocol=consumer with a target in ZooKeeper mode",
+                &["group.protocol=classic"],
+            )
+        },
+        causes: &[NotMirrored],
+        source: "KIP-848",
     },
     Rule {
         modes: &[MirrorRestart, ProducerRetry, BrokerPowerLoss, DiskLoss],
@@ -122,6 +152,14 @@ pub(super) fn promises(plan: &Plan) -> Vec<Guarantee> {
                 .find_map(|one| one.config.typed().consumer.skipping_reset_policy())
                 .map(|policy| policy.to_string()),
             has_groups: !members.is_empty(),
+            excluded_topic: clusters[mirror.from]
+                .producers
+                .iter()
+                .map(|one| one.topic.clone())
+                .find(|topic| sites.copy_of(mirror, topic).is_none()),
+            lacks_group_protocol: clusters[mirror.to].is_zookeeper_mode()
+                && !clusters[mirror.to].migrates()
+                && members.iter().any(|one| one.config.typed().consumer.is_assigned_by_broker()),
             config,
         };
         let subject = GuaranteeSubject::Mirror { flow: sites.flow_name(mirror) };

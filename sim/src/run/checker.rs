@@ -95,6 +95,7 @@ impl RunChecker for KafkaChecker {
             settled: ending.is_settled,
             is_unsettled_by_cause: ending.is_unsettled_by_cause,
             is_drained: ending.is_drained,
+            is_site_lost: ending.is_site_lost,
             reason: ending.reason.clone(),
             logs: ending.logs.clone(),
             contents: ending.contents.clone(),

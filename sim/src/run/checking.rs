@@ -39,6 +39,8 @@ pub struct FinalState {
     pub is_unsettled_by_cause: bool,
     /// Whether every client that is not blocked had finished writing and reading.
     pub is_drained: bool,
+    /// Whether the run ended for this cluster with the loss of its site.
+    pub is_site_lost: bool,
     /// The start of the settle phase, in which all faults are undone and the cluster must recover; `None` if
     /// the run never reached it, or ended while clients were still making progress.
     pub settle_started: Option<Instant>,

@@ -343,11 +343,15 @@ fn mirror_node(plan: &Plan, host: HostId) -> Option<MirrorLoad> {
             transaction_version: cluster.initial_level("transaction.version"),
         })
     };
+    let (mut config, source) = (mirror.config.typed().clone(), plan.clusters().nth(mirror.from)?);
+    config.consumer.allow_auto_create_topics &=
+        source.topics.iter().any(|topic| source.is_created_on_demand(&topic.name));
     Some(MirrorLoad {
         name: plan.host_name(host).to_owned(),
         source: endpoint(mirror.from)?,
         target: endpoint(mirror.to)?,
-        config: mirror.config.typed().clone(),
+        config,
+        joins_late: host != mirror.nodes[0],
         defects: plan.defect_set(),
     })
 }

@@ -90,7 +90,7 @@ impl Outcome {
         let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
         let all: Vec<(&str, &PermittedLoss)> = all.collect();
         let is_alike = |one: &PermittedLoss, other: &PermittedLoss| {
-            (one.anomaly, &one.partition) == (other.anomaly, &other.partition)
+            (one.anomaly, &one.partition, &one.cluster) == (other.anomaly, &other.partition, &other.cluster)
         };
         // The records that a new leader lacks are the same ones that producers lost, even if the two checks
         // name different causes.

@@ -332,6 +332,7 @@ fn final_state(recorder: &Recorder, end: &SimulationEnd, data: FinalData) -> Fin
         is_drained: end_reason == EndReason::Settled
             && (is_settled || nemesis.is_unsettled_by_cause())
             && recorder.view.drained_except_blocked(),
+        is_site_lost: is_lost,
         settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
         at: recorder.lost_at.unwrap_or(end.at),
         reason: nemesis

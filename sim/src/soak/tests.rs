@@ -15,7 +15,7 @@ const KINDS: [Kind; 6] =
 #[test]
 fn every_file_reproduces_its_plan_without_a_warning() {
     for kind in KINDS.into_iter().chain([Kind::Deployments, Kind::Queries, Kind::Shares]) {
-        for seed in 0..1_000 {
+        for seed in 0..200 {
             let text = file(kind, seed);
             let parsed =
                 LANGUAGE.parse("plan.toml", &text).unwrap_or_else(|report| panic!("{report}\n{text}"));

@@ -77,13 +77,57 @@ fn an_excluded_topic_counts_towards_the_recovery_point() {
 #[test]
 fn a_group_that_cannot_follow_its_producers_misses_their_records() {
     let stays = mirrored("", &[&group(""), &at(20, "failover = { to = 'b', clients = 'producers' }")]);
-    assert_has(&run(&stays, 1), &["PERMITTED", "moved their producers, but not group g"]);
+    assert_has(&run(&stays, 1), &["PERMITTED", "t/0@b", "moved their producers, but not group g"]);
     let unsupported = mirrored("", &[&group("config.group.protocol = 'consumer'"), &at(20, FAILOVER)])
         .replace("name = 'b',", "name = 'b', coordination = 'zookeeper',");
     assert_has(
         &run(&unsupported, 1),
         &["PERMITTED", "lacks group.protocol=consumer", "not all clients resumed"],
     );
+}
+
+#[test]
+fn a_group_that_stays_must_read_its_own_cluster() {
+    let stays = at(20, "failover = { to = 'b', clients = 'producers' }");
+    assert_caught(
+        &mirrored(
+            "",
+            &[&group("config.max.poll.records = 2"), &at(10, "shutdown = 'members(g)'\nfor = '5s'"), &stays],
+        ),
+        "C05",
+        "group-reads-all",
+    );
+}
+
+#[test]
+fn promises_names_what_a_failover_leaves_behind() {
+    let text = mirrored("", &["topics = 'u'", &group("config.group.protocol = 'consumer'")])
+        .replace("name = 'b',", "name = 'b', coordination = 'zookeeper',");
+    let out = kafkasim(directory(&[("a.toml", &text)]).path(), &["promises", "a.toml", "--format=json"]).out;
+    assert_has(&out, &["a flow that excludes t", "a target in ZooKeeper mode"]);
+}
+
+#[test]
+fn only_the_tasks_of_a_node_that_does_not_lead_wait_for_the_rebalance_delay() {
+    let lag_in_minutes = |node| {
+        let crash = at(20, &format!("crash = 'client(mirror-{node})'\nfor = 'forever'"));
+        let text = mirrored("keys = { dist = 'uniform', n = 10 }", &["tasks.max = 2", &crash])
+            .replace("[mirror.config]", "nodes = 2\n[mirror.config]")
+            .replace("{ name = 't' }", "{ name = 't', partitions = 2 }");
+        results(&text, 1)["flows"][0]["max_lag"]["age_us"].as_u64().unwrap() / 60_000_000
+    };
+    assert_eq!([0, 1].map(lag_in_minutes), [0, 5]);
+}
+
+#[test]
+fn the_headline_counts_each_record_once() {
+    let deletion = [
+        at(10, "shutdown = 'client(mirror-0)'\nfor = '30s'"),
+        at(30, "admin.delete_records = { partition = 't/0', before = 40 }"),
+    ];
+    assert_has(&run(&mirrored("", &[&deletion.concat()]), 1), &["PERMITTED: 40 records were lost"]);
+    let unread = mirrored("records = 20", &[&group(""), &at(20, FAILOVER)]).replace("earliest", "none");
+    assert_has(&run(&unread, 1), &["PERMITTED: 20 records were never consumed"]);
 }
 
 #[test]
@@ -179,6 +223,12 @@ fn aborted_records_are_copied_by_default() {
     assert_has(&run(&text(""), 1), &["PERMITTED", reason]);
     let out = run(&text("consumer.isolation.level = 'read_committed'"), 1);
     assert!(out.contains("PERMITTED") && !out.contains("read_uncommitted"), "{out}");
+}
+
+#[test]
+fn a_hanging_transaction_is_not_blamed_on_its_timeout() {
+    let text = read(&root(), "scenarios/regressions/317-hanging-transaction-after-a-failover.toml");
+    assert_has(&run(&text, 0), &["a hanging transaction, which no timeout ends"]);
 }
 
 #[test]

@@ -62,6 +62,7 @@ fn a_store_that_is_slower_than_the_fetch_wait_blocks_consumers() {
 fn a_cluster_that_cannot_tier_is_refused_with_the_setting() {
     for (old, new, expected) in [
         ("system.enable = true", "system.enable = false", "remote.log.storage.system.enable=true"),
+        ("system.enable = true", "system.enable = false", "a.toml:10: topic t"),
         ("factor = 1", "factor = 3", "__remote_log_metadata cannot be created"),
         ("segment.bytes = 11000", "retention.ms = 500", "local.retention.ms=1000"),
     ] {

@@ -436,7 +436,8 @@ pub const CAUSES: &[CauseRow] = &[
     },
     CauseRow {
         kind: NotMirrored,
-        recorded_when: "A site is lost; a source task fails at a record that is too large or invalid; no node of a flow \
+        recorded_when: "A site is lost; a source task fails at a record that is too large or invalid, or because its \
+            retries are limited, its transaction timed out or the target lost its state; no node of a flow \
             runs at the end, or one of its clusters stays impaired; or no flow leads to where a topic is needed.",
         scope: "The records after the last one that was copied, stored as copied or delivered. Without a flow: the topic.",
         closes: "Never.",
@@ -447,19 +448,19 @@ pub const CAUSES: &[CauseRow] = &[
         kind: MirrorGap,
         recorded_when: "The source deletes records that a flow has not passed; it reuses offsets in a re-created topic or \
             after a lost commit; or the target loses acknowledged copies or the state of the flow.",
-        scope: "The deleted records; those at the reused offsets; those whose copies were lost, or that were read again.",
+        scope: "The deleted records; those at the reused offsets; those whose copies or marker were lost, or that were read again.",
         closes: "Never.",
-        explains: "Missing, duplicated and reordered copies; translations that skip them",
+        explains: "Missing, duplicated, reordered and aborted copies; translations that skip them",
         source: "`MirrorSourceTask`",
     },
     CauseRow {
         kind: MirroredAgain,
         recorded_when: "Without exactly-once mode, a source task starts again or its producer retries. In any mode, the \
-            task's consumer is reset.",
-        scope: "The records that were read or sent twice and, with one node, were not stored as copied. For a translation: the \
+            task's consumer is reset, or the target rejects a batch.",
+        scope: "The rejected batch. The records that were read or sent twice and, with one node, were not stored as copied. For a translation: the \
             records whose last copy precedes a repeated copy of an older one.",
         closes: "Never.",
-        explains: "Duplicated copies; translations that skip records",
+        explains: "Duplicated and reordered copies; translations that skip records",
         source: "`offset.flush.interval.ms`, KIP-618",
     },
     CauseRow {

@@ -88,6 +88,9 @@ pub(super) struct Coordinators {
     accepted: Option<(HostId, Arc<str>, Range<u64>)>,
     transactions: VecMap<HostId, Transactions>,
     pub lost: Vec<LostState>,
+    /// For each `transactional.id` of MirrorMaker or a moved producer: its newest producer epoch, and the log, offset and
+    /// leader epoch of that state. A coordinator that has lost it reports older ones again.
+    foreign: VecMap<Arc<str>, (Producer, usize, Offset, LeaderEpoch)>,
 }
 
 impl Coordinators {
@@ -125,7 +128,26 @@ impl Coordinators {
         let is_lost =
             move |host| self.lost.iter().any(|lost| lost.client == host && lost.commits_to_recover > 0);
         let producers = model.config().producers.iter().filter(move |one| is_lost(one.host));
-        producers.filter_map(|one| one.transactional_id.as_deref())
+        let foreign = self.foreign.iter().filter(|(_, (_, log, offset, epoch))| {
+            model.log(*log).forks.iter().any(|fork| fork.contains_batch(*offset, *epoch))
+        });
+        producers.filter_map(|one| one.transactional_id.as_deref()).chain(foreign.map(|(id, _)| &**id))
+    }
+
+    fn record_foreign_state(
+        &mut self,
+        id: &Arc<str>,
+        producer: Producer,
+        coordinator: HostId,
+        model: &Model,
+    ) -> Option<()> {
+        let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, id)?;
+        let replica = model.log(log).replica(coordinator)?;
+        let offset = replica.high_watermark - 1;
+        if self.foreign.get(id).is_none_or(|(newest, ..)| newest.0 != producer.0 || newest.1 <= producer.1) {
+            self.foreign.insert(id.clone(), (producer, log, offset, replica.chain.epoch_at(offset)?));
+        }
+        Some(())
     }
 
     fn on_node_event(
@@ -167,6 +189,9 @@ impl Coordinators {
                 let mut clients =
                     Vec::from_iter(model.config().producers_with_id(transactional_id).map(|one| one.host));
                 clients.dedup();
+                if clients.is_empty() && model.config().settings.has_mirrored_topics {
+                    self.record_foreign_state(transactional_id, producer, host, model);
+                }
                 for client in clients {
                     let Some(begin) = self.transactions.entry(client).or_default().change(producer, *state)
                     else {

@@ -100,6 +100,7 @@ use engine::trace::{EventData, TraceEvent};
 pub use catalogue::{CAUSES, CauseRow};
 pub use cause::Cause;
 pub use exits::ExplainedExit;
+pub(crate) use mirror::MirrorCause;
 pub(crate) use outages::running_voters;
 pub(crate) use quotas::{CONSUMER_RATE, describe_quota};
 pub use remedies::Remedies;

@@ -190,8 +190,14 @@ fn of_setting(setting: &ClientSetting) -> &'static [&'static [Entry]] {
 fn of_mirror(cause: &MirrorCause) -> &'static [&'static [Entry]] {
     use MirrorCause::*;
     match cause {
-        CopiedAfterFailure(_) => &[&[(Reordered, REORDERED)]],
-        SitesLost | CopyDeleted | SiteLost(_) | SourceDeleted | TaskFailed(_) => &[&[(Lost, LOST)]],
+        CopiedAfterFailure(_) | RetryOvertaken => &[&[(Reordered, REORDERED)]],
+        SitesLost
+        | CopyDeleted
+        | SiteLost(_)
+        | SourceDeleted
+        | Override(_)
+        | TaskFailed(_)
+        | TransactionFailed { .. } => &[&[(Lost, LOST)]],
         NotMirrored(_) | Blocked(_) => &[&[(Lost, LOST), (Unread, UNREAD)]],
         OffsetsReused { .. } => &[&[(Lost, LOST), (Reordered, REORDERED), (Skipped, None), (Unread, UNREAD)]],
         TargetLost => &[&[
@@ -203,7 +209,7 @@ fn of_mirror(cause: &MirrorCause) -> &'static [&'static [Entry]] {
         ]],
         Restarted { .. } | Retried | Reset => &[&[(Duplicate, DUPLICATED)]],
         Overtaken => &[&[(Skipped, None), (Unread, UNREAD)]],
-        ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
+        MarkerLost | ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
         NoOffset { .. } | GroupReset { .. } | GroupStayed(_) | GoneBeforeRead(_) => &[&[(Unread, UNREAD)]],
         GroupMoved => &[&[(Stalled, None), (Unassigned, None), (Unread, None)]],
     }

@@ -10,6 +10,7 @@ use broker::ids::{Offset, TopicPartition};
 use broker::tiered::{REMOTE_METADATA_TOPIC, RemoteSegment, TieredChange, metadata_partition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
+use engine::history::{HistoryEvent, PositionReason};
 use engine::plan::{Fix, HostId, Misconfiguration};
 use engine::trace::EventData;
 use scenarios::model::Correction;
@@ -23,6 +24,8 @@ use crate::model::{ContributingEvent, Model, agreeing};
 
 /// How long after a timeout a reader still counts as blocked.
 const RECENT: Duration = Duration::from_secs(5);
+/// After this many resets to one offset, consumers count as caught between it and a gap. Source: ours.
+const ENDLESS_RESETS: u32 = 100;
 const TURNED_OFF: Cause = Cause::DeletedByRequest(DeletionTarget::RemoteSegments);
 
 #[derive(Debug, Default)]
@@ -41,6 +44,8 @@ struct TieredLog {
     timed_out: Option<(Instant, Duration)>,
     /// By first offset of a remote segment, the end of the metadata partition when a broker last read of it.
     recorded: VecMap<Offset, Offset>,
+    /// The offset to which a consumer was last reset, and how many resets in a row have led there.
+    resets: (Offset, u32),
 }
 
 /// The state of the detectors, by log.
@@ -75,6 +80,15 @@ fn add_loss(
 impl Tiered {
     pub(super) fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) {
         let Observed { event, step, model } = observed;
+        if let EventData::Client(HistoryEvent::Positioned {
+            partition,
+            offset,
+            reason: PositionReason::Reset,
+        }) = &event.data
+            && let Some(state) = model.log_of(partition).and_then(|log| self.0.get_mut(&log))
+        {
+            state.resets = (*offset, if state.resets.0 == *offset { state.resets.1 + 1 } else { 1 });
+        }
         let (EventData::Node(data), Some(index), Some(host)) = (&event.data, step.log, event.host) else {
             return;
         };
@@ -115,9 +129,12 @@ impl Tiered {
         let Some(fork) = &step.fork else { return };
         for (&index, state) in self.0.iter().filter(|(index, _)| metadata_log(**index, model) == step.log) {
             if let Some((first, _)) = state.recorded.iter().find(|(_, end)| **end > fork.offsets.start) {
-                let scope = Subject::Log(index).over(*first..state.upload_end);
-                let loss = taints.get(branch).responsible.clone();
-                taints.add(Taint::new(Cause::SegmentsForgotten, scope, event.event).with_responsible(loss));
+                for subject in [Subject::Remote(index), Subject::Log(index)] {
+                    let scope = subject.over(*first..state.upload_end);
+                    let loss = taints.get(branch).responsible.clone();
+                    taints
+                        .add(Taint::new(Cause::SegmentsForgotten, scope, event.event).with_responsible(loss));
+                }
             }
         }
     }
@@ -150,7 +167,8 @@ impl Tiered {
                 all.extend(
                     [Subject::Isr(index), Subject::Remote(index)].map(|one| block.derive(one.whole())),
                 );
-                causes.push(block);
+                let is_permanent = state.resets.0 >= log.start && state.resets.1 >= ENDLESS_RESETS;
+                causes.push(Blocking { is_permanent, ..block });
             }
             let groups = model.config().groups.keys().map(|name| Reader::Group(name.as_str().into()));
             for reader in groups.chain([Reader::Standalone]) {

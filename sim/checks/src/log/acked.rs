@@ -363,8 +363,8 @@ impl Check for AckedDurable {
             let host = model.final_leader(log).and_then(|node| model.host_of(node));
             // A site can be lost before the election after a restart. `mirror-copies-all` reports its records.
             let leader = host.and_then(|host| Some((host, log.replica(host)?)));
-            let is_cut_short = model.config().settings.has_mirrored_topics && end.settle_started.is_none();
-            let Some((host, replica)) = leader.filter(|(_, own)| !is_cut_short || own.led_until == u64::MAX)
+            let Some((host, replica)) =
+                leader.filter(|(_, own)| !end.is_site_lost || own.led_until == u64::MAX)
             else {
                 findings.skip(
                     self.acked_ranges.get(&index).map_or(0, BTreeMap::len) as u64,
@@ -539,6 +539,24 @@ mod tests {
             let mut trace = came_back(&[0, 1, 2]);
             trace.truncate(1, 4, 2);
             assert_eq!(trace.verdict(NAME).count, 2, "the next leader must have it");
+        }
+
+        #[test]
+        fn only_a_lost_site_ends_before_the_election_after_a_restart() {
+            let is_reported = |is_site_lost, is_elected| {
+                let mut trace = acked();
+                (0..3).for_each(|host| _ = trace.crash(host, CrashMode::Power));
+                trace.open(0, 1, &[]);
+                if is_elected {
+                    trace.register(0).elect(Some(0), 1, &[0, 1]).lead(0, 1, 0);
+                }
+                let end = EndOfRun { is_site_lost, settle_started: None, ..trace.end() };
+                trace.verdict_at(&end, NAME).count > 0
+            };
+            assert_eq!(
+                [is_reported(true, false), is_reported(false, false), is_reported(true, true)],
+                [false, true, true]
+            );
         }
 
         #[test]

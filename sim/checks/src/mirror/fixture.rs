@@ -23,7 +23,7 @@ const SCENARIO: &str = "format = 1\nname = 'x'\ncluster = [{ name = 'a' }, { nam
     mirror = [{ from = 'a', to = 'b' }]\ntopic = [{ name = 't' }]\ngroup = [{ id = 'g', topics = ['t'] }]";
 
 /// Returns the log of `t/0` on the first cluster, or of its copy on the second.
-fn log(cluster: usize) -> LogId {
+pub fn log(cluster: usize) -> LogId {
     LogId { partition: TopicPartition::new(["t", "a.t"][cluster], 0), topic_id: TopicId::from_u128(7) }
 }
 
@@ -45,8 +45,19 @@ pub struct Trace {
 
 impl Trace {
     pub fn new() -> Trace {
+        Trace::with("")
+    }
+
+    /// Like [`Trace::new`], with this `name = value` among the configs of the flow.
+    pub fn with(config: &str) -> Trace {
         static LANGUAGE: LazyLock<Language> = LazyLock::new(Language::default);
-        let plan = Plan::build(&LANGUAGE.parse("x.toml", SCENARIO).unwrap(), Seed(1)).unwrap();
+        let mut parsed = LANGUAGE.parse("x.toml", SCENARIO).unwrap();
+        if let Some((name, value)) = config.split_once('=') {
+            parsed.scenario.sites.mirrors[0]
+                .config
+                .insert(name.trim().to_owned(), value.trim_matches([' ', '\'']).to_owned());
+        }
+        let plan = Plan::build(&parsed, Seed(1)).unwrap();
         let model = SiteModel::new(&plan, plan.sites.as_ref().unwrap());
         let record = MetadataEvent::TopicCreated { topic: "t".to_owned(), topic_id: log(0).topic_id };
         let data = EventData::Node(Observation::MetadataCommitted { offset: 0, record });
@@ -94,6 +105,15 @@ impl Trace {
             HostId(0),
             EventData::Node(Observation::Appended { log: log(cluster), role: AppendRole::Leader(0), batch }),
         )
+    }
+
+    pub fn node(&mut self, cluster: usize, observation: Observation) -> &mut Trace {
+        self.event(cluster, HostId(0), EventData::Node(observation))
+    }
+
+    pub fn wait(&mut self, seconds: u64) -> &mut Trace {
+        self.last.at.0 += seconds * 1_000_000;
+        self
     }
 
     pub fn mirror(&mut self, event: MirrorEvent) -> &mut Trace {
@@ -146,6 +166,18 @@ impl Trace {
 
     pub fn lose_source(&mut self) -> &mut Trace {
         self.model.lose_site(0, ContributingEvent::event(&self.last, "loss".to_owned()));
+        self
+    }
+
+    pub fn lose_target(&mut self) -> &mut Trace {
+        self.model.lose_site(1, ContributingEvent::event(&self.last, "loss".to_owned()));
+        self
+    }
+
+    pub fn delete_copy(&mut self) -> &mut Trace {
+        let record = MetadataEvent::TopicDeleted { topic: "a.t".to_owned(), topic_id: log(1).topic_id };
+        self.event(1, HostId(0), EventData::Node(Observation::MetadataCommitted { offset: 1, record }));
+        self.model.observe_metadata(1, &self.last);
         self
     }
 

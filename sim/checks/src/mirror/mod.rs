@@ -53,6 +53,7 @@ fn of_records(
     let anomaly = Anomaly::new(kind, [subject.over(records.start as i64..records.end as i64)], summary);
     Anomaly {
         record_count: RecordCount::Each,
+        cluster: copied.label.clone(),
         ..anomaly.at(None, offsets).reported_under(copied.partition.clone())
     }
 }

@@ -34,6 +34,8 @@ pub enum MirrorEvent {
     Read { partition: TopicPartition, records: Vec<(Offset, Value)> },
     /// The producer of a source task sends the batch with this first and last upstream offset again.
     Retried { partition: TopicPartition, upstream: (Offset, Offset), error: String },
+    /// The batch with this first and last upstream offset has failed. Later batches are still sent until the task stops.
+    BatchFailed { partition: TopicPartition, upstream: (Offset, Offset), error: String },
     /// The target has acknowledged these records. In exactly-once mode their transaction may still abort.
     Copied { partition: TopicPartition, records: Vec<CopiedRecord> },
     /// The last copied offset of a partition is stored: by an offset flush, or by a committed transaction.
@@ -91,6 +93,9 @@ impl fmt::Display for MirrorEvent {
             }
             Retried { partition, upstream: (first, last), error } => {
                 write!(f, "sends {} of {partition} again after {error}", span(*first..=*last))
+            }
+            BatchFailed { partition, upstream: (first, last), error } => {
+                write!(f, "failed to copy {} of {partition}: {error}", span(*first..=*last))
             }
             Copied { partition, records } => {
                 let upstream = span(records.iter().map(|record| record.upstream));

@@ -558,9 +558,12 @@ impl ClusterView {
     }
 
     /// Returns whether this log stops growing once the producers are done. Logs written by groups and
-    /// transactions do not.
+    /// transactions do not, nor do MirrorMaker's heartbeats and the internal topics that track them.
     fn is_finite(&self, log: &LogId) -> bool {
-        !log.partition.topic.starts_with("__") && !self.is_application_output(&log.partition.topic)
+        let topic = &*log.partition.topic;
+        let is_of_mirror =
+            (topic.ends_with("heartbeats") || topic.ends_with("internal")) && !self.topics.contains(topic);
+        !topic.starts_with("__") && !is_of_mirror && !self.is_application_output(topic)
     }
 
     /// Forgets the crashes of brokers that have fully recovered.

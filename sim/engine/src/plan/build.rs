@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use broker::collections::{btree_map, sort};
 use broker::config::ThrottleSide;
-use broker::config::{ConfigError, TopicConfig};
+use broker::config::TopicConfig;
 use broker::defects::Defect;
 use broker::ids::NodeId;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
@@ -19,8 +19,9 @@ use super::sample::{below, sample_value};
 use super::stream::{StreamPlanner, commits_us};
 use super::transform::transforms;
 use super::{
-    FaultScope, HostId, HostKind, Plan, PlannedConsumer, PlannedDisk, PlannedFault, PlannedHost, PlannedLink,
-    PlannedMember, PlannedNetwork, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger, chaos,
+    FaultScope, HostId, HostKind, Plan, PlanError, PlannedConsumer, PlannedDisk, PlannedFault, PlannedHost,
+    PlannedLink, PlannedMember, PlannedNetwork, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger,
+    chaos,
 };
 use crate::config::{Configs, FromConfigMap, ProducerConfig};
 use crate::seed::{ChaCha8Rng, Seed};
@@ -48,59 +49,6 @@ const RESPONSE_TIMEOUTS: [(&str, u64); 2] = [("request.timeout.ms", 30_000), ("s
 const DROPPED_CONNECTIONS: u64 = 10;
 /// The metadata age of the verifying consumers that the plan adds, if partitions are added. Source: ours.
 const VERIFIER_MAX_AGE_MS: u64 = 1_000;
-
-/// The reason why no plan can be built from a scenario and a seed.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum PlanError {
-    /// A cluster needs brokers and voters.
-    #[error("the cluster has {brokers} brokers and {controllers} controllers: it needs at least one of each")]
-    EmptyCluster { brokers: u32, controllers: u32 },
-    /// There are more combined controllers than brokers to host them.
-    #[error("{controllers} combined controllers do not fit on {brokers} brokers: use mode = \"isolated\"")]
-    TooManyControllers { brokers: u32, controllers: u32 },
-    /// More replicas than brokers.
-    #[error("topic {topic} has replication factor {wanted}, but there are {brokers} brokers")]
-    ReplicationFactor { topic: String, wanted: u32, brokers: u32 },
-    /// The cluster cannot provide the tiered storage that the scenario uses.
-    #[error("{0}")]
-    TieredStorage(String),
-    /// More replicas than brokers that take new logs.
-    #[error(
-        "topic {topic} has replication factor {wanted}, but cordoned.log.dirs leaves only {open} brokers a usable log directory: lower the factor or cordon less"
-    )]
-    Cordoned { topic: String, wanted: u32, open: usize },
-    /// An assignment names a broker that the cluster does not have.
-    #[error("topic {topic} is assigned to broker {broker}, which this seed's cluster does not have")]
-    Assignment { topic: String, broker: u32 },
-    /// A client uses a topic that the scenario does not declare.
-    #[error("client {client} uses the topic {topic}, which the scenario does not have")]
-    UnknownTopic { client: String, topic: String },
-    /// The scenario names an unknown defect.
-    #[error("unknown defect {0}")]
-    UnknownDefect(String),
-    /// A streams application is incompatible with the sampled topics.
-    #[error("stream {name}: {reason}")]
-    Stream {
-        /// The application's name.
-        name: String,
-        /// A description of the problem.
-        reason: String,
-    },
-    /// A client cannot run as the scenario describes it.
-    #[error("client {name}: {reason}")]
-    Client { name: String, reason: String },
-    /// A MirrorMaker flow cannot run between the sampled clusters.
-    #[error("mirror {flow}: {reason}")]
-    Mirror { flow: String, reason: String },
-    /// A config value is invalid.
-    #[error("{place}: {source}")]
-    Config {
-        /// The host or topic that has the config.
-        place: String,
-        /// The config error.
-        source: ConfigError,
-    },
-}
 
 /// Samples an index below `n`; `None` if `n` is 0.
 pub(super) fn random_index(n: usize, rng: &mut ChaCha8Rng) -> Option<usize> {
@@ -226,7 +174,7 @@ impl Plan {
             waits_us.filter(|us| *us <= MAX_LONG_WAITS_US).fold(plan.time_limit_us, u64::saturating_add);
         plan.add_share_groups(scenario)?;
         plan.check_cordons()?;
-        plan.check_tiered_storage(scenario).map_err(PlanError::TieredStorage)?;
+        plan.check_tiered_storage(scenario)?;
         plan.check_bootstrap_servers()?;
         plan.check_transactional_producers()?;
         plan.plan_producer_exits();

@@ -13,6 +13,7 @@
 //! | `model.rs` | [`Plan`] and its parts, lookups, digest |
 //! | `fault.rs` | [`PlannedFault`]: one scripted or random fault |
 //! | `build.rs` | [`Plan::build`]: cluster, topics, clients, phases, faults |
+//! | `error.rs` | [`PlanError`] |
 //! | `replication_keys.rs` | [`ReplicationKeys`]: the names of the configs that determine a topic's replication |
 //! | `stream.rs` | streams applications and their topics |
 //! | `share.rs` | share groups and their members |
@@ -34,6 +35,7 @@ mod bootstrap;
 mod build;
 mod chaos;
 mod clocks;
+mod error;
 mod external_clients;
 mod fault;
 mod hosts;
@@ -53,8 +55,8 @@ mod zookeeper;
 pub use crate::config::{GroupProtocol, KeyHash, MirrorConfig, OffsetReset};
 pub use crate::seed::Seed;
 pub use application::{PlannedTransactions, ProducerExit};
-pub use build::PlanError;
 pub use clocks::{ClockErrors, clock_errors, clock_errors_of, max_timestamp_age};
+pub use error::PlanError;
 pub use external_clients::{NoSpareHost, ServedHosts};
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};
 pub use hosts::{HostId, HostKind, MetadataQuorum, NodeMode};

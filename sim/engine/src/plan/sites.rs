@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use broker::time::Duration;
-use scenarios::model::{Micros, Mirror, PhaseEnd, Ppm, Processing, Scenario};
+use scenarios::model::{Micros, Mirror, PhaseEnd, Ppm, Processing, Scenario, Span};
 use serde::{Deserialize, Serialize};
 
 use super::build::{parse_configs, push_client};
@@ -183,8 +183,11 @@ impl Plan {
             self.add_standby_topics(&mut sites, cluster);
         }
         self.foreign_hosts = (self.hosts.len() - own) as u32;
+        self.wait_for_foreign_transactions(&mut sites);
         self.connect(&mut sites, scenario);
-        sites.mirrors.iter().try_for_each(|mirror| self.check_mirror(mirror, &sites))?;
+        for (mirror, table) in sites.mirrors.iter().zip(&scenario.sites.mirrors) {
+            self.check_mirror(mirror, table.span, &sites)?;
+        }
         self.sites = Some(Box::new(sites));
         Ok(())
     }
@@ -286,6 +289,25 @@ impl Plan {
         }
     }
 
+    /// Gives each cluster the time to abort a transaction that MirrorMaker or a standby producer has left open.
+    fn wait_for_foreign_transactions(&mut self, sites: &mut Sites) {
+        for (cluster, plan) in std::iter::once(self).chain(&mut sites.others).enumerate() {
+            let flows = sites
+                .mirrors
+                .iter()
+                .filter(|mirror| mirror.to == cluster)
+                .map(|mirror| mirror.config.typed());
+            let of_flows = flows
+                .filter(|config| config.is_exactly_once)
+                .map(|config| config.producer.transaction_timeout);
+            let standby =
+                sites.all[cluster].standby_producers.iter().filter(|one| one.transactions.is_some());
+            let longest = standby.map(|one| one.config.typed().transaction_timeout).chain(of_flows).max();
+            let wait_us = longest.unwrap_or_default().as_micros() as u64;
+            plan.settle_within_us = plan.settle_within_us.saturating_add(wait_us);
+        }
+    }
+
     /// Gives every cluster the hosts of the others and the limits of the whole run, and adds the links between sites.
     fn connect(&mut self, sites: &mut Sites, scenario: &Scenario) {
         let longest = sites.others.iter().map(|plan| plan.time_limit_us).fold(self.time_limit_us, u64::max);
@@ -317,10 +339,10 @@ impl Plan {
     }
 
     /// Checks that a flow can create its topics, and that no copy is a topic of the target's own.
-    fn check_mirror(&self, mirror: &PlannedMirror, sites: &Sites) -> Result<(), PlanError> {
+    fn check_mirror(&self, mirror: &PlannedMirror, span: Span, sites: &Sites) -> Result<(), PlanError> {
         let plan = |cluster: usize| cluster.checked_sub(1).map_or(self, |other| &sites.others[other]);
         let name = |cluster: usize| &sites.all[cluster].name;
-        let refuse = |reason| Err(PlanError::Mirror { flow: sites.flow_name(mirror), reason });
+        let refuse = |reason| Err(PlanError::Mirror { flow: sites.flow_name(mirror), reason, span });
         let config = mirror.config.typed();
         let internal = config.created_topics(name(mirror.from), name(mirror.to)).into_iter().map(|topic| {
             (

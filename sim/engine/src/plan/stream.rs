@@ -12,9 +12,9 @@ use streams::format::Codec;
 use streams::topology::{Topic, Topology};
 
 use super::application::Input;
-use super::build::{PlanError, parse_configs, push_client, random_index};
+use super::build::{parse_configs, push_client, random_index};
 use super::sample::sample_value;
-use super::{HostId, Plan, PlannedHost, PlannedMember, PlannedProducer, PlannedTopic};
+use super::{HostId, Plan, PlanError, PlannedHost, PlannedMember, PlannedProducer, PlannedTopic};
 use crate::config::MemberConfig;
 use crate::seed::{ChaCha8Rng, Seed};
 

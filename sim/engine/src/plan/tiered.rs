@@ -5,7 +5,7 @@ use broker::defects::TieringDefect;
 use broker::tiered::REMOTE_METADATA_TOPIC;
 use scenarios::model::{ConfigMap, Correction, FaultAction, Ppm, Scenario};
 
-use super::{Plan, ReplicationKeys};
+use super::{Plan, PlanError, ReplicationKeys};
 
 const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
 
@@ -34,35 +34,44 @@ impl Plan {
     }
 
     /// Checks that the cluster accepts the tiered topics and can create the metadata topic.
-    pub(super) fn check_tiered_storage(&self, scenario: &Scenario) -> Result<(), String> {
+    pub(super) fn check_tiered_storage(&self, scenario: &Scenario) -> Result<(), PlanError> {
+        let refuse = |span, reason| Err(PlanError::TieredStorage { reason, span });
         let broker = self.first_broker_config();
         for topic in self.topics.iter().filter(|topic| topic.config.contains_key("remote.storage.enable")) {
             let (name, config) =
                 (&topic.name, TopicConfig::resolve(broker, &topic.config).unwrap_or_default());
+            let span = scenario.topics.iter().find(|table| table.name == *name).map(|table| table.span);
             if config.is_tiered && self.is_zookeeper_mode() {
-                return Err(format!(
-                    "topic {name}: tiered storage is simulated only with KRaft; remove remote.storage.enable"
-                ));
+                return refuse(
+                    span,
+                    format!(
+                        "topic {name}: tiered storage is simulated only with KRaft; remove remote.storage.enable"
+                    ),
+                );
             }
             check_tiering(&config, false, broker)
-                .map_err(|why| format!("topic {name} is refused with INVALID_CONFIG: {why}"))?;
+                .or_else(|why| refuse(span, format!("topic {name} is refused with INVALID_CONFIG: {why}")))?;
         }
-        let has_fault = scenario.chaos.object_store.is_some()
-            || scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::ObjectStore(_)));
+        let fault = scenario.faults.iter().find(|fault| matches!(fault.action, FaultAction::ObjectStore(_)));
         let (factor, brokers) = (broker.remote_topic_replication_factor, self.initial_broker_count());
         match self.has_tiered_storage() {
-            false if has_fault => Err(format!(
-                "an object_store fault needs KRaft and {SYSTEM_ENABLE} = true in [broker.config]"
-            )),
-            true if factor as usize > brokers => Err(format!(
-                "the brokers would stop, because {REMOTE_METADATA_TOPIC} cannot be created: lower {}={factor} to the \
+            false if fault.is_some() || scenario.chaos.object_store.is_some() => refuse(
+                fault.map(|fault| fault.span),
+                format!("an object_store fault needs KRaft and {SYSTEM_ENABLE} = true in [broker.config]"),
+            ),
+            true if factor as usize > brokers => refuse(
+                None,
+                format!(
+                    "the brokers would stop, because {REMOTE_METADATA_TOPIC} cannot be created: lower {}={factor} to the \
                  number of brokers, {brokers}",
-                ReplicationKeys::of(REMOTE_METADATA_TOPIC).factor
-            )),
-            true if self.tiered_storage.errors.0 > Ppm::ONE.0 / 2 => {
-                Err("`errors` in [tiered_storage] is above 0.5: use an object_store fault for an outage"
-                    .to_owned())
-            }
+                    ReplicationKeys::of(REMOTE_METADATA_TOPIC).factor
+                ),
+            ),
+            true if self.tiered_storage.errors.0 > Ppm::ONE.0 / 2 => refuse(
+                None,
+                "`errors` in [tiered_storage] is above 0.5: use an object_store fault for an outage"
+                    .to_owned(),
+            ),
             _ => Ok(()),
         }
     }

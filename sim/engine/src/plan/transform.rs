@@ -3,9 +3,9 @@
 use scenarios::model::Scenario;
 
 use super::application::Input;
-use super::build::{PlanError, known_topic, parse_configs, push_client};
+use super::build::{known_topic, parse_configs, push_client};
 use super::sample::sample_value;
-use super::{PlannedHost, PlannedMember, PlannedProducer, PlannedTransform};
+use super::{PlanError, PlannedHost, PlannedMember, PlannedProducer, PlannedTransform};
 use crate::seed::Seed;
 
 /// Plans the members of all transforms. Their producer numbers follow those of `producers`.

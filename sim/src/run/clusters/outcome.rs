@@ -76,7 +76,11 @@ fn impairment(recorder: &Recorder, name: &str) -> Option<String> {
         }
         (Some(partition), _) => Some(format!("{partition} on {name} stays unavailable")),
         (_, Some(partition)) => Some(format!("a transaction in {partition} on {name} stays open")),
-        _ => None,
+        _ => blocked
+            .lost_transactions
+            .iter()
+            .find(|id| id.contains("-MirrorSourceConnector-") && view.is_transaction_open(id))
+            .map(|id| format!("{name} has lost the state of the transaction {id}, which stays open")),
     }
 }
 

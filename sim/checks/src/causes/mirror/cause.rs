@@ -19,7 +19,9 @@ pub enum MirrorCause {
     NotMirrored(String),
     /// A source task has failed with this error.
     TaskFailed(String),
-    /// The target had accepted later batches when a task failed with this error, and another task filled the gap.
+    /// A source task has failed with this error, after its transaction had timed out or the target had lost its state.
+    TransactionFailed { error: String, is_timeout: bool },
+    /// A batch failed with this error, and the target accepted later ones. Another task filled the gap.
     CopiedAfterFailure(String),
     /// The flow or the group cannot make progress, for this reason.
     Blocked(String),
@@ -35,12 +37,18 @@ pub enum MirrorCause {
     Restarted { flush_ms: u128 },
     /// The producer, which is not idempotent, has sent a batch again.
     Retried,
+    /// That producer has several requests in flight, and a later batch was appended before a retry.
+    RetryOvertaken,
+    /// This override of a client config skips or drops records.
+    Override(String),
     /// The consumer was reset to an earlier offset.
     Reset,
     /// Older records were copied again after these, and a translation may refer to such a copy.
     Overtaken,
     /// The consumer has `isolation.level=read_uncommitted`.
     ReadUncommitted,
+    /// The source lost the marker of a transaction, and then aborted the transaction.
+    MarkerLost,
     /// A moved group had no offset, and applied this `auto.offset.reset`.
     NoOffset { group: Arc<str>, policy: String, why: MissingOffset },
     /// An operator had reset the offsets of a moved group.
@@ -57,12 +65,19 @@ impl MirrorCause {
     pub(in crate::causes) fn kind(&self) -> CauseKind {
         use MirrorCause::*;
         match self {
-            SitesLost | SiteLost(_) | NotMirrored(_) | TaskFailed(_) | Blocked(_) => CauseKind::NotMirrored,
-            CopyDeleted | SourceDeleted | OffsetsReused { .. } | TargetLost => CauseKind::MirrorGap,
-            CopiedAfterFailure(_) | Restarted { .. } | Retried | Reset | Overtaken => {
+            SitesLost
+            | SiteLost(_)
+            | NotMirrored(_)
+            | TaskFailed(_)
+            | TransactionFailed { .. }
+            | Blocked(_) => CauseKind::NotMirrored,
+            CopyDeleted | SourceDeleted | MarkerLost | OffsetsReused { .. } | TargetLost => {
+                CauseKind::MirrorGap
+            }
+            CopiedAfterFailure(_) | Restarted { .. } | Retried | Reset | RetryOvertaken | Overtaken => {
                 CauseKind::MirroredAgain
             }
-            ReadUncommitted => CauseKind::ClientSetting,
+            Override(_) | ReadUncommitted => CauseKind::ClientSetting,
             NoOffset { .. } | GroupReset { .. } | GroupStayed(_) | GoneBeforeRead(_) | GroupMoved => {
                 CauseKind::GroupMoved
             }
@@ -86,8 +101,26 @@ impl MirrorCause {
                 format!("MirrorMaker's source task failed with {error}, which stops all its partitions"),
                 Some(limits(error)),
             ),
+            TransactionFailed { error, is_timeout: true } => (
+                format!(
+                    "MirrorMaker's source task failed with {error}, because its transaction had timed out"
+                ),
+                Some("restarting the node, or a higher producer.transaction.timeout.ms in MirrorMaker"),
+            ),
+            TransactionFailed { error, .. } => (
+                format!(
+                    "MirrorMaker's source task failed with {error}, because the target had lost its writes"
+                ),
+                Some("restarting the node"),
+            ),
+            MarkerLost => (
+                "the source lost the marker of their transaction, and aborted it afterwards".to_owned(),
+                None,
+            ),
             CopiedAfterFailure(error) => (
-                format!("MirrorMaker had written later batches when its task failed with {error}"),
+                format!(
+                    "their batch failed with {error}, and the target accepted later ones from MirrorMaker"
+                ),
                 Some(limits(error)),
             ),
             SitesLost => ("the site with their copies was lost too".to_owned(), None),
@@ -128,6 +161,12 @@ impl MirrorCause {
             Retried => {
                 ("MirrorMaker's producer, which is not idempotent, sent a batch again".to_owned(), None)
             }
+            RetryOvertaken => (
+                "a later batch of MirrorMaker's producer, which is not idempotent, overtook a retry"
+                    .to_owned(),
+                Some("producer.max.in.flight.requests.per.connection=1"),
+            ),
+            Override(setting) => (format!("MirrorMaker has {setting}"), Some("the default of that config")),
             Reset => ("MirrorMaker's consumer was reset to an earlier offset".to_owned(), None),
             Overtaken => (
                 "the group's offset was translated while MirrorMaker was copying older records again"
@@ -189,6 +228,8 @@ impl MirrorCause {
 /// Returns what lets MirrorMaker copy a batch that was rejected with this error.
 fn limits(error: &str) -> &'static str {
     let remedies = [
+        ("delivery.timeout.ms", "the default producer.delivery.timeout.ms of MirrorMaker"),
+        ("retries", "the default producer.retries of MirrorMaker"),
         ("RecordTooLarge", "a higher producer.max.request.size in MirrorMaker"),
         ("MESSAGE_TOO_LARGE", "a higher message.max.bytes on the target"),
         ("RECORD_LIST_TOO_LARGE", "a producer.batch.size in MirrorMaker below the segment.bytes of the copy"),

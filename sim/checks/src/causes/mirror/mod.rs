@@ -6,7 +6,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker::ids::Offset;
+use broker::time::Instant;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use engine::history::Acks;
+use engine::plan::OffsetReset;
 
 pub use cause::MirrorCause;
 
@@ -14,7 +17,7 @@ use super::{Cause, Taint, Taints};
 use crate::ContributingEvent;
 use crate::anomaly::Subject;
 use crate::model::sites::{
-    CopiedPartition, Flow, FlowPartition, Jump, MissingOffset, MovableGroup, Record, SiteModel,
+    CopiedPartition, Flow, FlowPartition, Jump, MissingOffset, MovableGroup, Record, SiteLog, SiteModel,
 };
 
 /// The errors with which a record that the source has accepted can fail a source task.
@@ -26,8 +29,23 @@ const REJECTIONS: [&str; 5] = [
     "INVALID_RECORD",
 ];
 
-fn is_rejection(error: &str) -> bool {
+/// The errors with which a transactional producer learns that the brokers no longer have its transaction or sequence.
+const TRANSACTION_ERRORS: [&str; 7] = [
+    "ProducerFencedException",
+    "PRODUCER_FENCED",
+    "INVALID_PRODUCER_EPOCH",
+    "INVALID_TXN_STATE",
+    "INVALID_PRODUCER_ID_MAPPING",
+    "OUT_OF_ORDER_SEQUENCE_NUMBER",
+    "UNKNOWN_PRODUCER_ID",
+];
+
+/// Returns whether a batch may fail with this error at this event: the target rejects it, or a config limits its retries.
+fn may_fail(flow: &Flow, error: &str, event: &ContributingEvent) -> bool {
+    let producer = &flow.config().producer;
     REJECTIONS.iter().any(|known| error.contains(known))
+        || error.contains("(delivery.timeout.ms=") && producer.delivery_timeout <= event.at - Instant::ZERO
+        || error.contains("(retries=") && producer.retries < i32::MAX as u32
 }
 
 /// Records the causes of one subject. Of two that cover a record, the one that is added first explains it.
@@ -53,8 +71,9 @@ pub(super) fn record(sites: &SiteModel, taints: &mut Taints) {
         let none = FlowPartition::default();
         let history = flow.partitions.get(&copied.partition).unwrap_or(&none);
         detector.of_repetitions(flow, history);
-        detector.of_failed_tasks(history);
+        detector.of_failed_batches(flow, history);
         detector.of_gaps(flow, history);
+        detector.of_overrides(flow, history);
         detector.of_lag(flow, history);
         detector.of_translations(history);
     }
@@ -113,27 +132,33 @@ impl Detector<'_> {
                 });
             }
         }
-        if !config.is_exactly_once {
+        if !config.is_exactly_once && !config.producer.enable_idempotence {
             let is_retried = |offset| history.retries.iter().any(|batch| batch.contains(&offset));
             let offsets = |one: &Record| [vec![one.offset], one.other_offsets.clone()].concat();
             self.add(MirrorCause::Retried, None, |_, one| {
                 one.copies.len() > 1 && offsets(one).into_iter().any(is_retried)
             });
+            if config.producer.max_in_flight_requests_per_connection > 1 {
+                self.add(MirrorCause::RetryOvertaken, None, |_, one| is_retried(one.offset));
+            }
         }
+        let logs = &self.sites.logs;
+        self.add(MirrorCause::MarkerLost, None, |_, one| {
+            logs[one.log].is_aborted(one.offset) && logs[one.log].has_lost_marker(one.offset)
+        });
         if !config.consumer.is_read_committed {
             self.add(MirrorCause::ReadUncommitted, None, |_, _| true);
         }
     }
 
-    /// Records why the records that a failed task had read and not stored were copied late.
-    fn of_failed_tasks(&mut self, history: &FlowPartition) {
-        for (index, pair) in history.passes.windows(2).enumerate() {
-            if let Some((error, event)) = pair[0].failure.as_ref().filter(|(error, _)| is_rejection(error)) {
-                self.add(MirrorCause::CopiedAfterFailure(error.clone()), Some(event), |_, one| {
-                    one.first_read.is_some_and(|read| history.reads[read].pass <= index)
-                        && Some(one.offset) > pair[1].stored
-                });
-            }
+    /// Records why the records of a failed batch were copied late.
+    fn of_failed_batches(&mut self, flow: &Flow, history: &FlowPartition) {
+        for (offsets, error, event) in
+            history.failed_batches.iter().filter(|(_, error, event)| may_fail(flow, error, event))
+        {
+            self.add(MirrorCause::CopiedAfterFailure(error.clone()), Some(event), |_, one| {
+                offsets.contains(&one.offset)
+            });
         }
     }
 
@@ -164,18 +189,56 @@ impl Detector<'_> {
         });
     }
 
+    /// Records the overrides of client configs with which a flow skips or drops records.
+    fn of_overrides(&mut self, flow: &Flow, history: &FlowPartition) {
+        let (consumer, cause) = (&flow.config().consumer, MirrorCause::Override);
+        if let Some(policy) = consumer.skipping_reset_policy() {
+            self.add(cause(format!("consumer.{policy}")), None, |_, one| {
+                one.first_read.is_none() && one.offset < history.reset_end
+            });
+        }
+        if consumer.auto_offset_reset == OffsetReset::None {
+            self.add(cause("consumer.auto.offset.reset=none".to_owned()), None, |_, _| {
+                history.reads.is_empty()
+            });
+        }
+        if flow.config().producer.acks == Acks::None {
+            self.add(cause("producer.acks=0".to_owned()), None, |_, one| one.first_read.is_some());
+        }
+    }
+
+    /// Returns the documented reason for the failure of a source task.
+    fn cause_of_failure(&self, flow: &Flow, history: &FlowPartition) -> Option<MirrorCause> {
+        let (error, event) = history.failure()?;
+        if may_fail(flow, error, event) {
+            return Some(MirrorCause::TaskFailed(error.to_owned()));
+        }
+        let is_copy = |log: &SiteLog| {
+            log.cluster == flow.planned.to && flow.topics.values().any(|copy| *copy == log.id.partition.topic)
+        };
+        let is_lost = self.has_lost_state(flow)
+            || self.sites.logs.iter().any(|log| log.has_lost_commits && is_copy(log));
+        let is_timeout = history.passes.last()?.is_timed_out;
+        (flow.config().is_exactly_once
+            && TRANSACTION_ERRORS.iter().any(|known| error.starts_with(known))
+            && (is_timeout || is_lost))
+            .then(|| MirrorCause::TransactionFailed { error: error.to_owned(), is_timeout })
+    }
+
     /// Records why the records beyond the position of the flow were not copied.
     fn of_lag(&mut self, flow: &Flow, history: &FlowPartition) {
         let (sites, position) = (self.sites, self.copied.position());
         let (from, to) = (flow.planned.from, flow.planned.to);
-        if let Some((error, event)) = history.failure().filter(|(error, _)| is_rejection(error)) {
-            self.add(MirrorCause::TaskFailed(error.clone()), Some(event), |_, one| {
-                Some(one.offset) > history.stored
-            });
+        if let Some((_, event)) = history.failure()
+            && let Some(cause) = self.cause_of_failure(flow, history)
+        {
+            self.add(cause, Some(event), |_, one| Some(one.offset) > history.stored);
         }
         if let Some(loss) = sites.lost.get(&from) {
             self.add(MirrorCause::SiteLost(sites.name(from).to_owned()), Some(loss), |n, _| n >= position);
-            self.add(MirrorCause::SitesLost, sites.lost.get(&to), |_, _| sites.is_lost(to));
+            self.add(MirrorCause::SitesLost, sites.lost.get(&to), |_, one| {
+                sites.is_lost(to) && !one.copies.is_empty()
+            });
         }
         let lacks_topics = history.copies.is_empty()
             && [from, to].iter().any(|cluster| sites.clusters[*cluster].lacks_broker);

@@ -176,7 +176,11 @@ impl<'a> Remedies<'a> {
         let mut losses =
             taints.map(|taint| &taint.cause).filter(|cause| matches!(cause, Cause::CommittedSuffixLost(_)));
         let first = losses.next()?;
-        losses.all(|other| other == first).then(|| self.of_cause(first, topic))
+        let remedy = losses.all(|other| other == first).then(|| self.of_cause(first, topic))?;
+        // A replica that has lost data can become the leader without an unclean election too.
+        let mut hosts = self.model.logs_of(topic).flat_map(|log| log.replicas.keys());
+        let has_crash = hosts.any(|host| self.model.has_stopped(*host) && !self.model.was_shut_down(*host));
+        Some(remedy.prevented_by().filter(|_| has_crash).map_or(remedy, Remedy::suggest))
     }
 
     /// Returns the remedy for a topic and for the outputs of the transforms that read it, where they stay unavailable.

@@ -1,7 +1,7 @@
 //! Determines why a reader makes no progress in a partition.
 
 use broker::collections::VecMap;
-use broker::ids::NodeId;
+use broker::ids::{NodeId, Offset};
 use broker::time::Duration;
 use engine::plan::{HostId, SlowPoll};
 use engine::trace::{HostFailure, HostState};
@@ -247,9 +247,7 @@ impl Diagnosis<'_> {
         } else if partition.delivered > next {
             Some(Reason::Processing)
         } else if let Some(first) = model.first_unstable_offset(log).filter(is_blocking) {
-            let producer = model.transaction_owner(log, first).map(|one| one.host);
-            let is_stuck = lacks_coordinator(|one| Some(one.host) == producer, model);
-            Some(if is_stuck { Reason::NoTransactionCoordinator } else { Reason::OpenTransaction(producer) })
+            Some(open_transaction(log, first, model))
         } else if let Some(node) = partition.read_replica.filter(|node| lacks(log, *node, next, model)) {
             Some(Reason::LaggingFollower(node))
         } else {
@@ -340,6 +338,25 @@ fn lacks_coordinator(is_meant: impl Fn(&ProducerSpec) -> bool, model: &Model) ->
     let producers = model.config().producers.iter().filter(|one| is_meant(one));
     let mut logs = producers.filter_map(|one| model.transaction_log(one.transactional_id.as_ref()?));
     logs.any(|log| !model.is_writable(model.log(log)))
+}
+
+/// Returns why the transaction that begins at `first` is still open.
+fn open_transaction(log: &LogModel, first: Offset, model: &Model) -> Reason {
+    let Some(owner) = model.transaction_owner(log, first) else { return Reason::OpenTransaction(None) };
+    let state = owner.transactional_id.as_ref().and_then(|id| model.transaction_log(id));
+    let has_loss = !log.forks.is_empty() || state.is_some_and(|state| !model.log(state).forks.is_empty());
+    let interval = model.config().settings.nodes.iter().map(|node| node.transaction_abort_interval).max();
+    let limit = owner.transaction_timeout + interval.unwrap_or_default();
+    let age_ms = log
+        .batch_at(&log.committed, first)
+        .map_or(0, |batch| model.now().as_unix_ms().saturating_sub(batch.max_timestamp));
+    if lacks_coordinator(|one| one.host == owner.host, model) {
+        Reason::NoTransactionCoordinator
+    } else if has_loss && age_ms > limit.as_millis() as i64 && model.is_fault_free_for(limit, &[]) {
+        Reason::HangingTransaction
+    } else {
+        Reason::OpenTransaction(Some(owner.host))
+    }
 }
 
 fn slow_poll_reason(slow: &SlowPoll) -> Reason {

@@ -81,6 +81,8 @@ pub(super) enum Reason {
     Processing,
     /// A transaction holds back the last stable offset. Holds the host of its producer.
     OpenTransaction(Option<HostId>),
+    /// That transaction has outlived its timeout, after committed records of its partition or coordinator were lost.
+    HangingTransaction,
     /// A new owner cannot fetch the committed offset while a transaction has offsets pending (KIP-447).
     UnstableOffsets,
     /// An open transaction cannot end, because its partition of `__transaction_state` is unavailable.

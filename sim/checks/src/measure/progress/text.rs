@@ -134,6 +134,10 @@ impl Subject<'_> {
             Reason::SlowPoll(setting, fix) => advised(setting, fix.clone()),
             Reason::Processing => self.processing(),
             Reason::OpenTransaction(producer) => self.open_transaction(*producer),
+            Reason::HangingTransaction => advised(
+                "a hanging transaction, which no timeout ends",
+                "aborting it with kafka-transactions.sh (KIP-664)",
+            ),
             Reason::NoTransactionCoordinator => (
                 "an open transaction whose coordinator was unavailable".to_owned(),
                 model.config().transaction_log_advice(),

@@ -46,6 +46,8 @@ impl Record {
 #[derive(Debug, Clone)]
 pub struct CopiedPartition {
     pub cluster: usize,
+    /// The name of the cluster, unless it is the first.
+    pub label: Option<String>,
     pub partition: TopicPartition,
     /// The index of the flow; `None` for the records as their producers wrote them, without any copies.
     pub flow: Option<usize>,
@@ -120,7 +122,16 @@ impl SiteModel {
         }
         let mut records = Vec::from_iter(records.into_values());
         records.sort_by_key(|record| (record.log, record.offset));
-        CopiedPartition { cluster, partition: partition.clone(), flow, target, records, unknown_copies }
+        let label = (cluster > 0).then(|| self.name(cluster).to_owned());
+        CopiedPartition {
+            cluster,
+            label,
+            partition: partition.clone(),
+            flow,
+            target,
+            records,
+            unknown_copies,
+        }
     }
 
     fn acked_records(&self, cluster: usize, partition: &TopicPartition, with_copies: bool) -> Records {

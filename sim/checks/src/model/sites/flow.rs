@@ -6,6 +6,7 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
+use broker::trace::TransactionState;
 use engine::history::{CopiedRecord, MirrorEvent, PositionReason, Value};
 use engine::plan::{HostId, MirrorConfig, PlannedMirror};
 use engine::trace::TraceEvent;
@@ -23,6 +24,8 @@ pub struct Pass {
     /// The offset to which the consumer was reset, if it did not continue after a stored offset.
     pub reset_to: Option<Offset>,
     pub is_running: bool,
+    /// Whether the coordinator has aborted a transaction of the task after `transaction.timeout.ms`.
+    pub is_timed_out: bool,
     /// The error with which the task has failed.
     pub failure: Option<(String, ContributingEvent)>,
 }
@@ -61,8 +64,12 @@ pub struct OffsetPair {
 pub struct FlowPartition {
     pub passes: Vec<Pass>,
     pub reads: Vec<Read>,
+    /// The highest offset that `auto.offset.reset` has chosen.
+    pub reset_end: Offset,
     /// The source offsets of the batches that were sent again.
     pub retries: Vec<RangeInclusive<Offset>>,
+    /// The source offsets of the batches that have failed, each with its error and event.
+    pub failed_batches: Vec<(RangeInclusive<Offset>, String, ContributingEvent)>,
     pub copies: Vec<AckedCopy>,
     /// The last offset that is stored as copied.
     pub stored: Option<Offset>,
@@ -91,6 +98,8 @@ pub struct Flow {
     pub requests: Vec<TraceEvent>,
     /// The nodes that are running.
     pub running: VecSet<HostId>,
+    /// When the open transaction of each source task began.
+    pub(super) transactions: VecMap<u32, Instant>,
 }
 
 impl Flow {
@@ -109,6 +118,21 @@ impl Flow {
 
     pub(super) fn partition(&mut self, partition: &TopicPartition) -> &mut FlowPartition {
         self.partitions.get_or_insert_with(partition, FlowPartition::default)
+    }
+
+    /// Processes a new state of a source task's transaction.
+    pub(super) fn on_transaction(&mut self, task: u32, state: TransactionState, at: Instant) {
+        let began = *self.transactions.entry(task).or_insert(at);
+        if state != TransactionState::Ongoing {
+            self.transactions.remove(&task);
+        }
+        if state == TransactionState::PrepareAbort && at - began >= self.config().producer.transaction_timeout
+        {
+            let passes = self.partitions.values_mut().flat_map(|partition| &mut partition.passes);
+            passes
+                .filter(|pass| pass.is_running && pass.task == task)
+                .for_each(|pass| pass.is_timed_out = true);
+        }
     }
 
     /// Ends the passes of a node, or of one of its tasks.
@@ -132,6 +156,15 @@ impl Flow {
             event: event.event,
             at: event.at,
         };
+        if let MirrorEvent::Positioned {
+            partition,
+            offset,
+            reason: PositionReason::Start | PositionReason::Reset,
+        } = data
+        {
+            let end = &mut self.partition(partition).reset_end;
+            *end = (*end).max(*offset);
+        }
         match data {
             MirrorEvent::TaskStarted { task, partitions } => {
                 for (partition, stored) in partitions {
@@ -151,6 +184,7 @@ impl Flow {
                         stored,
                         reset_to: None,
                         is_running: true,
+                        is_timed_out: false,
                         failure: None,
                     });
                 }
@@ -171,6 +205,10 @@ impl Flow {
             }
             MirrorEvent::Retried { partition, upstream: (first, last), .. } => {
                 self.partition(partition).retries.push(*first..=*last)
+            }
+            MirrorEvent::BatchFailed { partition, upstream: (first, last), error } => {
+                let failed = ContributingEvent::event(event, format!("{} {data}", self.name));
+                self.partition(partition).failed_batches.push((*first..=*last, error.clone(), failed))
             }
             MirrorEvent::PositionStored { partition, offset } => {
                 self.partition(partition).stored = Some(*offset)

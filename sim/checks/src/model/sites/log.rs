@@ -51,6 +51,8 @@ pub struct SiteLog {
     /// The batches that have a producer id, without markers.
     batches: Vec<Batch>,
     last_markers: VecMap<ProducerId, Offset>,
+    /// For each marker on any branch, its producer and the offsets from that producer's previous marker up to it.
+    markers: Vec<(ProducerId, Range<Offset>)>,
 }
 
 impl SiteLog {
@@ -69,6 +71,7 @@ impl SiteLog {
             epochs: VecMap::new(),
             batches: Vec::new(),
             last_markers: VecMap::new(),
+            markers: Vec::new(),
         }
     }
 
@@ -121,7 +124,8 @@ impl SiteLog {
         let offsets = batch.base_offset..batch.last_offset + 1;
         self.epochs.entry(epoch).or_insert(offsets.clone()).end = offsets.end;
         if is_leader && batch.is_control {
-            self.last_markers.insert(batch.producer_id, offsets.start);
+            let previous = self.last_markers.insert(batch.producer_id, offsets.start);
+            self.markers.push((batch.producer_id, previous.unwrap_or(0)..offsets.start));
         } else if is_leader && batch.producer_id >= 0 {
             self.batches.push(Batch { offsets, producer: batch.producer_id, is_aborted: false });
         }
@@ -175,6 +179,16 @@ impl SiteLog {
     /// Returns whether the record at this offset is in an aborted transaction.
     pub fn is_aborted(&self, offset: Offset) -> bool {
         self.batch_at(offset).is_some_and(|batch| batch.is_aborted)
+    }
+
+    /// Returns whether consumers may have seen a marker for the record at this offset that the log has lost since.
+    pub fn has_lost_marker(&self, offset: Offset) -> bool {
+        self.has_lost_commits
+            && self.batch_at(offset).is_some_and(|batch| {
+                self.markers.iter().any(|(producer, decided)| {
+                    *producer == batch.producer && decided.contains(&offset) && self.is_rewritten(decided.end)
+                })
+            })
     }
 
     /// Returns whether the record at this offset is in a committed transaction.

@@ -28,7 +28,7 @@ use scenarios::model::{ConfigMap, Failover};
 pub use copies::{CopiedPartition, Record};
 pub use flow::{Flow, FlowPartition, OffsetPair};
 pub use groups::{Jump, MissingOffset, MovableGroup};
-use log::{Ack, SiteLog};
+pub use log::{Ack, SiteLog};
 
 use super::ContributingEvent;
 use crate::FinalLogs;
@@ -116,6 +116,7 @@ impl SiteModel {
             partitions: VecMap::new(),
             requests: Vec::new(),
             running: VecSet::new(),
+            transactions: VecMap::new(),
         });
         let mut groups: VecMap<Arc<str>, MovableGroup> = VecMap::new();
         for member in plan.movable_members().filter(|member| !plan.standby.contains(&member.host)) {

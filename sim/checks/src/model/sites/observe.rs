@@ -6,7 +6,7 @@ use engine::history::{HistoryEvent, MirrorEvent, PositionReason};
 use engine::plan::HostId;
 use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
-use super::flow::{AckedCopy, Read};
+use super::flow::{AckedCopy, Flow, Read};
 use super::groups::{Delivery, Jump};
 use super::{Ack, SiteLog};
 use super::{SiteModel, TopicConfigs};
@@ -33,6 +33,17 @@ impl SiteModel {
             }
             (EventData::Node(Observation::OffsetForgotten { group, partition }), _) => {
                 self.offsets.remove(&(cluster, group.clone(), partition.clone()));
+            }
+            (EventData::Node(Observation::TransactionChanged { transactional_id, state, .. }), _) => {
+                let Some((source, task)) = transactional_id.split_once("-mm2-MirrorSourceConnector-") else {
+                    return;
+                };
+                let is_own = |flow: &&mut Flow| {
+                    flow.planned.to == cluster && self.sites.all[flow.planned.from].name == source
+                };
+                if let (Some(flow), Ok(task)) = (self.flows.iter_mut().find(is_own), task.parse()) {
+                    flow.on_transaction(task, *state, event.at);
+                }
             }
             (EventData::Node(observation), host) => {
                 if let Some(id) = SiteLog::subject(observation) {

@@ -3,8 +3,6 @@
 //! Differs from Kafka:
 //! - There is no config topic. What the connectors have found travels in JoinGroup and SyncGroup.
 //! - Tasks are dealt round robin to the nodes in the order of their names, so more of them may move.
-//! - The delay also applies when the group's leader is lost. Kafka then assigns its tasks at once
-//!   (`findings/mirror-leader-loss-has-no-delay.sh`).
 
 use broker::time::Duration;
 use serde::{Deserialize, Serialize};
@@ -87,6 +85,8 @@ pub(super) struct Subscription {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Assignment {
     version: i32,
+    /// The leader that computed it.
+    leader: NodeKey,
     pub partitions: TaskInputs<PartitionKey>,
     pub groups: TaskInputs<String>,
     fenced: Option<i32>,
@@ -102,7 +102,15 @@ pub(super) struct Assignment {
 
 impl Assignment {
     /// Computes the assignment of a generation from the newest one that any member has.
-    pub fn next(members: &[Subscription], generation: i32, config: &MirrorConfig) -> Assignment {
+    ///
+    /// Only the leader that assigned jobs to a node knows that they are lost. Another leader assigns them without a
+    /// delay (`findings/mirror-leader-loss-has-no-delay.sh`).
+    pub fn next(
+        leader: &NodeKey,
+        members: &[Subscription],
+        generation: i32,
+        config: &MirrorConfig,
+    ) -> Assignment {
         let last = members.iter().map(|member| &member.last).max_by_key(|last| last.version);
         let mut next = last.cloned().unwrap_or_default();
         next.version = generation.max(next.version + 1);
@@ -112,7 +120,8 @@ impl Assignment {
         present.dedup();
         let is_lost = |node| !present.contains(node) && !next.jobs_of(node, config).is_empty();
         let remaining = next.delay.unwrap_or(config.rebalance_delay);
-        next.delay = (next.nodes.iter().any(is_lost) && !remaining.is_zero()).then_some(remaining);
+        let waits = next.leader == *leader && next.nodes.iter().any(is_lost) && !remaining.is_zero();
+        (next.leader, next.delay) = (leader.clone(), waits.then_some(remaining));
         if next.delay.is_none() && next.nodes != present {
             next.node_changes = [next.version, next.node_changes[0]];
             next.nodes = present;

@@ -59,6 +59,8 @@ pub struct MirrorLoad {
     pub target: MirrorEndpoint,
     /// The configs of the flow.
     pub config: MirrorConfig,
+    /// Whether another node joins the group first, so that a scenario knows the initial leader.
+    pub joins_late: bool,
     /// The enabled bugs.
     pub defects: DefectSet,
 }

@@ -375,7 +375,19 @@ impl<'a> SourceTask<'a> {
                 let event = MirrorEvent::Retried { partition: own.source.clone(), upstream, error };
                 self.context.report_about(&own.source.topic, event);
             }
-            HistoryEvent::Failed { error, .. } => _ = self.error.get_or_insert(error),
+            HistoryEvent::Failed { partition, error, setting, values, .. } => {
+                let error = error + &setting.map(|setting| format!(" ({setting})")).unwrap_or_default();
+                self.error.get_or_insert_with(|| error.clone());
+                let Some((&index, ends)) =
+                    self.by_copy.get(&partition).zip(values.first().zip(values.last()))
+                else {
+                    return;
+                };
+                let own = &mut self.partitions[index];
+                let upstream = (own.record(*ends.0).upstream, own.record(*ends.1).upstream);
+                let event = MirrorEvent::BatchFailed { partition: own.source.clone(), upstream, error };
+                self.context.report_about(&own.source.topic, event);
+            }
             HistoryEvent::TransactionEnded { is_committed: Some(true) } => self.on_committed(),
             HistoryEvent::TransactionEnded { .. } => {
                 self.error.get_or_insert_with(|| {

@@ -27,6 +27,8 @@ const PROTOCOL: &str = "sessioned";
 const REBALANCE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long JoinGroup and SyncGroup wait for their response.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(65);
+/// How long a node waits before it first joins, with [`super::MirrorLoad::joins_late`]. Source: ours.
+const LATE_JOIN: Duration = Duration::from_secs(2);
 
 /// A job's access to the main thread.
 #[derive(Clone)]
@@ -110,6 +112,9 @@ impl Worker {
     async fn stay_in_group(&mut self) {
         let context = self.context.clone();
         internal_topics::create(&context, &context.config.positions_topic(&context.source.alias)).await;
+        if context.joins_late && self.node.1 == 0 {
+            context.sleep(LATE_JOIN).await;
+        }
         let mut backoff = BACKOFF;
         loop {
             let result = match self.generation {
@@ -225,8 +230,8 @@ impl Worker {
             .iter()
             .filter_map(|member| serde_json::from_slice(&member.metadata).ok())
             .collect();
-        let assignment =
-            Bytes::from(encode(&Assignment::next(&members, joined.generation_id, &self.context.config)));
+        let next = Assignment::next(&self.node, &members, joined.generation_id, &self.context.config);
+        let assignment = Bytes::from(encode(&next));
         let assignments = joined.members.iter().map(|member| {
             SyncGroupRequestAssignment::default()
                 .with_member_id(member.member_id.clone())

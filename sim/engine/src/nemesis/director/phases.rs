@@ -117,10 +117,10 @@ impl Director {
             }
         };
         let is_settle = phase.kind == PhaseKind::Settle;
-        // A blocked client that keeps retrying can have a write in flight at any instant.
+        // A blocked client that keeps retrying can have a write in flight at any instant, and so can MirrorMaker.
         let is_last_second = || now + Duration::from_secs(1) >= self.settle_deadline(record.start);
         if is_settle
-            && (is_over || view.has_blocked_clients() && is_last_second())
+            && (is_over || (view.has_blocked_clients() || self.plan.has_other_clusters()) && is_last_second())
             && self.is_healthy_except_blocked(view)
         {
             self.healthy_at = Some(now);

@@ -60,7 +60,7 @@ impl ClusterView {
     }
 
     /// Returns whether this `transactional.id` has a transaction that is not complete.
-    pub(in crate::nemesis) fn is_transaction_open(&self, id: &str) -> bool {
+    pub fn is_transaction_open(&self, id: &str) -> bool {
         self.transactions.iter().any(|open| **open == *id)
     }
 

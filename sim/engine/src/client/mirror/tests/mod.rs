@@ -59,7 +59,14 @@ fn flow(name: &str, source: usize, config: &MirrorConfig) -> MirrorLoad {
         bootstrap: vec![address(site as i32 + 1)],
         transaction_version: 2,
     });
-    MirrorLoad { name: name.to_owned(), source, target, config: config.clone(), defects: Default::default() }
+    MirrorLoad {
+        name: name.to_owned(),
+        source,
+        target,
+        config: config.clone(),
+        joins_late: false,
+        defects: Default::default(),
+    }
 }
 
 /// How a test writes records to `t` on A.
