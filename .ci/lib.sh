@@ -50,9 +50,9 @@ run_steps() {
       "$SKIPPED") status=SKIPPED skipped+=("$step") ;;
       *) status=FAILED failed+=("$step") ;;
     esac
-    summary+=$(printf '%-12s %-8s %s' "$step" "$status" "$(minutes $((SECONDS - start)))")$'\n'
+    summary+=$(printf '%-21s %-8s %s' "$step" "$status" "$(minutes $((SECONDS - start)))")$'\n'
   done
-  printf '\n== summary\n%s%-21s %s\n\n' "$summary" total "$(minutes $SECONDS)"
+  printf '\n== summary\n%s%-30s %s\n\n' "$summary" total "$(minutes $SECONDS)"
   [ ${#skipped[@]} = 0 ] || echo "skipped: ${skipped[*]}"
   [ ${#failed[@]} = 0 ] || { echo "failed: ${failed[*]}" && return 1; }
   [ ${#skipped[@]} = 0 ] || return $SKIPPED
