@@ -110,6 +110,9 @@ const PREVENTED: &[(&[&str], &[&str])] = &[
     (&["add-partitions"], &["W01", "W02", "W03", "W04", "W05", "W06", "W07", "W08", "W10"]),
     // The bug needs a partition that MirrorMaker has never copied.
     (&["mirror-restart"], &["M02"]),
+    // The bug needs a stopped group at the first copied record. One prelude deletes that record, and after the other
+    // no fault can stop the group.
+    (&["mirror-restart", "groups-fail-over"], &["M03"]),
     // The bug needs controllers that started together.
     (&["controller-disk"], &["K07"]),
     // The bug needs a log that begins in leader epoch 0. With R22 `replicas-converge` fails instead, and with
@@ -440,6 +443,12 @@ fn every_cause_has_a_prelude() {
 #[test]
 fn all_preludes_in_sequence_hide_none_of_every_fourth_museum_bug() {
     museum_bugs_are_caught(museum_files().step_by(4), true);
+}
+
+/// The sequence has unclean elections, which once disabled `remote-state-matches` for the rest of the run.
+#[test]
+fn an_earlier_loss_does_not_hide_a_wrong_remote_state() {
+    museum_bugs_are_caught(museum_files().filter(|file| file.contains("/C31-")), true);
 }
 
 #[test]

@@ -194,7 +194,7 @@ impl Check for RemoteDeletionLegal {
 }
 
 /// Checks that a follower which starts from remote state gets the leader epochs and the producers of the records that
-/// it does not copy.
+/// it does not copy. After a loss of committed records, only the records that have replaced them are compared.
 #[derive(Debug, Default)]
 pub struct StateMatches;
 
@@ -211,12 +211,18 @@ impl Check for StateMatches {
         else {
             return;
         };
-        let (chain, offsets) = (&at.replica.chain, offsets.start.max(at.log.start)..offsets.end);
-        if !chain.is_anchored() || at.log.forks.iter().any(|fork| fork.offsets.end > offsets.start) {
-            return findings.skip(1, "the log has more than one history, or was written before the run");
-        }
-        findings.count_comparison((epochs.len() + producers.len()) as u64);
+        let (chain, last) = (&at.replica.chain, offsets.end - 1);
         let loaded = |offset| epochs.iter().rfind(|(_, start)| *start <= offset).map(|(epoch, _)| *epoch);
+        let is_discarded = |epoch| at.log.forks.iter().any(|fork| fork.contains_batch(last, epoch));
+        if !chain.is_anchored()
+            || [loaded(last), chain.epoch_at(last)].into_iter().flatten().any(is_discarded)
+        {
+            return findings.skip(1, "the state is that of discarded records, or was written before the run");
+        }
+        // A replica that truncates below its local log start offset forgets the producers of earlier records.
+        let truncations = at.log.forks.iter().map(|fork| fork.offsets.start).filter(|start| *start <= last);
+        let offsets = truncations.fold(offsets.start.max(at.log.start), Offset::max)..offsets.end;
+        findings.count_comparison((epochs.len() + producers.len()) as u64);
         let mut lasts = at.log.batches(chain, offsets.clone()).map(|batch| batch.end().min(offsets.end) - 1);
         let wrong_epoch = lasts.find(|offset| loaded(*offset) != chain.epoch_at(*offset));
         let missing = wrong_epoch
