@@ -4,6 +4,7 @@ use kafkasim::soak::{Kind, Trial};
 
 use crate::applications::{assert_caught, fault, group, scenario};
 use crate::summary::{assert_has, run};
+use crate::support::{read, root};
 
 /// Returns the scenario with this many dedicated controllers.
 fn with_controllers(text: &str, count: u32) -> String {
@@ -271,4 +272,35 @@ fn the_settle_phase_does_not_wait_for_a_transaction_that_its_coordinator_has_los
     }
     let text = kafkasim::soak::file(Kind::Deployments, 2_026_122_901_152);
     assert_has(&run(&format!("defects = ['C04']\n{text}"), 1), &["FAIL", "no-aborted-reads"]);
+}
+
+/// Returns a regression with a planted bug, and with a further fault that triggers the bug.
+fn planted(regression: &str, bug: &str, fault: &str) -> String {
+    let text = read(&root(), &format!("scenarios/regressions/{regression}.toml"));
+    format!("defects = ['{bug}']\n{text}\n[[fault]]\nid = 'planted'\n{fault}")
+}
+
+#[test]
+fn a_stopped_source_task_does_not_explain_a_missing_election_on_its_target() {
+    for (regression, cluster, broker, reason) in [
+        (
+            "313-mirror-task-fails-after-the-target-lost-writes",
+            'a',
+            2,
+            "failed with OUT_OF_ORDER_SEQUENCE_NUMBER",
+        ),
+        ("314-target-loses-the-transaction-of-a-mirror", 'b', 1, "failed with INVALID_PRODUCER_EPOCH"),
+        ("322-mirror-waits-for-a-lost-transaction", 'b', 2, "has lost the state of the transaction"),
+    ] {
+        let crash = format!("at = '90s'\ncluster = '{cluster}'\ncrash = 'broker({broker})'\nfor = '35s'");
+        let text = planted(regression, "C10", &crash).replace("for = \"50s\"", "for = \"130s\"");
+        assert_has(&run(&text, 1), &["FAIL", "x leader-elected", reason]);
+    }
+}
+
+#[test]
+fn a_held_request_does_not_explain_another_duplicate() {
+    let drop = "phase = 'chaos'\nat = '5s'\ndrop = { message = 'Produce response', nth = 1 }";
+    let text = planted("319-held-request-arrives-after-the-producer-expired", "C01", drop);
+    assert_has(&run(&text, 1), &["FAIL", "x no-duplicates", "1 record duplicated in orders/0"]);
 }
