@@ -51,12 +51,18 @@ class Broker:
         self.command, self.port, self.logs, self.producers = command, port, logs, {}
 
     def __enter__(self):
-        self.process = subprocess.Popen(self.command, stdout=subprocess.DEVNULL)
+        self.output = tempfile.TemporaryFile("w+")
+        self.process = subprocess.Popen(self.command, stdout=self.output)
         return self
 
     def __exit__(self, *_):
         self.process.terminate()
         self.process.wait()
+
+    def assert_passed(self):
+        """Fails with the summary if the last process of kafkasim did not exit with 0."""
+        self.output.seek(0)
+        assert self.process.returncode == 0, f"expected exit code 0 of kafkasim, got {self.process.returncode}:\n{self.output.read()}"
 
     def call(self, api, version, **fields):
         request = MESSAGES[f"{api}Request"](version=version, **built(fields, MESSAGES[f"{api}Request"]._struct))
@@ -216,7 +222,7 @@ def compare(home, jars, kafkasim, seeds=12, port=22000):
     with real, ours:
         print(sum(load(seed, [real, ours]) for seed in seeds), f"segments and batches are equal over {len(seeds) * PASSES} passes")
         read = {f"t{seed}": real.read(f"t{seed}") for seed in seeds}
-    assert ours.process.returncode == 0, "a check of kafkasim is violated"
+    ours.assert_passed()
 
     files = ",".join(str(file) for topic in read for file in ours.files(topic))
     dump = subprocess.run([*java, "org.apache.kafka.tools.DumpLogSegments", "--deep-iteration", "--files", files], check=True, capture_output=True, text=True)
@@ -227,7 +233,7 @@ def compare(home, jars, kafkasim, seeds=12, port=22000):
         for topic, before in read.items():
             for broker in (real, ours):
                 equal(f"{topic}, exchanged, in {broker.logs}", before, broker.read(topic))
-    assert ours.process.returncode == 0, "a check of kafkasim is violated"
+    ours.assert_passed()
     print("DumpLogSegments reads our segments, and each broker serves the other one's")
 
 

@@ -54,7 +54,7 @@ def main(home, jars, kafkasim, port=22000):
     config = {"log.dirs": ",".join(str(home / name) for name in "abc"), "log.retention.ms": -1}
     real, ours, _ = pair(home, jars, kafkasim, int(port), config)
     print(equal("log directories", *(list(conversation(broker, home)) for broker in (real, ours))), "steps are equal")
-    assert ours.process.returncode == 0, "a check of kafkasim is violated"
+    ours.assert_passed()
 
 
 if __name__ == "__main__":

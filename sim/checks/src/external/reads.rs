@@ -28,6 +28,10 @@ pub fn gaps_in_responses(_: &EndOfRun, model: &Model, findings: &mut Findings) {
                     summary,
                 );
                 findings.anomaly(anomaly.at(log, from..to).counting_readable(is_read_committed).since(0));
+            } else if is_read_committed {
+                let unknown = model.log(log).inherited_transactions(from, to).count();
+                findings
+                    .skip(unknown as u64, "an earlier run wrote these batches, and may have aborted them");
             }
         }
     }

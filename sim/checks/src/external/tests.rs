@@ -2,12 +2,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker::ids::{Offset, TopicId};
+use broker::trace::{BatchSummary, Observation};
 use engine::history::{
     Acks, ExternalEvent, ExternalProducer, FetchedRecords, HistoryEvent, RecordContent, SentBatch,
 };
 
 use crate::CheckResult::{Held, PermittedLoss, Violated};
-use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, config, partition, values};
+use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, config, log, partition, values};
 use crate::group::fixture::{GROUP, group_config};
 use crate::{CheckResult, CheckerConfig};
 
@@ -136,6 +137,24 @@ fn reading() -> TraceBuilder {
     external(&mut trace, ExternalEvent::OffsetsFetched { client: "app".into(), group: "g".into(), offsets });
     fetch(&mut trace, 0..3, 0..3, false);
     trace
+}
+
+/// An earlier run has left a batch of a transaction, its marker, and a batch of an idempotent producer.
+#[test]
+fn only_a_transactional_batch_of_an_earlier_run_may_be_missing_from_a_fetch() {
+    let written = |base, producer_id, is_control| BatchSummary {
+        producer_id,
+        is_control,
+        ..batch(base, 1, 0, base as u32)
+    };
+    let result = |delivered, is_read_committed| {
+        let mut trace = started();
+        trace.node(0, Observation::LogDeleted { log: log() });
+        trace.open(0, 1, &[written(0, 7, false), written(1, 7, true), written(2, 8, false)]);
+        fetch(trace.lead(0, 0, 3).commit(0, 0, 0, 3), 0..3, delivered, is_read_committed);
+        trace.verdict("reads-monotonic").result
+    };
+    assert_eq!([result(2..3, true), result(0..1, true), result(2..3, false)], [Held, Violated, Violated]);
 }
 
 #[test]

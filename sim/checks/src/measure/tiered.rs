@@ -130,8 +130,11 @@ impl TopicMeter {
                 self.end_lag(index, model);
             }
             let newest = log.remote.segments.values().filter_map(|known| known.began).max();
+            // If an earlier run has committed all records, only the replicas know the log.
+            let chain = log.replicas.values().next().filter(|_| log.committed.end() == 0);
+            let chain = chain.map_or(&log.committed, |replica| &replica.chain);
             for known in log.remote.segments.values().filter(|known| known.is_stored) {
-                let own = agreeing(&known.segment, &log.committed);
+                let own = agreeing(&known.segment, chain);
                 let is_live = known.state == SegmentState::CopyFinished
                     || known.state == SegmentState::CopyStarted && known.began == newest;
                 self.result.remote_bytes += known.segment.bytes;

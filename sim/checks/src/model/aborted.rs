@@ -1,7 +1,11 @@
 //! Which records of a log consumers receive: no control batches, no compacted records and, with
 //! `read_committed`, no aborted records.
 
+use std::ops::Range;
+
+use broker::collections::VecSet;
 use broker::ids::{Offset, ProducerId};
+use broker::trace::BatchSummary;
 use engine::plan::HostId;
 
 use super::LogModel;
@@ -18,7 +22,39 @@ pub(super) struct AbortedTransaction {
     hash: u64,
 }
 
+/// The batches that an earlier run of a served cluster has left in a log. The trace does not show how their
+/// transactions ended.
+#[derive(Debug, Clone, Default)]
+pub(super) struct InheritedBatches {
+    /// The offsets of each data batch that has a producer id.
+    batches: Vec<(ProducerId, Range<Offset>)>,
+    /// The producers that have a marker in the log.
+    transactional: VecSet<ProducerId>,
+}
+
+impl InheritedBatches {
+    pub(super) fn new(all: &[BatchSummary]) -> InheritedBatches {
+        let (markers, data): (Vec<_>, Vec<_>) =
+            all.iter().filter(|batch| batch.producer_id >= 0).partition(|batch| batch.is_control);
+        let offsets = |batch: &BatchSummary| (batch.producer_id, batch.base_offset..batch.last_offset + 1);
+        InheritedBatches {
+            batches: data.into_iter().map(offsets).collect(),
+            transactional: markers.iter().map(|marker| marker.producer_id).collect(),
+        }
+    }
+}
+
 impl LogModel {
+    /// Returns the first offset and the end of each transactional batch of an earlier run that overlaps `[from, to)`.
+    pub fn inherited_transactions(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, Offset)> {
+        let InheritedBatches { batches, transactional } = &self.inherited;
+        let later = &batches[batches.partition_point(|(_, offsets)| offsets.end <= from)..];
+        let is_transactional =
+            |id| transactional.contains(id) || self.aborted.iter().any(|one| one.producer_id == *id);
+        let own = later.iter().take_while(move |(_, offsets)| offsets.start < to);
+        own.filter(move |(id, _)| is_transactional(id)).map(|(_, offsets)| (offsets.start, offsets.end))
+    }
+
     /// Records that the leader on this host appended the marker that aborts a transaction.
     pub(super) fn record_abort(
         &mut self,
@@ -31,7 +67,8 @@ impl LogModel {
         self.aborted.extend(hash.map(|hash| AbortedTransaction { producer_id, from, marker, hash }));
     }
 
-    /// Returns the first committed record in `[from, to)` that a consumer with this isolation level receives.
+    /// Returns the first committed record in `[from, to)` that a consumer with this isolation level must
+    /// receive.
     pub fn first_readable(&self, from: Offset, to: Offset, is_read_committed: bool) -> Option<Offset> {
         self.compacted
             .retained_ranges(from, to)
@@ -43,7 +80,7 @@ impl LogModel {
         if !is_read_committed {
             return Some(first);
         }
-        for (begin, end) in self.aborted_ranges(from, to) {
+        for (begin, end) in self.inherited_transactions(from, to).chain(self.aborted_ranges(from, to)) {
             match self.committed.first_data_offset(from, to)? {
                 first if first < begin => return Some(first),
                 _ => from = from.max(end),

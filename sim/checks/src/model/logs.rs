@@ -5,11 +5,24 @@ use broker::trace::{AppendRole, BatchSummary, LeaderView, TruncationReason};
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
+use super::aborted::InheritedBatches;
 use super::{
     AppendedBatch, CommittedLoss, EpochAppends, Fork, HashChain, LogModel, LogStartAdvance, LostTail,
     RecoveredLog, Replica,
 };
 use crate::{Model, Step};
+
+impl LogModel {
+    /// Notes a replica that an earlier run has left, whose local log begins at `local_start`.
+    fn inherit(&mut self, local_start: Offset, batches: &[BatchSummary]) {
+        // Only committed records are deleted from a disk.
+        self.max_high_watermark = self.max_high_watermark.max(local_start);
+        let end = batches.last().map_or(local_start, |last| last.last_offset + 1);
+        if self.appends_by_epoch.is_empty() && self.replicas.values().all(|other| other.chain.end() < end) {
+            self.inherited = InheritedBatches::new(batches);
+        }
+    }
+}
 
 impl Model {
     pub(super) fn on_log_opened(
@@ -44,6 +57,9 @@ impl Model {
             chain.merge(log.committed.merged_end());
         }
         let known = log.replicas.contains_key(&host);
+        if !known && self.config.has_external_clients {
+            log.inherit(local_start, batches);
+        }
         let replica = log.replica_mut(host);
         if !known {
             *replica = Replica {

@@ -11,7 +11,7 @@ use engine::history::Value;
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
-use super::aborted::AbortedTransaction;
+use super::aborted::{AbortedTransaction, InheritedBatches};
 use super::acks::AckedBatches;
 use super::{Compacted, ContributingEvent, HashChain, Summary};
 
@@ -290,6 +290,7 @@ pub struct LogModel {
     pub appends_by_epoch: VecMap<LeaderEpoch, EpochAppends>,
     /// Transactions that a leader aborted.
     pub(super) aborted: Vec<AbortedTransaction>,
+    pub(super) inherited: InheritedBatches,
     /// Whether eligible leader replicas were enabled while the partition had no leader, so that the
     /// controller never recorded a last known leader (KIP-966).
     pub lacks_last_leader: bool,
@@ -357,6 +358,7 @@ impl LogModel {
             leaders: VecMap::new(),
             appends_by_epoch: VecMap::new(),
             aborted: Vec::new(),
+            inherited: InheritedBatches::default(),
             lacks_last_leader: false,
             leaderless: None,
             resent_write: None,

@@ -94,6 +94,35 @@ fn a_log_with_deleted_segments_is_recovered_after_a_restart() {
 }
 
 #[test]
+fn records_that_only_the_object_store_has_are_read_after_a_restart() {
+    let directory = directory(&[]);
+    let configs = [
+        "remote.log.storage.system.enable=true",
+        "remote.log.manager.task.interval.ms=20",
+        "log.retention.check.interval.ms=20",
+        "rlmm.config.remote.log.metadata.topic.replication.factor=1",
+        "rlmm.config.remote.log.metadata.topic.num.partitions=1",
+    ]
+    .map(|config| format!("--set=broker.config.{config}"));
+    let mut more = vec!["--data-dir", directory.path().to_str().expect("a plain path"), "--set"];
+    more.push(
+        "topic=[{ name = 'orders', config = { remote.storage.enable = true, retention.ms = -1, local.retention.ms = 1 } }]",
+    );
+    more.extend(configs.iter().map(String::as_str).chain(SHORT_SESSIONS));
+    let (orders, served) = (name("orders"), Served::start(&more));
+    let mut stream = served.leader(&orders);
+    write(&mut stream, &orders, b"remote");
+    let is_local = || directory.path().join(format!("broker-0/orders-0/{:020}.log", 0)).exists();
+    assert!((0..1_000).any(|_| fetch(&mut stream, &orders, 1).error_code == 0 && !is_local()));
+    assert_eq!(served.stop().code, Some(0));
+
+    let served = Served::start(&more);
+    assert_eq!(read(&mut served.leader(&orders), &orders, 1), [b"remote"]);
+    let ended = served.stop();
+    assert!(ended.code == Some(0) && !ended.out.contains("unreferenced"), "{}", ended.out);
+}
+
+#[test]
 fn records_are_in_the_files_and_nowhere_else() {
     let directory = directory(&[]);
     let served = Served::start(&["--data-dir", directory.path().to_str().expect("a plain path")]);
