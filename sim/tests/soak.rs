@@ -56,6 +56,18 @@ fn a_migrating_cluster_is_not_told_to_enable_eligible_leader_replicas() {
     }
 }
 
+/// In the first plan a topic is deleted during the copy. In the second the controller fails right after it.
+#[test]
+fn an_unavoidable_breakdown_of_a_migration_is_listed_without_failing() {
+    for (seed, reason) in
+        [(2_027_010_100_009, "accepted the deletion"), (2_027_010_100_416, "committed the copy")]
+    {
+        let trial = Trial::run(Kind::Migration, seed).unwrap_or_else(|error| panic!("{error}"));
+        assert!(trial.permitted.iter().any(|one| one.contains(reason)), "{trial:?}");
+        assert_eq!((trial.problem, trial.exit_code), (None, 0), "plan {seed}");
+    }
+}
+
 /// The only replica loses power, so that records are discarded with or without unclean elections.
 #[test]
 fn a_divergent_remote_read_after_a_crash_has_no_certain_remedy() {

@@ -80,7 +80,7 @@ pub use log_dir::{LogDir, LogLocation};
 pub(crate) use packing::PackedAppends;
 pub use partition_log::{AppendInfo, LogSettings, PartitionLog, RecoveryHints};
 pub(crate) use partition_metadata::{decode_id, encode_id};
-pub use partition_metadata::{directory, find_logs, list_partitions};
+pub use partition_metadata::{delete_log, directory, find_logs, list_partitions};
 pub use producers::{ProducerBatch, ProducerState, ProducerStates, SequenceCheck, next_sequence};
 pub(crate) use read::first_record_at_or_after;
 pub use record::{Header, Record, Records};

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use super::log_dir::{LogDir, LogLocation};
 use crate::collections::VecMap;
 use crate::ids::*;
-use crate::io::Disk;
+use crate::io::{Disk, DiskError};
 
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -58,6 +58,19 @@ pub fn find_logs(disk: &dyn Disk) -> Vec<(LogId, LogLocation)> {
 /// Returns the ids of all logs on the disk.
 pub fn list_partitions(disk: &dyn Disk) -> Vec<LogId> {
     find_logs(disk).into_iter().map(|(id, _)| id).collect()
+}
+
+/// Deletes the log of a partition, whatever its topic id, from the disk of a stopped broker.
+///
+/// # Errors
+///
+/// Any disk error.
+pub fn delete_log(partition: &TopicPartition, disk: &mut dyn Disk) -> Result<(), DiskError> {
+    for (_, location) in find_logs(disk).into_iter().filter(|(id, _)| id.partition == *partition) {
+        disk.remove_dir(&directory(location.log_dir, partition))?;
+        super::checkpoint::remove_partition(location.log_dir, partition, disk)?;
+    }
+    Ok(())
 }
 
 fn log_in(log_dir: LogDir, name: &str, disk: &dyn Disk) -> Option<(LogId, LogLocation)> {

@@ -46,7 +46,7 @@ impl Reconciler<'_> {
                     self.host(key, &topic.topic_name, &registration(state), scope);
                     self.check_online(&key)
                 });
-                if request.is_kraft_controller && result == Err(ErrorCode::InconsistentTopicId) {
+                if result == Err(ErrorCode::InconsistentTopicId) {
                     let partition = TopicPartition::new(topic.topic_name.clone(), key.1);
                     let log = LogId { partition, topic_id: key.0 };
                     scope.out.emit(Observation::ZkMode(ZkModeEvent::TopicIdRefused { log }));

@@ -33,8 +33,8 @@ pub enum ZkModeEvent {
     MetadataCached { partitions: Vec<(LogId, PartitionEpoch)> },
     /// The broker confirms to the controller that it has deleted its replicas of these partitions.
     ReplicasDeleted { partitions: Vec<TopicPartition> },
-    /// The broker refuses a KRaft controller's role for this log, because it still has the log of a deleted topic
-    /// with the same name. Only a full LeaderAndIsr request, which a new active controller sends, removes that.
+    /// The broker refuses its role for this log, because it still has the log of a deleted topic with the same
+    /// name. Only an operator removes that, or the full LeaderAndIsr request of a new active KRaft controller.
     TopicIdRefused { log: LogId },
     /// The controller has noticed that the registration with this broker epoch is gone.
     BrokerLost { broker: NodeId, broker_epoch: BrokerEpoch },

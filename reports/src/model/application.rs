@@ -168,7 +168,7 @@ pub enum NoticeKind {
     MigrationDriverFailed,
     /// After a rollback of the migration, the controller could not change some partitions (KAFKA-20488).
     ElectionsBlocked,
-    /// In the hybrid phase of a migration, a broker kept the log of a deleted topic, and refused its successor.
+    /// A broker in ZooKeeper mode kept the log of a deleted topic, and refused a new topic of that name.
     InconsistentTopicId,
     /// A running broker could not register in ZooKeeper after its session had expired (KAFKA-14845).
     RegistrationBlocked,

@@ -5,6 +5,7 @@ use reports::model::{CauseKind, Verdict};
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, RandomScenario, file, generate, second_opinion};
+use crate::checks::Cause;
 use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::Plan;
 use crate::remedies;
@@ -19,7 +20,7 @@ pub struct Trial {
     /// The plan's seed.
     pub seed: u64,
     /// The exit code that running the plan's scenario file gives, or 0 if it is inconclusive only because
-    /// its checks stopped.
+    /// its checks stopped, or its migration broke down unavoidably.
     pub exit_code: u8,
     /// The notable result, if any: a violation, a permitted anomaly that the plan does not accept, or an
     /// inconclusive run.
@@ -49,6 +50,7 @@ impl Problem {
             Verdict::Violation => Some(
                 violated(outcome).unwrap_or_else(|| Problem { check: "panic".into(), summary: reasons() }),
             ),
+            Verdict::PermittedLoss if has_only_broken_down(outcome) => None,
             Verdict::PermittedLoss => Some(Problem { check: "permitted".into(), summary: reasons() }),
             Verdict::Inconclusive if has_stopped_early(outcome) => None,
             Verdict::Inconclusive => Some(Problem { check: "inconclusive".into(), summary: reasons() }),
@@ -82,6 +84,15 @@ fn has_stopped_early(outcome: &Outcome) -> bool {
         && outcome.check_results.stopped_at.is_some()
 }
 
+/// Returns whether the only anomaly that a plan does not accept is a breakdown of its migration that neither a config
+/// nor the operator can avoid. Accepting its cause, `metadata-lost`, would cover every other loss of metadata too.
+fn has_only_broken_down(outcome: &Outcome) -> bool {
+    let losses = outcome.losses().into_iter().map(|(_, loss)| loss);
+    let mut unaccepted = losses.filter(|loss| !loss.is_accepted(&outcome.plan.expect.accept));
+    outcome.conclusion.verdict == Verdict::PermittedLoss
+        && unaccepted.all(|loss| matches!(loss.cause, Cause::MigrationBrokeDown(how) if how.is_unavoidable()))
+}
+
 /// Generates the plan for a kind and a seed. It parses the text that a finding is saved as, so that the saved
 /// file reproduces the run. An error is a bug in the generator.
 pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, ScenarioError> {
@@ -103,7 +114,8 @@ impl Trial {
             true => (simulate(&plan, &RunSetup::kafka(), RunOptions::default()), None),
             false => second_opinion::run(&plan),
         };
-        let exit_code = if has_stopped_early(&outcome) { 0 } else { outcome.conclusion.exit_code };
+        let is_tolerated = has_stopped_early(&outcome) || has_only_broken_down(&outcome);
+        let exit_code = if is_tolerated { 0 } else { outcome.conclusion.exit_code };
         let problem = Problem::of(&outcome);
         let problem = problem.clone().filter(Problem::is_violation).or(disagreement).or(problem);
         let problem = if problem.is_none() { failed_remedy(kind, seed, &outcome)? } else { problem };

@@ -138,3 +138,14 @@ fn rare_races_of_random_plans_are_explained() {
         assert_eq!(ended.code, Some(0), "{ended:?}");
     }
 }
+
+#[test]
+fn the_settle_phase_deletes_a_stray_log_in_a_controlled_restart() {
+    let text = read(&root(), "scenarios/zookeeper/stray-log.toml");
+    let out = run(&text, 0);
+    assert_has(
+        &out,
+        &["broker-2 refused its replica of orders/0", "delete the directory orders-0", "(caught up)"],
+    );
+    assert!(!out.contains("NodeExistsException"), "{out}");
+}

@@ -7,14 +7,18 @@ use super::{Cause, Observed, Taint};
 use crate::anomaly::Subject;
 use crate::model::{ContributingEvent, Model};
 
-/// Returns the cause to record if the migration has broken down. Unless a controller failed after the copy, an
-/// operator must have deleted a znode.
+/// Returns the cause to record if the migration has broken down. Unless that was unavoidable, an operator must
+/// have deleted a znode.
 pub(super) fn breakdown_taint(Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
     let breakdown = model.cluster().migration().breakdown()?;
     let responsible = match breakdown {
         MigrationBreakdown::CopyNotRecorded => {
             ContributingEvent::event(event, "a new controller finds the copy unrecorded".to_owned())
         }
+        MigrationBreakdown::DeletionUndone => ContributingEvent::event(
+            event,
+            "the quorum copies a topic that is marked for deletion".to_owned(),
+        ),
         _ => model.znode_fault()?.clone(),
     };
     let taint = Taint::new(Cause::MigrationBrokeDown(breakdown), Subject::Quorum.whole(), event.event);
@@ -43,6 +47,10 @@ pub(super) fn describe(breakdown: MigrationBreakdown) -> (&'static str, &'static
         MigrationBreakdown::ChangesDiscarded => (
             "the rollback discarded changes that the KRaft quorum had not written to ZooKeeper",
             "waiting until ZkWriteBehindLag is 0 before the quorum is stopped",
+        ),
+        MigrationBreakdown::DeletionUndone => (
+            "a broker accepted the deletion of a topic after the KRaft controller had read the topics from ZooKeeper",
+            "deleting no topic until the metadata is copied",
         ),
     }
 }

@@ -1,9 +1,10 @@
-//! Detects broker failures that clients may not notice: an offline log directory, a late registration, a slow
-//! shutdown, a lost controller quorum, the fencing of all brokers, and internal partitions that stay offline.
+//! Detects broker failures that clients may not notice: an offline log directory, a stray log, a late
+//! registration, a slow shutdown, a lost controller quorum, the fencing of all brokers, and internal partitions
+//! that stay offline.
 
 use broker::collections::VecMap;
 use broker::group::OFFSETS_TOPIC;
-use broker::ids::NodeId;
+use broker::ids::{LogId, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::{MetadataEvent, Observation};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
@@ -65,6 +66,30 @@ fn quorum_without_majority(model: &Model) -> Option<MetadataQuorum> {
         .then_some(MetadataQuorum::ZooKeeper)
 }
 
+/// Returns the notice for a replica that a broker has refused because of a stray log.
+fn refused_replica(host: HostId, log: &LogId, now: Instant, model: &Model) -> Notice {
+    let (broker, partition, at) = (model.name(host), &log.partition, seconds(now.0));
+    let detail = match model.cluster().is_zookeeper_mode() {
+        true => format!(
+            "it still has the log of a deleted topic with that name, and stays out of the ISR; stop it, delete \
+             the directory {}-{} and start it",
+            partition.topic, partition.partition
+        ),
+        false => {
+            "it had missed the deletion of the previous topic in the hybrid phase, and stays out of the ISR \
+             until another controller becomes active, so restart the active one"
+                .to_owned()
+        }
+    };
+    Notice {
+        kind: NoticeKind::InconsistentTopicId,
+        description: format!(
+            "{broker} refused its replica of {partition} at {at} with INCONSISTENT_TOPIC_ID"
+        ),
+        detail,
+    }
+}
+
 impl BrokerNotices {
     /// Processes one event.
     pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
@@ -98,6 +123,11 @@ impl BrokerNotices {
                          (KAFKA-14845); it keeps running outside the cluster, so restart it"
                             .to_owned(),
                 })
+            }
+            EventData::Node(Observation::ZkMode(ZkModeEvent::TopicIdRefused { log }))
+                if self.found.iter().all(|notice| notice.kind != NoticeKind::InconsistentTopicId) =>
+            {
+                self.found.push(refused_replica(host, log, event.at, model))
             }
             EventData::Node(Observation::BrokerState { state: "shutting-down" }) => {
                 self.shutting_down.entry(host).or_insert(event.at);

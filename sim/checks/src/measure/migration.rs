@@ -1,4 +1,4 @@
-//! Notices about a migration from ZooKeeper to KRaft: a failed driver, a refused replica, and the hazard of a rollback.
+//! Notices about a migration from ZooKeeper to KRaft: a failed driver and the hazard of a rollback.
 
 use broker::time::Instant;
 use broker::trace::Observation;
@@ -15,7 +15,6 @@ use crate::model::ElectionBlock;
 #[derive(Debug, Clone, Default)]
 pub(super) struct MigrationNotices {
     failed_driver: Option<Notice>,
-    refused_replica: Option<Notice>,
     blocked_elections: Option<Notice>,
 }
 
@@ -41,20 +40,6 @@ impl MigrationNotices {
                     ),
                 });
             }
-            Observation::ZkMode(ZkModeEvent::TopicIdRefused { log }) => {
-                self.refused_replica.get_or_insert_with(|| Notice {
-                    kind: NoticeKind::InconsistentTopicId,
-                    description: format!(
-                        "{} refused its replica of {} at {} with INCONSISTENT_TOPIC_ID",
-                        model.name(host),
-                        log.partition,
-                        seconds(event.at.0)
-                    ),
-                    detail: "it had missed the deletion of the previous topic in the hybrid phase, and stays out of \
-                             the ISR until another controller becomes active, so restart the active one"
-                        .to_owned(),
-                });
-            }
             Observation::ControllerActive { active: true, .. } if self.blocked_elections.is_none() => {
                 self.blocked_elections = blocked_elections(event.at, model);
             }
@@ -64,7 +49,7 @@ impl MigrationNotices {
 
     /// Returns the notices.
     pub fn finish(self) -> impl Iterator<Item = Notice> {
-        self.failed_driver.into_iter().chain(self.refused_replica).chain(self.blocked_elections)
+        self.failed_driver.into_iter().chain(self.blocked_elections)
     }
 }
 
@@ -102,6 +87,10 @@ pub(super) fn effects(breakdown: MigrationBreakdown) -> (&'static str, &'static 
         MigrationBreakdown::ChangesDiscarded => (
             "the ZooKeeper controller continues from older metadata than some brokers have",
             "it may elect a replica that had left the ISR",
+        ),
+        MigrationBreakdown::DeletionUndone => (
+            "the deleted topic still exists, with its records",
+            "the quorum has written it to ZooKeeper again",
         ),
     }
 }

@@ -93,7 +93,7 @@ impl DriverWorks {
 
 impl Check for DriverWorks {
     fn interest(&self) -> Interest {
-        Interest::OTHER_NODE.and(Interest::TICK)
+        Interest::OTHER_NODE.and(Interest::METADATA).and(Interest::TICK)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {

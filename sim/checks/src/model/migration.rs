@@ -47,8 +47,6 @@ pub(super) struct MigrationModel {
     undelivered: Option<(Offset, Instant)>,
     /// The event at which each broker last applied a request that the quorum had sent to its previous process.
     stale_requests: VecMap<NodeId, u64>,
-    /// The replicas that a broker has refused for their topic id, since the last full LeaderAndIsr request.
-    refused: VecSet<(HostId, LogId)>,
     /// The logs that were copied without a leader, until the quorum next unfences a broker.
     copied_without_leader: VecSet<LogId>,
     /// The last event at which the side in charge has changed.
@@ -76,13 +74,7 @@ impl Model {
                 let stale = node.filter(|node| self.cluster.has_stale_registration(*node));
                 self.migration.stale_requests.extend(stale.map(|node| (node, event.event)));
             }
-            EventData::Node(Observation::ZkMode(ZkModeEvent::TopicIdRefused { log })) => {
-                event.host.into_iter().for_each(|host| self.on_topic_id_refused(event, host, log));
-            }
             EventData::Node(Observation::ZkMode(data)) => self.on_migration_event(data),
-            EventData::Node(Observation::LogCreated { log }) => {
-                self.migration.refused.retain(|(host, id)| (Some(*host), id) != (event.host, log));
-            }
             EventData::Node(Observation::LogDeleted { log }) if log.is_metadata() => {
                 event
                     .host
@@ -113,24 +105,6 @@ impl Model {
         }
     }
 
-    /// Treats a replica as offline until it is created, if its broker does have the log of a deleted namesake.
-    fn on_topic_id_refused(&mut self, event: &TraceEvent, host: HostId, id: &LogId) {
-        let is_namesake =
-            |log: &LogModel| log.is_deleted && log.id.partition == id.partition && log.id != *id;
-        let is_kept = self.logs.iter().any(|log| is_namesake(log) && log.replica(host).is_some());
-        if let Some(index) = self.index_of(id).filter(|_| is_kept) {
-            self.migration.refused.insert((host, id.clone()));
-            let description = format!("{} still has the log of the deleted {id}", self.name(host));
-            self.record_evidence(event, Some(index), description);
-        }
-    }
-
-    /// Returns whether a broker cannot create its replica of this log until a new controller lets it delete a
-    /// namesake.
-    pub(super) fn is_refused(&self, log: &LogModel, host: HostId) -> bool {
-        self.migration.refused.iter().any(|(other, id)| *other == host && *id == log.id)
-    }
-
     /// Replaces the metadata log of an earlier attempt by an empty one.
     fn begin_metadata_log(&mut self) {
         if let Some(index) = self.metadata {
@@ -150,10 +124,7 @@ impl Model {
                     _ => {}
                 }
             }
-            ZkModeEvent::Migration(MigrationEvent::State(DriverState::DualWrite)) => {
-                self.migration.refused.clear();
-                self.end_write_behind()
-            }
+            ZkModeEvent::Migration(MigrationEvent::State(DriverState::DualWrite)) => self.end_write_behind(),
             ZkModeEvent::Migration(MigrationEvent::Written { offset, .. })
                 if self.migration.undelivered.is_some_and(|(last, _)| last <= *offset) =>
             {

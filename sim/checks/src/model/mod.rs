@@ -49,6 +49,7 @@ mod settings;
 mod shares;
 pub(crate) mod sites;
 mod step;
+mod stray_logs;
 mod summary;
 mod throttles;
 mod tiers;
@@ -138,6 +139,7 @@ pub struct Model {
     zookeeper_mode: zookeeper::ZooKeeperMode,
     migration: migration::MigrationModel,
     resent_writes: resent_writes::ResentWrites,
+    refused_replicas: stray_logs::RefusedReplicas,
     partial_metadata: partial_metadata::PartialMetadata,
     external: external::ExternalModel,
     /// The time of the last event.
@@ -187,6 +189,7 @@ impl Model {
             zookeeper_mode: Default::default(),
             migration: Default::default(),
             resent_writes: Default::default(),
+            refused_replicas: Default::default(),
             partial_metadata: Default::default(),
             external: Default::default(),
             now: Instant::ZERO,

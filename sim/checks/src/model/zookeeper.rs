@@ -68,6 +68,7 @@ impl Model {
         let is_zookeeper_broker = event.host.is_some_and(|host| self.cluster.is_zookeeper_broker(host));
         self.track_resent_writes(event, data, step);
         self.track_partial_metadata(event, data);
+        self.track_stray_logs(event, data);
         step.diverged_at = self.divergence(event, data, step);
         let state = &mut self.zookeeper_mode;
         state.noticed.extend(step.started_serving.map(|broker| (broker, event.event)));

@@ -1,6 +1,7 @@
 //! The active fault effects, and how to undo them.
 
 use broker::collections::{VecMap, VecSet};
+use broker::ids::TopicPartition;
 use broker::io::Input;
 use broker::time::Instant;
 
@@ -58,6 +59,8 @@ pub struct ActiveFaults {
     absent: VecSet<HostId>,
     /// Machines that are shutting down and will be restarted once they are down.
     pending_restarts: Vec<HostId>,
+    /// The logs to delete from the disks of these machines before they are started.
+    stray_logs: VecMap<HostId, Vec<TopicPartition>>,
     /// The machines that a fault has told to shut down and that have not exited yet, with the time of the request.
     pub(super) stopping: VecMap<HostId, Instant>,
     /// Running brokers that the operator unregisters, each with the fault and firing responsible.
@@ -205,11 +208,32 @@ impl ActiveFaults {
     /// Lets a machine that is shutting down stay down.
     pub(super) fn cancel_pending_restart(&mut self, host: HostId) {
         self.pending_restarts.retain(|pending| *pending != host);
+        self.stray_logs.remove(&host);
+    }
+
+    /// Shuts a running broker down, unless it is stopping already, and starts it again without these logs.
+    pub(super) fn restart_without(
+        &mut self,
+        host: HostId,
+        logs: Vec<TopicPartition>,
+        control: &mut dyn Control,
+    ) {
+        if !self.stopping.contains_key(&host) {
+            self.shut_down(host, control);
+            self.start_when_down(host, control);
+            self.stray_logs.insert(host, logs);
+        }
     }
 
     /// Starts the machines that were shutting down and are now down.
     pub(super) fn start_pending(&mut self, control: &mut dyn Control) {
-        self.pending_restarts.retain(|host| control.state(*host) != HostState::Down || !control.start(*host));
+        self.pending_restarts.retain(|host| {
+            if control.state(*host) != HostState::Down {
+                return true;
+            }
+            self.stray_logs.remove(host).iter().flatten().for_each(|log| control.delete_log(*host, log));
+            !control.start(*host)
+        });
     }
 
     /// Returns whether a machine is waiting to be restarted after its shutdown.

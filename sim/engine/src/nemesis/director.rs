@@ -231,6 +231,7 @@ impl Director {
             self.current().is_some_and(|phase| phase.kind == PhaseKind::Settle && heals_all(phase));
         if is_settling && !self.is_unregistering() {
             heal::restart_unregistered(view, &mut self.active_faults, control);
+            heal::delete_stray_logs(&self.plan, view, &mut self.active_faults, control);
             self.record_healed(now);
         }
         self.advance_rolling_restarts(view, now, control);

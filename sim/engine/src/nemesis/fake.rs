@@ -68,6 +68,8 @@ impl Control for FakeControl {
     fn configure(&mut self, _: HostId, _: crate::plan::NodeMode) {}
     fn back_up_disk(&mut self, _: HostId) {}
 
+    fn delete_log(&mut self, _: HostId, _: &broker::ids::TopicPartition) {}
+
     fn restore_disk(&mut self, host: HostId) -> bool {
         self.crash(host, CrashMode::Wipe)
     }

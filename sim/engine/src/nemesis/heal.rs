@@ -78,3 +78,18 @@ pub(super) fn restart_unregistered(
     }
     has_changed
 }
+
+/// Restarts each running broker that refuses a partition because of a stray log, and deletes that log while it is down.
+pub(super) fn delete_stray_logs(
+    plan: &Plan,
+    view: &ClusterView,
+    active_faults: &mut ActiveFaults,
+    control: &mut dyn Control,
+) {
+    for (host, _) in plan.hosts() {
+        let logs = Vec::from_iter(view.stray_logs(host).cloned());
+        if !logs.is_empty() && control.state(host) == HostState::Up && !active_faults.must_stay_down(host) {
+            active_faults.restart_without(host, logs, control);
+        }
+    }
+}

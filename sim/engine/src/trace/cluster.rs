@@ -112,6 +112,8 @@ pub struct Cluster {
     ensemble: Ensemble,
     /// In a run that migrates, the partitions that have had a state.
     stateful: VecSet<LogId>,
+    /// See [`Cluster::refused_logs`].
+    refused_logs: VecSet<(HostId, LogId)>,
 }
 
 impl Cluster {
@@ -132,6 +134,7 @@ impl Cluster {
             controllers: MetadataQuorum::KRaft.hosts(kinds.clone()).collect(),
             ensemble: Ensemble::new(MetadataQuorum::ZooKeeper.hosts(kinds).collect()),
             stateful: VecSet::new(),
+            refused_logs: VecSet::new(),
             last_change: 0,
         }
     }
@@ -168,6 +171,9 @@ impl Cluster {
             | Observation::ZkMode(ZkModeEvent::RegistrationBlocked) => {
                 self.hosts[host.0 as usize].needs_restart = true;
             }
+            Observation::ZkMode(ZkModeEvent::TopicIdRefused { log }) if self.is_zookeeper_mode() => {
+                self.refused_logs.insert((host, log.clone()));
+            }
             Observation::ZkMode(ZkModeEvent::TopicIdRefused { .. }) => {
                 if let Some(controller) = self.kraft_controller() {
                     self.hosts[controller.0 as usize].needs_restart = true;
@@ -177,6 +183,7 @@ impl Cluster {
             Observation::ZkMode(ZkModeEvent::Migration(event)) => {
                 self.hosts[host.0 as usize].needs_restart = matches!(event, MigrationEvent::Failed(_));
             }
+            Observation::LogCreated { log } => _ = self.refused_logs.remove(&(host, log.clone())),
             Observation::ZooKeeper(event) => self.ensemble.observe(host, event),
             _ if let Some(broker) = self.noticed_broker(host, event) => {
                 let incarnation = Some(self.incarnation(host));
@@ -242,6 +249,7 @@ impl Cluster {
     fn world(&mut self, host: HostId, data: &WorldEvent) {
         let state = match data {
             WorldEvent::Started { incarnation } => {
+                self.refused_logs.retain(|(other, _)| *other != host);
                 let host = &mut self.hosts[host.0 as usize];
                 (host.incarnation, host.needs_restart) = (Some(*incarnation), false);
                 HostState::Up
@@ -413,6 +421,12 @@ impl Cluster {
     /// LeaderAndIsr request from it. Only a restart recovers it.
     pub fn needs_restart(&self, host: HostId) -> bool {
         self.hosts[host.0 as usize].needs_restart
+    }
+
+    /// Returns the logs that a broker has refused to the ZooKeeper controller since its start, because it has a log
+    /// with the same name and another topic id.
+    pub fn refused_logs(&self, host: HostId) -> impl Iterator<Item = &LogId> {
+        self.refused_logs.iter().filter(move |(other, _)| *other == host).map(|(_, log)| log)
     }
 
     /// Returns the committed level of a feature; `None` if none is committed.

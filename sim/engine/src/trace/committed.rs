@@ -42,7 +42,7 @@ impl CommittedMetadata {
             return Commit::None;
         }
         self.last = Some(*offset);
-        if self.migration.is_kraft_in_charge() { Commit::Inactive } else { Commit::Valid }
+        self.migration.on_zookeeper_commit(record)
     }
 
     /// Returns whether any record has been committed.

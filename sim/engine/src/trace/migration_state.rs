@@ -2,7 +2,7 @@
 //! which side has the valid metadata.
 
 use broker::collections::VecMap;
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicId};
 use broker::metadata::ZkMigrationState;
 use broker::trace::{MetadataEvent, Observation};
 use broker::zk::migration::{Failure, MigrationEvent};
@@ -26,6 +26,16 @@ pub enum MigrationBreakdown {
     TwoControllers,
     /// A rollback has discarded changes that the quorum had committed and ZooKeeper lacks.
     ChangesDiscarded,
+    /// A broker has marked a topic for deletion after the takeover, and the copy has that topic. Such a write has no
+    /// condition on the controller epoch (`AdminZkClient.deleteTopic`).
+    DeletionUndone,
+}
+
+impl MigrationBreakdown {
+    /// Returns whether this can happen although the operator follows the documented steps.
+    pub fn is_unavoidable(self) -> bool {
+        matches!(self, Self::CopyNotRecorded | Self::DeletionUndone)
+    }
 }
 
 /// The state of a migration. It stays at its default in a run without one.
@@ -52,6 +62,8 @@ pub struct Migration {
     has_znode: bool,
     /// The last transaction that changed `/controller` or `/migration`.
     zxid: Zxid,
+    /// The topics that were marked for deletion in ZooKeeper between the takeover and the end of the copy.
+    late_deletions: Vec<TopicId>,
     breakdown: Option<MigrationBreakdown>,
 }
 
@@ -76,6 +88,7 @@ impl Migration {
             MigrationStep::Provision => {
                 (self.attempt, self.has_quorum) = (self.attempt + 1, true);
                 (self.state, self.last, self.last_change, self.is_znode_deleted) = Default::default();
+                self.late_deletions.clear();
             }
             MigrationStep::RemoveQuorum => self.has_quorum = false,
             _ => {}
@@ -128,6 +141,18 @@ impl Migration {
         }
     }
 
+    /// Processes a record that ZooKeeper reports.
+    pub(super) fn on_zookeeper_commit(&mut self, record: &MetadataEvent) -> Commit {
+        match record {
+            _ if self.is_kraft_in_charge() => return Commit::Inactive,
+            MetadataEvent::TopicDeleted { topic_id, .. } if self.is_claimed => {
+                self.late_deletions.push(*topic_id)
+            }
+            _ => {}
+        }
+        Commit::Valid
+    }
+
     /// Processes a record that the migration's quorum reports.
     pub(super) fn on_commit(&mut self, offset: Offset, record: &MetadataEvent) -> Commit {
         use MetadataEvent::*;
@@ -140,6 +165,9 @@ impl Migration {
                 self.state = *state;
                 self.handovers +=
                     u32::from(*state == ZkMigrationState::Migration && !self.is_kraft_in_charge());
+            }
+            TopicCreated { topic_id, .. } if self.late_deletions.contains(topic_id) => {
+                self.breakdown.get_or_insert(MigrationBreakdown::DeletionUndone);
             }
             TopicCreated { .. }
             | TopicDeleted { .. }

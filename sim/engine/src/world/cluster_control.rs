@@ -1,5 +1,6 @@
 //! The control of the world by one of several clusters.
 
+use broker::ids::TopicPartition;
 use broker::io::Input;
 use broker::log::LogDir;
 use broker::time::{Duration, Instant};
@@ -46,6 +47,7 @@ impl Control for ClusterControl<'_> {
         configure(mode: NodeMode);
         back_up_disk();
         restore_disk() -> bool;
+        delete_log(partition: &TopicPartition);
         pause() -> bool;
         resume() -> bool;
         impair_disk(dir: Option<LogDir>, impairment: DiskImpairment) -> EffectId;

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 
+use broker::ids::TopicPartition;
 use broker::io::{Effect, Input};
 use broker::log::LogDir;
 use broker::time::{Duration, Instant};
@@ -166,6 +167,8 @@ pub trait Control {
     fn back_up_disk(&mut self, host: HostId);
     /// Stops a machine as a wipe does, and puts its last copy on the new disk. Returns `false` if it has no copy.
     fn restore_disk(&mut self, host: HostId) -> bool;
+    /// Deletes the log of a partition from the disk of a machine that is down, unless that disk has failed.
+    fn delete_log(&mut self, host: HostId, partition: &TopicPartition);
     /// Pauses a machine. Returns `false` unless it was up.
     fn pause(&mut self, host: HostId) -> bool;
     /// Resumes a machine. Returns `false` unless it was paused.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::config::Delay;
+use broker::ids::TopicPartition;
 use broker::io::Input;
 use broker::log::LogDir;
 use broker::time::{Duration, Instant};
@@ -348,6 +349,11 @@ impl Control for Core {
             self.hosts[host.0 as usize].disk.restore();
         }
         is_stopped
+    }
+
+    fn delete_log(&mut self, host: HostId, partition: &TopicPartition) {
+        // After an error the log remains, and the broker refuses the partition again.
+        _ = broker::log::delete_log(partition, &mut self.hosts[host.0 as usize].disk);
     }
 
     fn pause(&mut self, host: HostId) -> bool {

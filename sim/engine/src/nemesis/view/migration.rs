@@ -29,6 +29,7 @@ impl MigrationLogs {
 
     pub fn observe(&mut self, host: HostId, data: &EventData) -> Change {
         match data {
+            EventData::Node(Observation::ZkMode(ZkModeEvent::TopicIdRefused { .. })) => {}
             _ if self.controllers.is_empty() => return Change::NONE,
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 self.started.remove(&host);
@@ -40,9 +41,7 @@ impl MigrationLogs {
                 MigrationEvent::WaitsForBrokers(brokers) => self.awaited_brokers.clone_from(brokers),
                 _ => {}
             },
-            EventData::Node(Observation::ZkMode(
-                ZkModeEvent::Committed { .. } | ZkModeEvent::TopicIdRefused { .. },
-            )) => {}
+            EventData::Node(Observation::ZkMode(ZkModeEvent::Committed { .. })) => {}
             _ => return Change::NONE,
         }
         Change::METADATA

@@ -208,6 +208,11 @@ impl ClusterView {
         hosts.filter(|host| self.cluster.needs_restart(*host) && self.cluster.state(*host) == HostState::Up)
     }
 
+    /// Returns the partitions that a broker refuses until an operator deletes its log of a deleted topic.
+    pub fn stray_logs(&self, host: HostId) -> impl Iterator<Item = &TopicPartition> {
+        self.cluster.refused_logs(host).filter(|log| !self.is_replaced(log)).map(|log| &log.partition)
+    }
+
     /// Returns whether committed metadata was lost, which makes the cluster unrecoverable.
     pub fn is_metadata_lost(&self) -> bool {
         self.is_metadata_lost || self.cluster.migration().breakdown().is_some()
