@@ -246,6 +246,10 @@ pub struct PermittedAnomaly {
     /// Whether the records were written in a transaction that never committed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_aborted: bool,
+    /// Whether MirrorMaker wrote the records, as copies or as its own state. They count as internal records. A record
+    /// that stays without a copy has an entry of its own, under its source partition.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_written_by_mirror: bool,
     /// What can be done about the anomaly.
     #[serde(flatten)]
     pub advice: super::Advice,

@@ -41,12 +41,12 @@ pub struct MirrorFlow {
     pub copied: u64,
     /// The number of further copies that a `read_committed` consumer gets.
     pub duplicates: u64,
-    /// The highest lag after the first copy, among the records that were copied: what the loss of the source would have
-    /// cost at the worst time.
+    /// The highest lag after the first copy. A record that never arrives counts until the flow has passed it.
     pub max_lag: MirrorLag,
     /// The final offsets of each group that no failover has moved.
     pub offsets: BTreeMap<String, Vec<TranslatedOffset>>,
-    /// The overrides in which a copy differs from its source at the end, or that a config sync has deleted.
+    /// The overrides in which a copy differs from its source at the end, or that a config sync has deleted; and a
+    /// default retention that is shorter on the target.
     pub config_differences: Vec<ConfigDifference>,
     /// The failed tasks and refused configs, one sentence each.
     pub errors: Vec<String>,
@@ -64,7 +64,7 @@ pub struct TranslatedOffset {
     pub translated: Option<Offset>,
     /// Why there is none.
     pub reason: Option<String>,
-    /// The number of records below `committed` that a consumer gets from `translated` on.
+    /// The number of records that the group has received or committed, and gets again from `translated` on.
     pub repeats: u64,
 }
 
@@ -92,7 +92,7 @@ pub struct LostSite {
     pub cluster: String,
     /// The time of the loss, in microseconds.
     pub t_us: u64,
-    /// Its records that were never copied, by the first flow of their topic.
+    /// Its records that were never copied, or whose copies had expired, by the first flow of their topic.
     pub recovery_point: MirrorLag,
 }
 

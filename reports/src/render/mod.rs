@@ -82,4 +82,4 @@ pub use sweep::{csv, sweep};
 pub(crate) use terminal::client_lines;
 pub use terminal::{run, written};
 pub use unmodelled::unmodelled;
-pub use verdict::{control_plane_failure, is_about_records, verdict_line};
+pub use verdict::{control_plane_failure, counts_records, is_about_records, verdict_line};

@@ -6,7 +6,7 @@ use super::style::{Style, Tone, counted, printable};
 use super::{application, guarantees, operations, outage, witness};
 use crate::model::{
     Advice, Anomaly, CauseKind, Check, CheckLevel, CheckResult, EndReason, FailureMode, MIGRATION, Outcome,
-    Report, ResponsibleEvent, UnfiredFault, UnfiredReason, Verdict, ZNODES,
+    PermittedAnomaly, Report, ResponsibleEvent, UnfiredFault, UnfiredReason, Verdict, ZNODES,
 };
 use crate::time::seconds;
 
@@ -252,7 +252,7 @@ pub(super) fn counts(report: &Report) -> String {
     let of = |anomaly: &Anomaly| {
         let losses = || report.permitted_anomalies.iter().filter(|loss| loss.anomaly == *anomaly);
         let kinds = [RECORD, COMMITTED_OFFSET, INTERNAL_RECORD].into_iter().filter_map(|kind| {
-            let own = || losses().filter(|loss| record_noun(&loss.partition) == kind);
+            let own = || losses().filter(|loss| noun_of(loss) == kind);
             let word = match anomaly {
                 Anomaly::Lost if own().all(|loss| loss.cause == Some(CauseKind::Retention)) => {
                     "deleted unread by retention"
@@ -299,6 +299,16 @@ fn record_noun(location: &str) -> &'static str {
         partition if is_internal(partition) || control_plane_failure(partition).is_some() => INTERNAL_RECORD,
         _ => RECORD,
     }
+}
+
+/// Returns the noun for what an anomaly counts.
+fn noun_of(loss: &PermittedAnomaly) -> &'static str {
+    if loss.is_written_by_mirror { INTERNAL_RECORD } else { record_noun(&loss.partition) }
+}
+
+/// Returns whether an anomaly counts application records, as opposed to committed offsets or internal records.
+pub fn counts_records(loss: &PermittedAnomaly) -> bool {
+    noun_of(loss) == RECORD
 }
 
 /// Returns whether `location` holds application records, as opposed to committed offsets or internal records.
@@ -360,7 +370,7 @@ pub(crate) struct AnomalyTotal<'a> {
     /// The faults and events responsible.
     pub causes: Vec<&'a ResponsibleEvent>,
     /// The first of the anomalies that are added up here. The timeline shows the events of this anomaly.
-    pub first: &'a crate::model::PermittedAnomaly,
+    pub first: &'a PermittedAnomaly,
 }
 
 impl AnomalyTotal<'_> {
@@ -369,6 +379,7 @@ impl AnomalyTotal<'_> {
         let is_partition = self.partitions.iter().any(|location| is_partition(location));
         let location = match self.partitions.len() {
             1 => self.partitions.iter().copied().collect(),
+            many if self.first.is_written_by_mirror => format!("{many} partitions that MirrorMaker writes"),
             many if self.kind == INTERNAL_RECORD => format!("{many} internal partitions"),
             many => format!("{many} partitions"),
         };
@@ -433,9 +444,10 @@ pub(crate) fn anomaly_totals(report: &Report) -> Vec<AnomalyTotal<'_>> {
     let mut sums: Vec<AnomalyTotal<'_>> = Vec::new();
     for loss in &report.permitted_anomalies {
         let (reason, advice) = (loss.reason.as_str(), &loss.advice);
-        let kind = record_noun(&loss.partition);
+        let kind = noun_of(loss);
         let same = sums.iter().position(|sum| {
             (sum.anomaly, sum.kind, sum.reason, sum.advice) == (loss.anomaly, kind, reason, advice)
+                && sum.first.is_written_by_mirror == loss.is_written_by_mirror
         });
         let at = same.unwrap_or_else(|| {
             sums.push(AnomalyTotal {

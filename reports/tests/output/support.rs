@@ -314,6 +314,7 @@ pub fn permitted_loss() -> Report {
         cause: Some(kafkasim_reports::model::CauseKind::CommittedSuffixLost),
         outage: None,
         is_aborted: false,
+        is_written_by_mirror: false,
         advice: kafkasim_reports::model::Advice {
             prevented_by: Some("unclean.leader.election.enable=false".into()),
             ..Default::default()

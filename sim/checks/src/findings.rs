@@ -101,8 +101,10 @@ pub struct PermittedLoss {
     pub cause: Cause,
     /// The partition; its number may be [`WHOLE_TOPIC`].
     pub partition: TopicPartition,
-    /// The partition's cluster, if a check across clusters has found the anomaly in another than the first.
+    /// The partition's cluster, unless it is the first.
     pub cluster: Option<String>,
+    /// Whether MirrorMaker wrote the records, as copies or as its own state.
+    pub is_written_by_mirror: bool,
     /// First and last offset concerned; -1 where the records have none.
     pub offsets: (Offset, Offset),
     /// Number of records concerned.

@@ -112,6 +112,7 @@ impl ExplainedAnomalies {
             |id: &&str| anomaly.is_about_stored_offset || model.config().share_groups.contains_key(*id);
         let owner = anomaly.group.as_deref().filter(is_owner);
         self.merge_loss(PermittedLoss {
+            is_written_by_mirror: false,
             anomaly: harm,
             cause: cause.clone(),
             partition: anomaly

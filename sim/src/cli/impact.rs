@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use reports::Report;
 use reports::model::{Anomaly, CheckLevel, CheckResult};
-use reports::render::{counted, is_about_records};
+use reports::render::{counted, counts_records};
 use reports::stats::Quantiles;
 use reports::time::seconds;
 
@@ -76,7 +76,7 @@ impl Impact {
         }
         for loss in &report.permitted_anomalies {
             // A lost metadata quorum has no record count, but is still an anomaly.
-            let (measure, count) = match is_about_records(&loss.partition) {
+            let (measure, count) = match counts_records(loss) {
                 true => (Measure::Records(loss.anomaly), loss.count),
                 false => (Measure::InternalAnomalies, loss.count.max(1)),
             };

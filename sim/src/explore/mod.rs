@@ -392,7 +392,7 @@ impl Leaf {
 fn harm(outcome: &Outcome) -> (BTreeMap<Anomaly, u64>, u64) {
     let (mut harm, mut internal) = (BTreeMap::new(), 0);
     for (_, loss) in outcome.losses() {
-        match is_about_records(&loss.partition_label()) {
+        match is_about_records(&loss.partition_label()) && !loss.is_written_by_mirror {
             true => *harm.entry(loss.anomaly).or_default() += loss.records,
             // A lost quorum has no record count.
             false => internal += loss.records.max(1),

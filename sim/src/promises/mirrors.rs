@@ -1,6 +1,7 @@
 //! The guarantees of MirrorMaker flows.
 
-use engine::config::MirrorConfig;
+use broker::config::TopicConfig;
+use engine::config::{MirrorConfig, ShorterRetention};
 use reports::model::CauseKind::{ClientSetting, GroupMoved, MirrorGap, MirroredAgain, NotMirrored};
 use reports::model::FailureMode::{
     self, BrokerPowerLoss, DiskLoss, MirrorRestart, ProducerRetry, SiteFailover, SiteLoss,
@@ -8,7 +9,7 @@ use reports::model::FailureMode::{
 use reports::model::{Guarantee, GuaranteeSubject};
 
 use super::rules::{self, Rule, Setting, Settings};
-use crate::plan::{Plan, PlannedMirror};
+use crate::plan::{Plan, PlannedMirror, PlannedTopic};
 
 const FAILURE_MODES: [FailureMode; 6] =
     [MirrorRestart, ProducerRetry, BrokerPowerLoss, DiskLoss, SiteFailover, SiteLoss];
@@ -26,6 +27,7 @@ struct Flow {
     excluded_topic: Option<String>,
     /// Whether a movable group has a protocol that the target lacks.
     lacks_group_protocol: bool,
+    shorter_retention: Option<ShorterRetention>,
 }
 
 impl Settings for Flow {
@@ -57,6 +59,19 @@ const RULES: &[Rule<Flow>] = &[
             )
         },
         causes: &[NotMirrored],
+        source: "KIP-382",
+    },
+    Rule {
+        modes: &[SiteFailover, SiteLoss],
+        effect: "are deleted earlier on the target",
+        setting: |flow| {
+            setting(
+                true,
+                flow.shorter_retention?.to_string(),
+                &["the same retention on the target's brokers"],
+            )
+        },
+        causes: &[MirrorGap],
         source: "KIP-382",
     },
     Rule {
@@ -134,14 +149,29 @@ const RULES: &[Rule<Flow>] = &[
     },
 ];
 
+/// Returns the retention with which the copy of a topic keeps less than the topic. A target without tiered storage
+/// refuses all configs of a tiered topic.
+fn shorter_retention(
+    topic: &PlannedTopic,
+    config: &MirrorConfig,
+    [source, target]: [&Plan; 2],
+) -> Option<ShorterRetention> {
+    let original = TopicConfig::resolve(source.first_broker_config(), &topic.config).ok()?;
+    let is_refused =
+        original.is_tiered && config.copies_config("remote.storage.enable") && !target.has_tiered_storage();
+    let mut copied = topic.config.clone();
+    copied.retain(|name, _| config.copies_config(name) && !is_refused);
+    ShorterRetention::of(&original, &TopicConfig::resolve(target.first_broker_config(), &copied).ok()?)
+}
+
 /// Returns the guarantees of each flow of a plan.
 pub(super) fn promises(plan: &Plan) -> Vec<Guarantee> {
     let Some(sites) = &plan.sites else { return Vec::new() };
     let clusters = Vec::from_iter(plan.clusters());
     let of_flow = |mirror: &PlannedMirror| {
         let (config, target) = (mirror.config.typed().clone(), clusters[mirror.to].first_controller_config());
-        let min_isr = broker::config::TopicConfig::resolve(target, &Default::default())
-            .map_or(1, |topic| topic.min_insync_replicas);
+        let min_isr =
+            TopicConfig::resolve(target, &Default::default()).map_or(1, |topic| topic.min_insync_replicas);
         let members = &sites.all[mirror.to].standby_members;
         let flow = Flow {
             has_transactions: clusters[mirror.from].has_transactions()
@@ -160,6 +190,11 @@ pub(super) fn promises(plan: &Plan) -> Vec<Guarantee> {
             lacks_group_protocol: clusters[mirror.to].is_zookeeper_mode()
                 && !clusters[mirror.to].migrates()
                 && members.iter().any(|one| one.config.typed().consumer.is_assigned_by_broker()),
+            shorter_retention: (clusters[mirror.from].topics.iter())
+                .filter(|topic| sites.copy_of(mirror, &topic.name).is_some())
+                .find_map(|topic| {
+                    shorter_retention(topic, &config, [clusters[mirror.from], clusters[mirror.to]])
+                }),
             config,
         };
         let subject = GuaranteeSubject::Mirror { flow: sites.flow_name(mirror) };

@@ -148,6 +148,7 @@ fn permitted_loss(
         reason: loss.reason.clone(),
         outage: loss.cause.outage(),
         is_aborted: loss.cause.is_abort(),
+        is_written_by_mirror: loss.is_written_by_mirror,
         advice: loss.remedy.advice(),
         responsible,
     }

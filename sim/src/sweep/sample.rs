@@ -2,7 +2,7 @@
 
 use broker::collections::VecMap;
 use reports::model::{Anomaly, CellState, Measure, Report, Unit, Verdict};
-use reports::render::is_about_records;
+use reports::render::counts_records;
 use scenarios::model::Expect;
 use serde::{Deserialize, Serialize};
 
@@ -307,10 +307,8 @@ fn total(all: impl Iterator<Item = u64>) -> Option<u64> {
 }
 
 fn records(report: &Report, anomaly: Anomaly) -> Option<u64> {
-    let losses = report
-        .permitted_anomalies
-        .iter()
-        .filter(|loss| loss.anomaly == anomaly && is_about_records(&loss.partition));
+    let losses =
+        report.permitted_anomalies.iter().filter(|loss| loss.anomaly == anomaly && counts_records(loss));
     Some(losses.map(|loss| loss.count).sum())
 }
 
@@ -320,7 +318,7 @@ fn internal(report: &Report, _: &Outcome) -> Option<u64> {
         report
             .permitted_anomalies
             .iter()
-            .filter(|loss| !is_about_records(&loss.partition))
+            .filter(|loss| !counts_records(loss))
             .map(|loss| loss.count.max(1))
             .sum(),
     )

@@ -131,6 +131,73 @@ fn the_headline_counts_each_record_once() {
 }
 
 #[test]
+fn lost_copies_and_heartbeats_are_no_further_records_of_the_application() {
+    let power_loss = at(20, "cluster = 'b'\ncrash = { target = 'brokers', mode = 'wipe' }\nfor = '1s'");
+    let text = mirrored("records = 20", &["offset.flush.interval.ms = 600000", &power_loss])
+        .replace("name = 'b', brokers = 1", "name = 'b', brokers = 1, controllers = 1, mode = 'isolated'");
+    assert_has(&run(&text, 1), &["PERMITTED: 20 records were lost", "partitions that MirrorMaker writes"]);
+}
+
+/// Returns a scenario in which `b` keeps records for 10 s by default.
+fn with_short_retention(rest: &[&str]) -> String {
+    let config =
+        "config = { log.retention.ms = 10000, log.roll.ms = 2000, log.retention.check.interval.ms = 1000 }";
+    mirrored("", rest).replace("name = 'b',", &format!("name = 'b', {config},"))
+}
+
+#[test]
+fn copies_that_the_target_has_deleted_are_lost_with_the_source() {
+    const SETTING: &str = "retention.ms=10000 on the copy, and 604800000 on the source";
+    let text = with_short_retention(&[&at(50, "lose_site = 'a'")]);
+    assert_has(&run(&text, 1), &["PERMITTED", SETTING, "retention.ms of a.t is 10000"]);
+    let missing = results(&text, 1)["lost_sites"][0]["recovery_point"]["records"].as_u64().unwrap();
+    assert!((70..=80).contains(&missing), "expected all but the last 10 to 12 s, found {missing}");
+    assert_has(
+        &kafkasim(directory(&[("a.toml", &text)]).path(), &["promises", "a.toml", "--format=json"]).out,
+        &[SETTING],
+    );
+    assert_caught(&text.replace("log.roll.ms = 2000", "log.roll.ms = 8000"), "C07", "retention-legal");
+}
+
+#[test]
+fn a_retention_that_both_sites_have_loses_nothing() {
+    let text = with_short_retention(&[&at(50, "lose_site = 'a'")])
+        .replace("{ name = 't' }", "{ name = 't', config.retention.ms = 10000 }");
+    assert_eq!(results(&text, 0)["lost_sites"][0]["recovery_point"]["records"], 0);
+}
+
+#[test]
+fn a_new_partition_is_unprotected_until_the_next_refresh() {
+    let faults =
+        [at(10, "admin.add_partitions = { topic = 't', count = 2 }"), at(30, "lose_site = 'a'")].concat();
+    let text = mirrored("keys = { dist = 'uniform', n = 20 }\nconfig.metadata.max.age.ms = 1000", &[&faults]);
+    let slow = text.replace("refresh.topics.interval.seconds = 2", "refresh.topics.interval.seconds = 600");
+    let reason = "before MirrorMaker had found their partition (refresh.topics.interval.seconds=600)";
+    assert_has(&run(&slow, 1), &[reason]);
+    assert_eq!(results(&text, 0)["lost_sites"][0]["recovery_point"]["records"], 0);
+}
+
+#[test]
+fn the_lag_includes_records_that_never_arrive() {
+    let faults = [
+        at(10, "shutdown = 'client(mirror-0)'\nfor = '30s'"),
+        at(30, "admin.delete_records = { partition = 't/0', before = -1 }"),
+    ];
+    let lag = &results(&mirrored("", &[&faults.concat()]), 1)["flows"][0]["max_lag"];
+    assert!(lag["records"].as_u64() >= Some(60) && lag["age_us"].as_u64() >= Some(30_000_000), "{lag}");
+}
+
+#[test]
+fn the_forecast_of_a_failover_includes_uncommitted_records() {
+    let group = group("config.enable.auto.commit = true\nconfig.auto.commit.interval.ms = 20000");
+    let text = mirrored("", &[SYNC, &group, &at(35, "lose_site = 'a'")]);
+    let forecast = results(&text, 0)["flows"][0]["offsets"]["g"][0]["repeats"].take();
+    let failover =
+        results(&(text + &at(36, FAILOVER)), 0)["failovers"][0]["groups"]["g"]["read_again"].take();
+    assert!(forecast.as_u64() > Some(20) && forecast == failover, "{forecast} and {failover}");
+}
+
+#[test]
 fn certify_crashes_a_node_that_has_copied_records() {
     let files = directory(&[("a.toml", &mirrored("", &[]))]);
     let ended = kafkasim(files.path(), &["certify", "a.toml", "--only", "crash of any 1 application"]);

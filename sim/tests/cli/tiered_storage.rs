@@ -59,6 +59,18 @@ fn a_store_that_is_slower_than_the_fetch_wait_blocks_consumers() {
 }
 
 #[test]
+fn retention_is_not_advised_for_a_disk_that_an_outage_has_filled() {
+    let faults = ["object_store = 'brokers'", "disk = { target = 'brokers', mode = 'full', bytes = 100000 }"];
+    let faults = faults.map(|fault| format!("[[fault]]\nat = '1s'\n{fault}\nfor = '35s'\n")).concat();
+    let dir = directory(&[(
+        "a.toml",
+        &format!("{TIERED}{faults}").replace("records = 60", "").replace("2/s", "6/s"),
+    )]);
+    let out = Vec::from_iter(kafkasim(dir.path(), &["run", "a.toml"]).out.split_whitespace()).join(" ");
+    assert_has(&out, &["no retention deletes a segment before its upload"]);
+}
+
+#[test]
 fn a_cluster_that_cannot_tier_is_refused_with_the_setting() {
     for (old, new, expected) in [
         ("system.enable = true", "system.enable = false", "remote.log.storage.system.enable=true"),

@@ -372,8 +372,9 @@ pub const CAUSES: &[CauseRow] = &[
     CauseRow {
         kind: MetadataLost,
         recorded_when: "A migration breaks down: an operator left `/migration` behind, deleted `/controller` while \
-            the quorum runs, or rolled back while ZooKeeper lacked changes; or the controller changed between \
-            committing the copy and recording it.",
+            the quorum runs, or rolled back while ZooKeeper lacked changes; the controller changed between \
+            committing the copy and recording it; or the copy has a topic whose deletion a broker accepted \
+            after the takeover.",
         scope: "The metadata as a whole.",
         closes: "Never; all checks stop.",
         explains: "The breakdown",
@@ -447,8 +448,8 @@ pub const CAUSES: &[CauseRow] = &[
     CauseRow {
         kind: MirrorGap,
         recorded_when: "The source deletes records that a flow has not passed; it reuses offsets in a re-created topic or \
-            after a lost commit; or the target loses acknowledged copies or the state of the flow.",
-        scope: "The deleted records; those at the reused offsets; those whose copies or marker were lost, or that were read again.",
+            after a lost commit; or the target loses acknowledged copies or the state of the flow, or has a shorter retention.",
+        scope: "The deleted records; those at the reused offsets; those whose copies or marker were lost or have expired, or that were read again.",
         closes: "Never.",
         explains: "Missing, duplicated, reordered and aborted copies; translations that skip them",
         source: "`MirrorSourceTask`",

@@ -194,13 +194,14 @@ fn of_mirror(cause: &MirrorCause) -> &'static [&'static [Entry]] {
         SitesLost
         | CopyDeleted
         | SiteLost(_)
+        | NotDiscovered { .. }
         | SourceDeleted
         | Override(_)
         | TaskFailed(_)
         | TransactionFailed { .. } => &[&[(Lost, LOST)]],
-        NotMirrored(_) | Blocked(_) => &[&[(Lost, LOST), (Unread, UNREAD)]],
+        NotMirrored(_) | Blocked(_) | CopyExpired(_) => &[&[(Lost, LOST), (Unread, UNREAD)]],
         OffsetsReused { .. } => &[&[(Lost, LOST), (Reordered, REORDERED), (Skipped, None), (Unread, UNREAD)]],
-        TargetLost => &[&[
+        TargetLost { .. } => &[&[
             (Lost, LOST),
             (Duplicate, DUPLICATED),
             (Reordered, REORDERED),

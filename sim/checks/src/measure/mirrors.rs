@@ -53,13 +53,15 @@ fn max_lag(sites: &SiteModel, flow: usize) -> MirrorLag {
     let end = sites.lost.get(&sites.flows[flow].planned.from).map(|loss| loss.at).or(sites.completed_at);
     let mut waits = Vec::new();
     for copied in sites.copied.iter().filter(|one| one.flow == Some(flow)) {
-        let position = copied.position();
-        let durable = copied.records.iter().enumerate().filter(|(_, one)| one.is_durable);
-        waits.extend(
-            durable.filter_map(|(n, one)| one.acked_at.zip(if n < position { one.copied_at } else { end })),
-        );
+        // A record that never arrives has waited until the flow went past it.
+        let mut next_copy = end;
+        for one in copied.records.iter().rev().filter(|one| one.is_durable) {
+            next_copy = one.copied_at.or(next_copy);
+            waits.extend(one.acked_at.zip(next_copy));
+        }
     }
-    let started = waits.iter().map(|(_, copied)| *copied).min().unwrap_or(NEVER);
+    let firsts = sites.flows[flow].partitions.values().filter_map(|own| Some(own.copies.first()?.at));
+    let started = firsts.min().unwrap_or(NEVER);
     let (mut acks, mut copies): (Vec<_>, Vec<_>) =
         waits.into_iter().filter(|(acked, _)| *acked >= started).unzip();
     let age_us =
@@ -76,8 +78,9 @@ fn max_lag(sites: &SiteModel, flow: usize) -> MirrorLag {
 fn flow(sites: &SiteModel, index: usize) -> m::MirrorFlow {
     let flow = &sites.flows[index];
     let records = || sites.copied.iter().filter(|one| one.flow == Some(index)).flat_map(|one| &one.records);
+    let passes = flow.partitions.values().flat_map(|own| &own.passes);
     let mut errors =
-        Vec::from_iter(flow.partitions.values().filter_map(|own| Some(own.failure()?.1.description.clone())));
+        Vec::from_iter(passes.filter_map(|pass| Some(pass.failure.as_ref()?.1.description.clone())));
     errors.extend(flow.requests.iter().filter_map(|event| match &event.data {
         EventData::Client(HistoryEvent::Mirror(MirrorEvent::TopicConfigsRefused { topic, error }))
             if error == "INVALID_CONFIG" =>
@@ -113,6 +116,7 @@ fn translations(
     at: Instant,
 ) -> BTreeMap<String, Vec<TranslatedOffset>> {
     let (flow, mut all) = (&sites.flows[index], BTreeMap::<_, Vec<_>>::new());
+    let delivered = BTreeMap::from_iter(sites.groups.iter().map(|(id, group)| (id, group.delivered(..=at))));
     for ((cluster, group, partition), &(committed, _)) in offsets {
         let is_own = |one: &&CopiedPartition| {
             (one.flow, one.cluster, &one.partition) == (Some(index), *cluster, partition)
@@ -122,7 +126,9 @@ fn translations(
         };
         let translated = offsets.get(&(flow.planned.to, group.clone(), copy)).map(|(offset, _)| *offset);
         let is_repeated = |one: &&Record| {
-            one.offset < committed && translated.is_some() && one.copies.last().copied() >= translated
+            (one.offset < committed || delivered.get(group).is_some_and(|all| all.contains(&one.value())))
+                && translated.is_some()
+                && one.copies.last().copied() >= translated
         };
         all.entry(group.to_string()).or_default().push(TranslatedOffset {
             partition: partition.to_string(),
@@ -161,6 +167,12 @@ fn config_differences(sites: &SiteModel, flow: &Flow) -> Vec<ConfigDifference> {
                 });
             }
         }
+        let is_listed = |name| all.iter().any(|one| *one.topic == **copy && one.name == name);
+        if let Some(retention) = sites.shorter_retention(flow, topic).filter(|one| !is_listed(one.name)) {
+            let [source, target] = [retention.source, retention.copy].map(|value| Some(value.to_string()));
+            let (topic, name) = (copy.to_string(), retention.name.to_owned());
+            all.push(ConfigDifference { topic, name, source, target, deleted: None });
+        }
     }
     all
 }
@@ -182,7 +194,8 @@ fn failover(sites: &SiteModel, index: usize) -> m::SiteFailover {
     let flow = sites.flows.iter().position(|flow| (flow.planned.from, flow.planned.to) == (*from, to));
     let switched = producers_started.or(groups_started.as_ref().map(|(at, _)| *at)).unwrap_or(began.at);
     let is_missing = |one: &&Record| {
-        one.acked_at <= Some(switched) && (one.copies.is_empty() || one.copied_at > Some(switched))
+        one.acked_at <= Some(switched)
+            && (one.copies.is_empty() || one.copied_at > Some(switched) || one.has_expired_by(switched))
     };
     let flow_of =
         |one: &CopiedPartition| sites.flows_of(*from, &one.partition).find(|own| Some(*own) == flow);

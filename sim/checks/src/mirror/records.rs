@@ -37,7 +37,7 @@ impl SiteCheck for CopiesAll {
                 n < end
                     && one.is_durable
                     && is_wanted(one.log, one.offset)
-                    && if is_lost && (n >= position || is_target_lost) {
+                    && if is_lost && (n >= position || is_target_lost || sites.had_expired_at_loss(one)) {
                         accounted.insert(one.value())
                     } else {
                         one.copies.is_empty()

@@ -3,7 +3,7 @@
 use std::ops::Deref;
 
 use broker::config::{
-    ConfigError, ConfigKind, ConfigRow, INT, LONG, LONG_POSITIVE, POSITIVE, flag, ms, seconds,
+    ConfigError, ConfigKind, ConfigRow, INT, LONG, LONG_POSITIVE, POSITIVE, TopicConfig, flag, ms, seconds,
 };
 use broker::settings;
 use broker::time::Duration;
@@ -12,6 +12,11 @@ use scenarios::model::ConfigMap;
 
 use super::streams::number;
 use super::{ConsumerConfig, FromConfigMap, ProducerConfig};
+
+/// What follows the source's alias in the group id of a flow.
+const GROUP_SUFFIX: &str = "-mm2";
+/// What stands between that group id and the number of a task in its `transactional.id`.
+const TASK_INFIX: &str = "-MirrorSourceConnector-";
 
 const FACTOR: ConfigKind = ConfigKind::Int { min: -1, max: 32_767 };
 const CLUSTER: ConfigKind = ConfigKind::OneOf(&["source", "target"]);
@@ -144,6 +149,37 @@ impl MirrorTopic {
     }
 }
 
+/// A retention config with which a copy keeps less than its source. MirrorMaker copies no defaults of brokers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ShorterRetention {
+    /// `retention.ms` or `retention.bytes`.
+    pub name: &'static str,
+    /// The effective value on the source; -1 for no limit.
+    pub source: i64,
+    /// The effective value on the copy.
+    pub copy: i64,
+}
+
+impl ShorterRetention {
+    /// Compares the effective configs of a topic and of its copy.
+    pub fn of(source: &TopicConfig, copy: &TopicConfig) -> Option<ShorterRetention> {
+        let limits = |topic: &TopicConfig| match topic.cleanup_policy.deletes {
+            true => [topic.retention_ms, topic.retention_bytes],
+            false => [-1, -1],
+        };
+        let pairs = limits(source).into_iter().zip(limits(copy));
+        let all = ["retention.ms", "retention.bytes"].into_iter().zip(pairs);
+        all.map(|(name, (source, copy))| ShorterRetention { name, source, copy })
+            .find(|one| one.copy >= 0 && (one.source < 0 || one.copy < one.source))
+    }
+}
+
+impl std::fmt::Display for ShorterRetention {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}={} on the copy, and {} on the source", self.name, self.copy, self.source)
+    }
+}
+
 impl Deref for MirrorConfig {
     type Target = MirrorSettings;
 
@@ -189,6 +225,22 @@ fn client_config<T: FromConfigMap>(
 }
 
 impl MirrorConfig {
+    /// Returns the id of the group on the target in which the nodes of a flow from this cluster share the tasks.
+    pub fn group_id(source: &str) -> String {
+        format!("{source}{GROUP_SUFFIX}")
+    }
+
+    /// Returns the `transactional.id` of a source task of a flow from this cluster (KIP-618).
+    pub fn transactional_id(source: &str, task: usize) -> String {
+        format!("{}{TASK_INFIX}{task}", Self::group_id(source))
+    }
+
+    /// Returns the source cluster and the task that a `transactional.id` belongs to, if it is that of a source task.
+    pub fn task_of(transactional_id: &str) -> Option<(&str, u32)> {
+        let (group, task) = transactional_id.split_once(TASK_INFIX)?;
+        Some((group.strip_suffix(GROUP_SUFFIX)?, task.parse().ok()?))
+    }
+
     /// The prefixes of the configs of a source task's consumer. The later one has precedence.
     const CONSUMER_PREFIXES: [&str; 2] = ["consumer.", "source.consumer."];
     /// The prefixes of the configs of a source task's producer. The later one has precedence.

@@ -13,7 +13,7 @@ mod streams;
 pub use assignor::Assignor;
 pub use backoff::Backoff;
 pub use client::{Acks, AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
-pub use mirror::{MirrorConfig, MirrorSettings, MirrorTopic, NameFilter};
+pub use mirror::{MirrorConfig, MirrorSettings, MirrorTopic, NameFilter, ShorterRetention};
 pub use parsed::{Configs, FromConfigMap, MemberConfig};
 pub use partitioning::{KeyHash, Partitioning, murmur2};
 pub use recovery::Rebootstrap;

@@ -52,7 +52,7 @@ mod transform;
 mod waits;
 mod zookeeper;
 
-pub use crate::config::{GroupProtocol, KeyHash, MirrorConfig, OffsetReset};
+pub use crate::config::{GroupProtocol, KeyHash, MirrorConfig, OffsetReset, ShorterRetention};
 pub use crate::seed::Seed;
 pub use application::{PlannedTransactions, ProducerExit};
 pub use clocks::{ClockErrors, clock_errors, clock_errors_of, max_timestamp_age};

@@ -101,6 +101,18 @@ impl Sites {
         config.mirrors_topic(topic, target).then(|| config.remote_topic(source, topic))
     }
 
+    /// Returns whether a flow writes to this topic of a cluster: it is one of MirrorMaker's own, or has the name of a copy.
+    pub fn is_written_by_mirror(&self, cluster: usize, topic: &str) -> bool {
+        self.mirrors.iter().any(|mirror| {
+            let (config, source) = (mirror.config.typed(), &self.all[mirror.from].name);
+            let own = config.created_topics(source, &self.all[mirror.to].name);
+            let original = topic.strip_prefix(&config.remote_topic(source, "")).unwrap_or(topic);
+            own.iter().any(|one| {
+                one.name == topic && cluster == if one.is_on_source { mirror.from } else { mirror.to }
+            }) || cluster == mirror.to && self.copy_of(mirror, original).as_deref() == Some(topic)
+        })
+    }
+
     /// Returns the longest time for which MirrorMaker or a moved group may make no progress after the last fault.
     pub fn settle_timeout(&self) -> Duration {
         let configs = self.mirrors.iter().map(|mirror| mirror.config.typed());

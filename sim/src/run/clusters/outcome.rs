@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use broker::collections::sort_by_key;
+use broker::ids::METADATA_TOPIC;
 use reports::model::{CheckResult, EndReason};
 use scenarios::model::FaultAction;
 
 use super::{Cluster, ClusterSet};
 use crate::checks::{FinalCluster, Finding, Measurements, Remedy};
-use crate::plan::Site;
+use crate::plan::{MirrorConfig, Site, Sites};
 use crate::run::recorder::{EventLine, Recorder};
 use crate::run::simulate::{FinalData, SimulationEnd, build_outcome_with, end_reason};
 use crate::run::{Outcome, RunOptions, final_logs};
@@ -79,7 +80,7 @@ fn impairment(recorder: &Recorder, name: &str) -> Option<String> {
         _ => blocked
             .lost_transactions
             .iter()
-            .find(|id| id.contains("-MirrorSourceConnector-") && view.is_transaction_open(id))
+            .find(|id| MirrorConfig::task_of(id).is_some() && view.is_transaction_open(id))
             .map(|id| format!("{name} has lost the state of the transaction {id}, which stays open")),
     }
 }
@@ -87,6 +88,10 @@ fn impairment(recorder: &Recorder, name: &str) -> Option<String> {
 /// Adds the results of the further clusters to those of the first, before the verdict is decided.
 pub(in crate::run) fn merge(outcome: &mut Outcome) {
     let Some(sites) = &outcome.plan.sites else { return };
+    mark_mirror_writes(&mut outcome.check_results.findings, 0, sites);
+    for (cluster, other) in (1..).zip(&mut outcome.other_clusters) {
+        mark_mirror_writes(&mut other.check_results.findings, cluster, sites);
+    }
     for (other, site) in outcome.other_clusters.iter().zip(&sites.all[1..]) {
         let results = &mut outcome.check_results;
         for (finding, own) in results.findings.iter_mut().zip(&other.check_results.findings) {
@@ -108,6 +113,15 @@ pub(in crate::run) fn merge(outcome: &mut Outcome) {
     }
 }
 
+/// Marks what a new leader lacks of MirrorMaker's writes. These are no further records of an application:
+/// `mirror-copies-all` reports those that stay without a copy.
+fn mark_mirror_writes(findings: &mut [Finding], cluster: usize, sites: &Sites) {
+    let of_leaders = findings.iter_mut().filter(|finding| finding.check == "leader-complete");
+    for loss in of_leaders.flat_map(|finding| &mut finding.permitted) {
+        loss.is_written_by_mirror = sites.is_written_by_mirror(cluster, &loss.partition.topic);
+    }
+}
+
 fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     for violation in &mut own.violations {
         violation.summary = format!("on {}, {}", site.name, violation.summary);
@@ -116,6 +130,7 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     }
     for loss in &mut own.permitted {
         loss.reason = format!("on {}, {}", site.name, loss.reason);
+        loss.cluster = (*loss.partition.topic != *METADATA_TOPIC).then(|| site.name.clone());
         // Changes are applied to the first cluster, so these are not tested.
         let advice = loss.remedy.advice();
         if let Some(text) = advice.prevented_by.or(advice.suggestion) {

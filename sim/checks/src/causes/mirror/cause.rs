@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use engine::plan::ShorterRetention;
 use reports::model::CauseKind;
 
 use crate::causes::text::CauseDescription;
@@ -13,6 +14,10 @@ use crate::{Change, Remedy};
 pub enum MirrorCause {
     /// This site was lost with records beyond the position of its flow.
     SiteLost(String),
+    /// The site was lost before the flow had found the partition. It looks for partitions at this interval, in seconds.
+    NotDiscovered { refresh_seconds: u64 },
+    /// The target has deleted copies that the source still had.
+    CopyExpired(ShorterRetention),
     /// The sites of the original and of the copy were lost.
     SitesLost,
     /// No flow copies the records from this cluster to where they are needed.
@@ -29,8 +34,9 @@ pub enum MirrorCause {
     SourceDeleted,
     /// The source topic was re-created, or lost committed records, and the flow kept its position.
     OffsetsReused { is_recreated: bool },
-    /// The target has lost acknowledged copies, or the state of the flow.
-    TargetLost,
+    /// The target has lost acknowledged copies, or the state of the flow. `has_few_replicas`: the copy has fewer than
+    /// three replicas, or a minimum ISR of 1.
+    TargetLost { has_few_replicas: bool },
     /// An operator has deleted the topic with the copies.
     CopyDeleted,
     /// A task has started from the position of the last offset flush, whose interval has this many milliseconds.
@@ -67,13 +73,17 @@ impl MirrorCause {
         match self {
             SitesLost
             | SiteLost(_)
+            | NotDiscovered { .. }
             | NotMirrored(_)
             | TaskFailed(_)
             | TransactionFailed { .. }
             | Blocked(_) => CauseKind::NotMirrored,
-            CopyDeleted | SourceDeleted | MarkerLost | OffsetsReused { .. } | TargetLost => {
-                CauseKind::MirrorGap
-            }
+            CopyDeleted
+            | SourceDeleted
+            | MarkerLost
+            | OffsetsReused { .. }
+            | TargetLost { .. }
+            | CopyExpired(_) => CauseKind::MirrorGap,
             CopiedAfterFailure(_) | Restarted { .. } | Retried | Reset | RetryOvertaken | Overtaken => {
                 CauseKind::MirroredAgain
             }
@@ -92,6 +102,16 @@ impl MirrorCause {
                     "the site {site} was lost before MirrorMaker, which is asynchronous, had copied them"
                 ),
                 None,
+            ),
+            NotDiscovered { refresh_seconds } => (
+                format!(
+                    "the site was lost before MirrorMaker had found their partition (refresh.topics.interval.seconds={refresh_seconds})"
+                ),
+                Some("a lower refresh.topics.interval.seconds"),
+            ),
+            CopyExpired(retention) => (
+                format!("the target had deleted their copies ({retention})"),
+                Some("the same retention on the target's brokers: MirrorMaker copies only the configs of a topic itself"),
             ),
             NotMirrored(cluster) => (
                 format!("they exist only on {cluster}"),
@@ -135,7 +155,7 @@ impl MirrorCause {
             Blocked(reason) => (reason.clone(), None),
             SourceDeleted => (
                 "the source deleted them before MirrorMaker had copied them".to_owned(),
-                Some("a retention that outlasts any outage of MirrorMaker"),
+                Some("a retention that outlasts any outage of MirrorMaker, and deleting only what it has copied"),
             ),
             OffsetsReused { is_recreated: true } => (
                 "the source topic was re-created, and MirrorMaker kept its offsets in the old one".to_owned(),
@@ -146,9 +166,9 @@ impl MirrorCause {
                     .to_owned(),
                 None,
             ),
-            TargetLost => (
+            TargetLost { has_few_replicas } => (
                 "the target lost what MirrorMaker had written".to_owned(),
-                Some(
+                has_few_replicas.then_some(
                     "replication.factor=3 in MirrorMaker with min.insync.replicas=2 on the target's brokers: neither is copied from the source",
                 ),
             ),

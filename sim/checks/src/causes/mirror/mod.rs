@@ -70,6 +70,7 @@ pub(super) fn record(sites: &SiteModel, taints: &mut Taints) {
         };
         let none = FlowPartition::default();
         let history = flow.partitions.get(&copied.partition).unwrap_or(&none);
+        detector.of_retention(flow);
         detector.of_repetitions(flow, history);
         detector.of_failed_batches(flow, history);
         detector.of_gaps(flow, history);
@@ -108,6 +109,24 @@ impl Detector<'_> {
                 || flow.config().is_exactly_once
                     && (topic == TRANSACTION_STATE_TOPIC || Some(index) == self.copied.target)
         })
+    }
+
+    /// Returns the cause for what the target has lost.
+    fn target_lost(&self) -> MirrorCause {
+        let flow = self.copied.flow.map(|flow| &self.sites.flows[flow]);
+        let is_replicated = |flow: &Flow| {
+            let copy =
+                self.sites.topic_config(flow.planned.to, flow.topics.get(&self.copied.partition.topic)?)?;
+            Some(flow.config().replication_factor >= 3 && copy.min_insync_replicas >= 2)
+        };
+        MirrorCause::TargetLost { has_few_replicas: flow.and_then(is_replicated) != Some(true) }
+    }
+
+    /// Records the copies that the target has deleted because its retention is shorter than the source's.
+    fn of_retention(&mut self, flow: &Flow) {
+        if let Some(retention) = self.sites.shorter_retention(flow, &self.copied.partition.topic) {
+            self.add(MirrorCause::CopyExpired(retention), None, |_, one| one.expired_at.is_some());
+        }
     }
 
     /// Records why records were copied more than once, or although they were aborted.
@@ -173,9 +192,7 @@ impl Detector<'_> {
         let deleted = history.copies.iter().filter(|copy| logs[copy.log].is_deleted);
         let deleted = BTreeSet::from_iter(deleted.map(|copy| copy.record.value));
         self.add(MirrorCause::CopyDeleted, None, |_, one| deleted.contains(&one.value()));
-        self.add(MirrorCause::TargetLost, None, |_, one| {
-            one.has_lost_copy || has_lost_state && is_affected(one)
-        });
+        self.add(self.target_lost(), None, |_, one| one.has_lost_copy || has_lost_state && is_affected(one));
         let reset = history.passes.iter().rfind(|pass| pass.reset_to.is_some());
         // A task has not dropped a record that it had read, unless it stored a position beyond it.
         let was_pending = |one: &Record| {
@@ -235,6 +252,11 @@ impl Detector<'_> {
             self.add(cause, Some(event), |_, one| Some(one.offset) > history.stored);
         }
         if let Some(loss) = sites.lost.get(&from) {
+            let started = flow.partitions.values().filter_map(|own| Some(own.passes.first()?.began.at)).min();
+            if history.passes.is_empty() && started.is_some() && started < self.copied.records[0].acked_at {
+                let refresh_seconds = flow.config().refresh_topics_interval.as_secs();
+                self.add(MirrorCause::NotDiscovered { refresh_seconds }, Some(loss), |_, _| true);
+            }
             self.add(MirrorCause::SiteLost(sites.name(from).to_owned()), Some(loss), |n, _| n >= position);
             self.add(MirrorCause::SitesLost, sites.lost.get(&to), |_, one| {
                 sites.is_lost(to) && !one.copies.is_empty()
@@ -282,7 +304,7 @@ impl Detector<'_> {
             lost.chunk_by(|one, next| one.downstream < next.downstream)
                 .map(|run| (run[0].upstream, run[run.len() - 1].downstream)),
         );
-        self.add(MirrorCause::TargetLost, None, |_, one| {
+        self.add(self.target_lost(), None, |_, one| {
             ends.iter().any(|&(upstream, downstream)| is_passed_by(one, upstream, downstream))
         });
         let mut newest = None;
@@ -311,6 +333,7 @@ impl Detector<'_> {
                 |_, _| true,
             );
         }
+        flow.into_iter().for_each(|flow| self.of_retention(flow));
         let places =
             |one: &Record| [Some((one.log, one.offset)), copied.target.zip(one.copies.last().copied())];
         let is_below = |one: &Record, jump: &Jump| {

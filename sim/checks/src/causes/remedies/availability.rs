@@ -392,6 +392,12 @@ impl Remedies<'_> {
         let config = self.model.config();
         let limit = config.outline.write_rates.iter().max_by_key(|(_, rate)| **rate).and_then(|(topic, _)| {
             let own = self.model.topic_configs(topic).first().filter(|own| own.cleanup_policy.deletes)?;
+            if own.is_tiered {
+                return Some(format!(
+                    ", with space for all writes to {topic} during an outage of the object store: no retention deletes \
+                     a segment before its upload"
+                ));
+            }
             let interval = config.settings.nodes.first()?.retention_check_interval.as_millis();
             let bytes = if own.retention_bytes < 0 { "retention.bytes" } else { "a lower retention.bytes" };
             Some(format!(
@@ -416,7 +422,11 @@ impl Remedies<'_> {
         let bytes = (share - share % MIN_SEGMENT_BYTES).min(DEFAULT_SEGMENT_BYTES);
         let time_to_fill = Duration::from_secs(disk / total);
         let interval = Duration::from_secs(disk / total / 8);
-        let deletes = self.model.past_topic_configs(topic).iter().all(|one| one.cleanup_policy.deletes);
+        let deletes = self
+            .model
+            .past_topic_configs(topic)
+            .iter()
+            .all(|one| one.cleanup_policy.deletes && !one.is_tiered);
         if bytes == 0 || interval.is_zero() || others > disk / 4 || !deletes {
             return None;
         }

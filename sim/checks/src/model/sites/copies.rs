@@ -33,12 +33,19 @@ pub struct Record {
     pub copies: Vec<Offset>,
     /// Whether the target has acknowledged a copy and then lost it.
     pub has_lost_copy: bool,
+    /// When a shorter retention on the target deleted its last copy, if the source has kept the record.
+    pub expired_at: Option<Instant>,
 }
 
 impl Record {
     /// Returns the record's id.
     pub fn value(&self) -> Value {
         Value(self.id)
+    }
+
+    /// Returns whether the copies of the record had expired by this time.
+    pub fn has_expired_by(&self, time: Instant) -> bool {
+        self.expired_at.is_some_and(|at| at <= time)
     }
 }
 
@@ -85,13 +92,19 @@ impl CopiedPartition {
 type Records = BTreeMap<Value, Record>;
 
 impl SiteModel {
-    /// Returns the records that any of the selected flows has copied.
+    /// Returns whether a record's site was lost after the copies of the record had expired.
+    pub(crate) fn had_expired_at_loss(&self, record: &Record) -> bool {
+        self.lost.get(&self.logs[record.log].cluster).is_some_and(|loss| record.has_expired_by(loss.at))
+    }
+
+    /// Returns the records that any of the selected flows has copied, except those whose copies had expired when
+    /// their site was lost.
     pub(crate) fn copied_by(&self, is_selected: impl Fn(&Flow) -> bool) -> BTreeSet<Value> {
         let selected =
             self.copied.iter().filter(|one| one.flow.is_some_and(|flow| is_selected(&self.flows[flow])));
         selected
             .flat_map(|one| &one.records)
-            .filter(|one| !one.copies.is_empty())
+            .filter(|one| !one.copies.is_empty() && !self.had_expired_at_loss(one))
             .map(Record::value)
             .collect()
     }
@@ -118,6 +131,13 @@ impl SiteModel {
             if let Some(history) = flow.partitions.get(partition) {
                 add_reads(&mut records, history);
                 unknown_copies = self.add_copies(&mut records, flow, history, target);
+            }
+            if let Some(target) = target.filter(|_| self.shorter_retention(flow, &partition.topic).is_some())
+            {
+                for record in records.values_mut().filter(|one| !self.logs[one.log].is_removed(one.offset)) {
+                    record.expired_at =
+                        record.copies.last().and_then(|last| self.logs[target].removed_at(*last));
+                }
             }
         }
         let mut records = Vec::from_iter(records.into_values());

@@ -166,6 +166,9 @@ impl SiteModel {
             (_, target) => target
                 .is_some_and(|log| record.copies.iter().any(|copy| !self.logs[log].is_compacted_at(*copy))),
         };
-        exists && record.is_durable && group.passed.get(&record.log) <= Some(&record.offset)
+        exists
+            && !self.had_expired_at_loss(record)
+            && record.is_durable
+            && group.passed.get(&record.log) <= Some(&record.offset)
     }
 }

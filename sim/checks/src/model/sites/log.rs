@@ -40,6 +40,8 @@ pub struct SiteLog {
     pub has_lost_commits: bool,
     /// The highest log start offset of any replica.
     pub start: Offset,
+    /// Each value that `start` has had, with its time.
+    starts: Vec<(Offset, Instant)>,
     /// The high watermark of the newest leader.
     pub high_watermark: Offset,
     pub acks: Vec<Ack>,
@@ -64,6 +66,7 @@ impl SiteLog {
             is_compacted: false,
             has_lost_commits: false,
             start: 0,
+            starts: Vec::new(),
             high_watermark: 0,
             acks: Vec::new(),
             contents: None,
@@ -88,7 +91,7 @@ impl SiteLog {
         }
     }
 
-    pub(super) fn observe(&mut self, host: Option<HostId>, observation: &Observation) {
+    pub(super) fn observe(&mut self, host: Option<HostId>, observation: &Observation, now: Instant) {
         let is_leader = self.leader.is_some_and(|(_, leader)| leader == host);
         match *observation {
             Observation::BecameLeader { leader_epoch, epoch_start: start, .. } => {
@@ -114,7 +117,10 @@ impl SiteLog {
                     later.filter(|batch| batch.producer == producer_id && batch.offsets.start < last_offset);
                 own.for_each(|batch| batch.is_aborted = true);
             }
-            Observation::LogStartAdvanced { to, .. } => self.start = self.start.max(to),
+            Observation::LogStartAdvanced { to, .. } if to > self.start => {
+                self.start = to;
+                self.starts.push((to, now));
+            }
             Observation::CleaningBegan { .. } => self.is_compacted = true,
             _ => {}
         }
@@ -169,6 +175,11 @@ impl SiteLog {
     /// Returns whether retention or an operator has deleted the record at this offset.
     pub fn is_removed(&self, offset: Offset) -> bool {
         self.is_deleted || offset < self.start
+    }
+
+    /// Returns when the log start offset passed this offset, if it has.
+    pub fn removed_at(&self, offset: Offset) -> Option<Instant> {
+        Some(self.starts.get(self.starts.partition_point(|(start, _)| *start <= offset))?.1)
     }
 
     fn batch_at(&self, offset: Offset) -> Option<&Batch> {

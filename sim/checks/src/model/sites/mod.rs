@@ -20,9 +20,10 @@ mod progress;
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
+use broker::config::{BrokerConfig, TopicConfig};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use engine::plan::{GroupProtocol, HostId, OffsetReset, Plan, Sites};
+use engine::plan::{GroupProtocol, HostId, OffsetReset, Plan, ShorterRetention, Sites};
 use scenarios::model::{ConfigMap, Failover};
 
 pub use copies::{CopiedPartition, Record};
@@ -80,6 +81,8 @@ pub struct SiteModel {
     pub(crate) offsets: GroupOffsets,
     /// By cluster and topic, the overrides that the topic was created with, and those that it has now.
     pub(crate) configs: VecMap<(usize, String), TopicConfigs>,
+    /// By cluster, the configs that provide the defaults of its topics.
+    defaults: Vec<BrokerConfig>,
     pub(crate) lost: VecMap<usize, ContributingEvent>,
     pub(crate) failovers: Vec<SiteFailover>,
     /// The cluster to which the groups have last moved.
@@ -153,6 +156,7 @@ impl SiteModel {
                 .collect(),
             offsets: VecMap::new(),
             configs: VecMap::new(),
+            defaults: plan.clusters().map(|cluster| cluster.first_broker_config().clone()).collect(),
             lost: VecMap::new(),
             failovers: Vec::new(),
             groups_at: None,
@@ -242,6 +246,21 @@ impl SiteModel {
             let flow = &self.flows[one.flow?];
             Some((index, one, flow, flow.partitions.get(&one.partition)?))
         })
+    }
+
+    /// Returns the effective configs of a topic of a cluster, if it exists.
+    pub(crate) fn topic_config(&self, cluster: usize, topic: &str) -> Option<TopicConfig> {
+        TopicConfig::resolve(
+            &self.defaults[cluster],
+            &self.configs.get(&(cluster, topic.to_owned()))?.current,
+        )
+        .ok()
+    }
+
+    /// Returns the config with which a flow's copy of a topic keeps less than the topic, if there is one.
+    pub(crate) fn shorter_retention(&self, flow: &Flow, topic: &str) -> Option<ShorterRetention> {
+        let copy = self.topic_config(flow.planned.to, flow.topics.get(topic)?)?;
+        ShorterRetention::of(&self.topic_config(flow.planned.from, topic)?, &copy)
     }
 
     pub(crate) fn name(&self, cluster: usize) -> &str {

@@ -3,7 +3,7 @@
 use broker::ids::{LogId, Offset, TopicPartition};
 use broker::trace::{MetadataEvent, Observation};
 use engine::history::{HistoryEvent, MirrorEvent, PositionReason};
-use engine::plan::HostId;
+use engine::plan::{HostId, MirrorConfig};
 use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::flow::{AckedCopy, Flow, Read};
@@ -35,20 +35,20 @@ impl SiteModel {
                 self.offsets.remove(&(cluster, group.clone(), partition.clone()));
             }
             (EventData::Node(Observation::TransactionChanged { transactional_id, state, .. }), _) => {
-                let Some((source, task)) = transactional_id.split_once("-mm2-MirrorSourceConnector-") else {
+                let Some((source, task)) = MirrorConfig::task_of(transactional_id) else {
                     return;
                 };
                 let is_own = |flow: &&mut Flow| {
                     flow.planned.to == cluster && self.sites.all[flow.planned.from].name == source
                 };
-                if let (Some(flow), Ok(task)) = (self.flows.iter_mut().find(is_own), task.parse()) {
+                if let Some(flow) = self.flows.iter_mut().find(is_own) {
                     flow.on_transaction(task, *state, event.at);
                 }
             }
             (EventData::Node(observation), host) => {
                 if let Some(id) = SiteLog::subject(observation) {
                     let log = self.log_with_id(cluster, id);
-                    self.logs[log].observe(host, observation);
+                    self.logs[log].observe(host, observation, event.at);
                 }
             }
             (EventData::Client(HistoryEvent::Mirror(data)), Some(host)) => {

@@ -68,7 +68,7 @@ pub struct MirrorLoad {
 impl MirrorLoad {
     /// Returns the id of the group on the target in which the nodes share the tasks.
     fn group_id(&self) -> String {
-        format!("{}-mm2", self.source.alias)
+        MirrorConfig::group_id(&self.source.alias)
     }
 
     fn remote_topic(&self, topic: &str) -> String {

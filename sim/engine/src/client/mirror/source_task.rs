@@ -22,6 +22,7 @@ use super::syncs::SyncWriter;
 use super::translation::OffsetPair;
 use super::worker::WorkerHandle;
 use crate::client::{Consumer, NewRecord, Producer, SendError, TransactionStage};
+use crate::config::MirrorConfig;
 use crate::history::{CopiedRecord, HistoryEvent, MirrorEvent, Value};
 
 /// What a consumer reports as the id of a record that has none.
@@ -112,10 +113,8 @@ pub(super) async fn fence_all(context: &Context) {
 
 /// Creates a task's producer. In exactly-once mode that fences the last one and ends its transaction.
 async fn create_producer(context: &Context, task: usize) -> TaskResult<Client<Producer>> {
-    let id = context
-        .config
-        .is_exactly_once
-        .then(|| format!("{}-MirrorSourceConnector-{task}", context.group_id()));
+    let id =
+        context.config.is_exactly_once.then(|| MirrorConfig::transactional_id(&context.source.alias, task));
     let mut producer = context.producer(&context.target, context.config.producer.clone(), id.as_deref());
     producer.call(Producer::pump);
     while producer.inner.transaction() == Some(TransactionStage::Starting) {
