@@ -87,9 +87,11 @@ fn has_stopped_early(outcome: &Outcome) -> bool {
 /// Returns whether the only anomaly that a plan does not accept is a breakdown of its migration that neither a config
 /// nor the operator can avoid. Accepting its cause, `metadata-lost`, would cover every other loss of metadata too.
 fn has_only_broken_down(outcome: &Outcome) -> bool {
-    let losses = outcome.losses().into_iter().map(|(_, loss)| loss);
-    let mut unaccepted = losses.filter(|loss| !loss.is_accepted(&outcome.plan.expect.accept));
+    // Not `Outcome::losses`, which omits a loss that another check reports with another cause.
+    let losses = outcome.check_results.findings.iter().flat_map(|finding| &finding.permitted);
+    let mut unaccepted = losses.filter(|loss| !loss.is_accepted(&outcome.plan.expect.accept)).peekable();
     outcome.conclusion.verdict == Verdict::PermittedLoss
+        && unaccepted.peek().is_some()
         && unaccepted.all(|loss| matches!(loss.cause, Cause::MigrationBrokeDown(how) if how.is_unavoidable()))
 }
 
