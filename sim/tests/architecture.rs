@@ -168,8 +168,11 @@ fn every_package_that_is_declared_is_used() {
         let code: String = sources.iter().map(|file| std::fs::read_to_string(file).unwrap()).collect();
         let names = declared(&std::fs::read_to_string(root.join(member).join("Cargo.toml")).unwrap());
         assert!(names.len() > 3, "{member}: {names:?}");
-        let is_used =
-            |name: &str| code.contains(&format!("{name}::")) || code.contains(&format!("use {name};"));
+        let is_used = |name: &str| {
+            [format!("{name}::"), format!("use {name};"), format!("use {name} as _;")]
+                .iter()
+                .any(|one| code.contains(one))
+        };
         let idle: Vec<&String> = names.iter().filter(|name| !is_used(name)).collect();
         assert!(idle.is_empty(), "{member} declares {idle:?} and does not use it");
     }
