@@ -59,6 +59,24 @@ fn a_store_that_is_slower_than_the_fetch_wait_blocks_consumers() {
 }
 
 #[test]
+fn a_stall_names_both_the_absent_consumer_and_the_remote_reads() {
+    for (store, reason) in [
+        ("delay = '700ms'", "remote reads exceeded remote.fetch.max.wait.ms=500"),
+        ("errors = 1.0", "remote reads failed with UNKNOWN_SERVER_ERROR"),
+    ] {
+        let late = format!(
+            "[[consumer]]\ntopic = 't'\nconfig.auto.offset.reset = 'earliest'\n\
+             [[fault]]\nat = '5s'\ncrash = 'client(c-0)'\nfor = '20s'\n\
+             [[fault]]\nat = '5s'\nobject_store = {{ calls = ['read'], {store} }}\nfor = '35s'"
+        );
+        assert_has(
+            &run(&format!("{TIERED}{late}"), 0),
+            &["no consumer was running; for about", &format!("s {reason}")],
+        );
+    }
+}
+
+#[test]
 fn retention_is_not_advised_for_a_disk_that_an_outage_has_filled() {
     let faults = ["object_store = 'brokers'", "disk = { target = 'brokers', mode = 'full', bytes = 100000 }"];
     let faults = faults.map(|fault| format!("[[fault]]\nat = '1s'\n{fault}\nfor = '35s'\n")).concat();

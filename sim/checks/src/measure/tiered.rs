@@ -18,7 +18,7 @@ use crate::{Model, Step};
 /// The shortest stall that is reported, in microseconds.
 const MIN_STALL_US: u64 = 1_000_000;
 /// The longest pause between two fetches of one stall.
-const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);
+pub(super) const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Default)]
 struct TopicMeter {

@@ -16,6 +16,8 @@ pub(super) struct Wait {
     pub blocked_at: Option<Instant>,
     /// How often the partition was assigned again after its owner had given it up.
     pub reassignments: u32,
+    /// When a remote read last failed, and the `remote.fetch.max.wait.ms` that it exceeded, if it timed out.
+    pub failed_remote_read: Option<(Instant, Option<Duration>)>,
     /// How long each condition has held, in the order of their first occurrence.
     reasons: Vec<(Option<Reason>, Duration)>,
 }
@@ -59,6 +61,7 @@ impl Cursor {
                 offset,
                 blocked_at: None,
                 reassignments: 0,
+                failed_remote_read: None,
                 reasons: Vec::new(),
             });
         }

@@ -9,6 +9,7 @@ use reports::model::StallKind;
 
 use super::reader::{Partition, Reader};
 use super::reason::{Reason, StateLoss};
+use crate::measure::tiered::MAX_RETRY_PAUSE;
 use crate::model::LogModel;
 use crate::{Model, ProducerSpec};
 
@@ -251,8 +252,15 @@ impl Diagnosis<'_> {
         } else if let Some(node) = partition.read_replica.filter(|node| lacks(log, *node, next, model)) {
             Some(Reason::LaggingFollower(node))
         } else {
-            is_throttled.then_some(Reason::Throttled(owner))
+            is_throttled.then_some(Reason::Throttled(owner)).or_else(|| self.failing_remote_reads())
         }
+    }
+
+    /// Returns the reason if the owner's last fetch has needed the object store, and got no records.
+    fn failing_remote_reads(&self) -> Option<Reason> {
+        let (at, timeout) = self.partition.processed.wait.as_ref()?.failed_remote_read?;
+        (self.model.now() - at <= MAX_RETRY_PAUSE + timeout.unwrap_or_default())
+            .then(|| timeout.map_or(Reason::FailedRemoteRead, Reason::SlowRemoteRead))
     }
 
     /// Returns why the current process of a stream instance has lost state that it had, if it has.

@@ -21,6 +21,7 @@ mod tests;
 mod text;
 
 use broker::collections::VecMap;
+use broker::tiered::TieredChange;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::plan::HostId;
@@ -69,6 +70,15 @@ impl ProgressMeter {
             (EventData::Node(Observation::SessionExpired { group }), _) => {
                 let own = self.readers.iter_mut().filter(|reader| reader.group.as_deref() == Some(&**group));
                 own.for_each(|reader| reader.session_expired_at = Some(event.at));
+            }
+            (EventData::Node(Observation::Tiered(tiered)), _) => {
+                if let (TieredChange::ReadFailed { client_id, timeout, .. }, Some(log)) =
+                    (&tiered.change, step.log)
+                {
+                    self.readers
+                        .iter_mut()
+                        .for_each(|one| one.on_failed_remote_read(log, client_id, *timeout, model));
+                }
             }
             (EventData::World(WorldEvent::Started { .. }), Some(host)) => match self.indexes.get(&host) {
                 Some(index) => self.readers[*index].on_restart(host, event.at),

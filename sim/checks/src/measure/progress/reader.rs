@@ -321,6 +321,22 @@ impl Reader {
         partition.lag.invalidate();
     }
 
+    /// Records that a remote read for this `client.id` has failed, or has exceeded `timeout`.
+    pub fn on_failed_remote_read(
+        &mut self,
+        log: usize,
+        client_id: &str,
+        timeout: Option<Duration>,
+        model: &Model,
+    ) {
+        let owner = self.partitions.get(&log).and_then(|partition| self.owner(partition));
+        if owner.is_some_and(|(host, _)| model.config().client_id(host) == client_id)
+            && let Some(wait) = self.partitions.get_mut(&log).and_then(|one| one.processed.wait.as_mut())
+        {
+            wait.failed_remote_read = Some((model.now(), timeout));
+        }
+    }
+
     /// Forgets the partitions of deleted topics.
     pub fn on_topic_deleted(&mut self, model: &Model) {
         self.partitions.retain(|log, partition| {

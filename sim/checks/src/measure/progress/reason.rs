@@ -92,6 +92,10 @@ pub(super) enum Reason {
     /// The owner fetches from this broker, which is no longer a replica but has missed StopReplica.
     RemovedLeader(HostId),
     LaggingFollower(NodeId),
+    /// Reads from the object store exceed this `remote.fetch.max.wait.ms` (KIP-405).
+    SlowRemoteRead(Duration),
+    /// Reads from the object store fail.
+    FailedRemoteRead,
     /// A quota throttles this consumer.
     Throttled(HostId),
     Network(String),

@@ -160,6 +160,14 @@ impl Subject<'_> {
                     .map_or("restarting that broker".into(), |one| one.and(", or restarting that broker")),
             ),
             Reason::LaggingFollower(node) => self.lagging_follower(*node),
+            Reason::SlowRemoteRead(wait) => advised(
+                format!("remote reads exceeded remote.fetch.max.wait.ms={}", wait.as_millis()),
+                "a remote.fetch.max.wait.ms above the latency of the object store",
+            ),
+            Reason::FailedRemoteRead => advised(
+                "remote reads failed with UNKNOWN_SERVER_ERROR",
+                "a local retention that covers the lag of the consumers",
+            ),
             Reason::Throttled(host) => self.quota(*host),
             Reason::Network(fault) => plain(format!("during the fault: {fault}")),
             Reason::FetchWait(wait) => {
