@@ -178,6 +178,16 @@ fn a_new_partition_is_unprotected_until_the_next_refresh() {
 }
 
 #[test]
+fn a_site_loss_names_what_had_stopped_the_flow() {
+    for (action, expected) in [
+        ("partition_sites = ['a', 'b']", ["no setting prevents it", "which is asynchronous"]),
+        ("crash = 'client(mirror-0)'", ["the configuration allows it", "no node of MirrorMaker ran a task"]),
+    ] {
+        assert_has(&run(&mirrored("", &[&at(20, action), &at(30, "lose_site = 'a'")]), 1), &expected);
+    }
+}
+
+#[test]
 fn the_lag_includes_records_that_never_arrive() {
     let faults = [
         at(10, "shutdown = 'client(mirror-0)'\nfor = '30s'"),

@@ -195,6 +195,8 @@ fn of_mirror(cause: &MirrorCause) -> &'static [&'static [Entry]] {
         | CopyDeleted
         | SiteLost(_)
         | NotDiscovered { .. }
+        | NoTask { .. }
+        | Retrying(_)
         | SourceDeleted
         | Override(_)
         | TaskFailed(_)

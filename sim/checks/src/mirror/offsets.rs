@@ -62,7 +62,7 @@ impl SiteCheck for OffsetSyncs {
                 }
             }
             let Some((last, pass)) = history.copies.last().zip(history.passes.last()) else { continue };
-            let is_due = pass.is_running
+            let is_due = pass.is_running()
                 && pass.began.at < last.at
                 && had_time(sites, flow, last.at, flow.config().offset_flush_interval * 2);
             // A replaced task may have made the last copy.
@@ -161,7 +161,7 @@ fn check_missing_checkpoints(
         log.id.partition.topic.starts_with("mm2-offset-syncs.") && (log.is_compacted || log.has_lost_commits)
     });
     let Some(pass) =
-        history.passes.last().filter(|pass| pass.is_running && config.emits_checkpoints && !is_compacted)
+        history.passes.last().filter(|pass| pass.is_running() && config.emits_checkpoints && !is_compacted)
     else {
         return;
     };

@@ -16,6 +16,10 @@ pub enum MirrorCause {
     SiteLost(String),
     /// The site was lost before the flow had found the partition. It looks for partitions at this interval, in seconds.
     NotDiscovered { refresh_seconds: u64 },
+    /// The site was lost while no node ran a source task for the partition.
+    NoTask { has_other_node: bool },
+    /// The site was lost, and the target never accepted a batch that was retried after this error.
+    Retrying(String),
     /// The target has deleted copies that the source still had.
     CopyExpired(ShorterRetention),
     /// The sites of the original and of the copy were lost.
@@ -74,6 +78,8 @@ impl MirrorCause {
             SitesLost
             | SiteLost(_)
             | NotDiscovered { .. }
+            | NoTask { .. }
+            | Retrying(_)
             | NotMirrored(_)
             | TaskFailed(_)
             | TransactionFailed { .. }
@@ -108,6 +114,17 @@ impl MirrorCause {
                     "the site was lost before MirrorMaker had found their partition (refresh.topics.interval.seconds={refresh_seconds})"
                 ),
                 Some("a lower refresh.topics.interval.seconds"),
+            ),
+            NoTask { has_other_node } => (
+                "the site was lost while no node of MirrorMaker ran a task for their partition".to_owned(),
+                Some(match has_other_node {
+                    true => "a faster restart, or a lower scheduled.rebalance.max.delay.ms if another node keeps running",
+                    false => "a faster restart, or a second node with a low scheduled.rebalance.max.delay.ms",
+                }),
+            ),
+            Retrying(error) => (
+                format!("the site was lost, and MirrorMaker's writes to the target were failing with {error}"),
+                Some("an alert on the lag of MirrorMaker, whose task stays RUNNING while it retries"),
             ),
             CopyExpired(retention) => (
                 format!("the target had deleted their copies ({retention})"),

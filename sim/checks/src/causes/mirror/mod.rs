@@ -242,6 +242,35 @@ impl Detector<'_> {
             .then(|| MirrorCause::TransactionFailed { error: error.to_owned(), is_timeout })
     }
 
+    /// Records why records were lost with their site: first what had stopped the flow, then its ordinary lag.
+    fn of_site_loss(&mut self, flow: &Flow, history: &FlowPartition, loss: &ContributingEvent) {
+        let (sites, position, config) = (self.sites, self.copied.position(), flow.config());
+        let (from, to) = (flow.planned.from, flow.planned.to);
+        let started = flow.partitions.values().filter_map(|own| Some(own.passes.first()?.began.at)).min();
+        if history.passes.is_empty() && started.is_some() && started < self.copied.records[0].acked_at {
+            let refresh_seconds = config.refresh_topics_interval.as_secs();
+            self.add(MirrorCause::NotDiscovered { refresh_seconds }, Some(loss), |_, _| true);
+        }
+        if !sites.is_lost(to) {
+            if let Some(since) = history.without_task_since(loss.at) {
+                let has_other_node = flow.planned.nodes.len() > 1;
+                self.add(MirrorCause::NoTask { has_other_node }, Some(loss), |n, one| {
+                    n >= position && one.acked_at > Some(since)
+                });
+            }
+            let pending = self.copied.records.get(position).zip(history.retries.last());
+            if pending.is_some_and(|(next, batch)| batch.contains(&next.offset)) {
+                self.add(MirrorCause::Retrying(history.retry_error.clone()), Some(loss), |n, _| {
+                    n >= position
+                });
+            }
+        }
+        self.add(MirrorCause::SiteLost(sites.name(from).to_owned()), Some(loss), |n, _| n >= position);
+        self.add(MirrorCause::SitesLost, sites.lost.get(&to), |_, one| {
+            sites.is_lost(to) && !one.copies.is_empty()
+        });
+    }
+
     /// Records why the records beyond the position of the flow were not copied.
     fn of_lag(&mut self, flow: &Flow, history: &FlowPartition) {
         let (sites, position) = (self.sites, self.copied.position());
@@ -252,15 +281,7 @@ impl Detector<'_> {
             self.add(cause, Some(event), |_, one| Some(one.offset) > history.stored);
         }
         if let Some(loss) = sites.lost.get(&from) {
-            let started = flow.partitions.values().filter_map(|own| Some(own.passes.first()?.began.at)).min();
-            if history.passes.is_empty() && started.is_some() && started < self.copied.records[0].acked_at {
-                let refresh_seconds = flow.config().refresh_topics_interval.as_secs();
-                self.add(MirrorCause::NotDiscovered { refresh_seconds }, Some(loss), |_, _| true);
-            }
-            self.add(MirrorCause::SiteLost(sites.name(from).to_owned()), Some(loss), |n, _| n >= position);
-            self.add(MirrorCause::SitesLost, sites.lost.get(&to), |_, one| {
-                sites.is_lost(to) && !one.copies.is_empty()
-            });
+            self.of_site_loss(flow, history, loss);
         }
         let lacks_topics = history.copies.is_empty()
             && [from, to].iter().any(|cluster| sites.clusters[*cluster].lacks_broker);

@@ -23,11 +23,19 @@ pub struct Pass {
     pub stored: Option<Offset>,
     /// The offset to which the consumer was reset, if it did not continue after a stored offset.
     pub reset_to: Option<Offset>,
-    pub is_running: bool,
+    /// When the task or its node stopped.
+    pub stopped_at: Option<Instant>,
     /// Whether the coordinator has aborted a transaction of the task after `transaction.timeout.ms`.
     pub is_timed_out: bool,
     /// The error with which the task has failed.
     pub failure: Option<(String, ContributingEvent)>,
+}
+
+impl Pass {
+    /// Returns whether the task has not stopped.
+    pub fn is_running(&self) -> bool {
+        self.stopped_at.is_none()
+    }
 }
 
 /// A record that a source task has read.
@@ -68,6 +76,8 @@ pub struct FlowPartition {
     pub reset_end: Offset,
     /// The source offsets of the batches that were sent again.
     pub retries: Vec<RangeInclusive<Offset>>,
+    /// The error that caused the last retry.
+    pub retry_error: String,
     /// The source offsets of the batches that have failed, each with its error and event.
     pub failed_batches: Vec<(RangeInclusive<Offset>, String, ContributingEvent)>,
     pub copies: Vec<AckedCopy>,
@@ -79,9 +89,15 @@ pub struct FlowPartition {
 }
 
 impl FlowPartition {
+    /// Returns when the partition's last task stopped, if it had one before this time, and none was running then.
+    pub fn without_task_since(&self, time: Instant) -> Option<Instant> {
+        let earlier = self.passes.iter().filter(|pass| pass.began.at <= time);
+        earlier.map(|pass| pass.stopped_at.unwrap_or(time)).max().filter(|last| *last < time)
+    }
+
     /// Returns the error and the event with which the partition's task has failed, unless another task has taken over.
     pub fn failure(&self) -> Option<&(String, ContributingEvent)> {
-        self.passes.last()?.failure.as_ref().filter(|_| self.passes.iter().all(|pass| !pass.is_running))
+        self.passes.last()?.failure.as_ref().filter(|_| self.passes.iter().all(|pass| !pass.is_running()))
     }
 }
 
@@ -130,7 +146,7 @@ impl Flow {
         {
             let passes = self.partitions.values_mut().flat_map(|partition| &mut partition.passes);
             passes
-                .filter(|pass| pass.is_running && pass.task == task)
+                .filter(|pass| pass.is_running() && pass.task == task)
                 .for_each(|pass| pass.is_timed_out = true);
         }
     }
@@ -139,12 +155,12 @@ impl Flow {
     pub(super) fn stop(&mut self, event: &TraceEvent, task: Option<u32>, error: Option<&String>) {
         let passes = self.partitions.values_mut().flat_map(|partition| &mut partition.passes);
         for pass in passes.filter(|pass| {
-            pass.is_running && pass.host == event.host && task.is_none_or(|task| task == pass.task)
+            pass.is_running() && pass.host == event.host && task.is_none_or(|task| task == pass.task)
         }) {
             let describe = |error| format!("source task {} of {} fails with {error}", pass.task, self.name);
             pass.failure =
                 error.map(|error| (error.clone(), ContributingEvent::event(event, describe(error))));
-            pass.is_running = false;
+            pass.stopped_at = Some(event.at);
         }
     }
 
@@ -183,7 +199,7 @@ impl Flow {
                         began,
                         stored,
                         reset_to: None,
-                        is_running: true,
+                        stopped_at: None,
                         is_timed_out: false,
                         failure: None,
                     });
@@ -203,8 +219,10 @@ impl Flow {
                 let last = passes.iter().rfind(|pass| pass.host == event.host).cloned();
                 passes.extend(last.map(|last| Pass { began, reset_to: Some(*offset), ..last }));
             }
-            MirrorEvent::Retried { partition, upstream: (first, last), .. } => {
-                self.partition(partition).retries.push(*first..=*last)
+            MirrorEvent::Retried { partition, upstream: (first, last), error } => {
+                let own = self.partition(partition);
+                own.retries.push(*first..=*last);
+                own.retry_error.clone_from(error);
             }
             MirrorEvent::BatchFailed { partition, upstream: (first, last), error } => {
                 let failed = ContributingEvent::event(event, format!("{} {data}", self.name));

@@ -31,7 +31,7 @@ impl SiteModel {
         let last = match self.is_lost(log.cluster) {
             _ if !flow.topics.contains_key(&log.id.partition.topic) => None,
             true => history
-                .and_then(|own| own.reads.last().filter(|read| own.passes[read.pass].is_running))
+                .and_then(|own| own.reads.last().filter(|read| own.passes[read.pass].is_running()))
                 .map(|read| read.value),
             false => recent.max_by_key(|ack| ack.offset).map(|ack| ack.value),
         };
