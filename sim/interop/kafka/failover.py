@@ -8,6 +8,7 @@ import collections
 import contextlib
 import json
 import random
+import re
 import signal
 import socket
 import statistics
@@ -186,6 +187,7 @@ def difference(case, real, simulated):
 
 def main():
     parser = argparse.ArgumentParser("sim/interop/run failover", description=__doc__)
+    parser.add_argument("--only", default="", metavar="REGEX", help="runs only the cases with a matching name")
     parser.add_argument("--rounds", type=int, default=1, help="runs of each case on the real cluster")
     parser.add_argument("--seeds", type=int, default=20, help="runs of each case in the simulation")
     parser.add_argument("--jars", help=argparse.SUPPRESS)
@@ -193,12 +195,15 @@ def main():
     options = parser.parse_args()
     if min(options.rounds, options.seeds) < 1:
         parser.error("--rounds and --seeds must be at least 1")
+    cases = [case for case in CASES if re.search(options.only, case.name)]
+    if not cases:
+        parser.error(f"--only matches no case; the cases are: {', '.join(case.name for case in CASES)}")
     differences = []
     with contextlib.ExitStack() as cleanup:
         home = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
         cluster = Cluster(options.jars, home, cleanup)
         print("| seconds | | until a new leader | without writes | from the repair to a full ISR |\n|---|---|---|---|---|")
-        for case in CASES:
+        for case in cases:
             real = [cluster.measure(case) for _ in range(options.rounds)]
             simulated = [simulate(options.kafkasim, home, case, seed + 1) for seed in range(options.seeds)]
             print(f"| {case.name} | real | {cells(real)} |\n| | simulated | {cells(simulated)} |", flush=True)
