@@ -51,7 +51,9 @@ impl Shell {
     /// Runs a documented command, then every `run` and `replay` command that it prints.
     fn follow(&self, line: &str) {
         let code = line.split_once("exit code ").map_or(0, |(_, code)| code.parse().unwrap());
-        let ended = self.run(&line.replace("--time 10m", "--runs 30"));
+        // The campaign of the museum runs its scenarios on all seeds.
+        let short = line.replace("--campaigns 0", "--campaigns 0 --seeds 1..1");
+        let ended = self.run(&short.replace("--time 10m", "--runs 30"));
         assert_eq!(ended.code, Some(code), "{line}: {}", ended.err);
         let start = |text: &str| text.find("kafkasim run ").or(text.find("kafkasim replay "));
         for printed in ended.out.lines().filter_map(|text| Some(&text[start(text)?..])) {
