@@ -182,9 +182,19 @@ fn a_site_loss_names_what_had_stopped_the_flow() {
     for (action, expected) in [
         ("partition_sites = ['a', 'b']", ["no setting prevents it", "which is asynchronous"]),
         ("crash = 'client(mirror-0)'", ["the configuration allows it", "no node of MirrorMaker ran a task"]),
+        ("pause = 'client(mirror-0)'", ["the configuration allows it", "no node of MirrorMaker ran a task"]),
+        ("cluster = 'b'\ncrash = 'brokers'", ["the configuration allows it", "the target did not accept"]),
     ] {
         assert_has(&run(&mirrored("", &[&at(20, action), &at(30, "lose_site = 'a'")]), 1), &expected);
     }
+}
+
+#[test]
+fn a_transaction_may_stay_open_while_its_copy_is_below_min_isr() {
+    let text = read(&root(), "scenarios/regressions/323-mirror-marker-for-an-unwritable-copy.toml");
+    let text = text.split("[expect]").next().unwrap();
+    assert_has(&run(text, 1), &["PERMITTED", "primary.orders/0@backup stays unavailable"]);
+    assert_caught(text, "C10", "liveness");
 }
 
 #[test]

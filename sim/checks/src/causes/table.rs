@@ -195,8 +195,8 @@ fn of_mirror(cause: &MirrorCause) -> &'static [&'static [Entry]] {
         | CopyDeleted
         | SiteLost(_)
         | NotDiscovered { .. }
-        | NoTask { .. }
-        | Retrying(_)
+        | NoTask
+        | TargetStalled { .. }
         | SourceDeleted
         | Override(_)
         | TaskFailed(_)

@@ -48,7 +48,8 @@ fn lag<'a>(records: impl Iterator<Item = &'a Record>, at: Instant) -> MirrorLag 
     })
 }
 
-/// Returns the most records that were waiting for their copy at once, and the longest wait, after the flow had started.
+/// Returns the most records that were waiting for their copy at once, and the longest wait.
+/// Records from before the flow's first copy count only if it never made one.
 fn max_lag(sites: &SiteModel, flow: usize) -> MirrorLag {
     let end = sites.lost.get(&sites.flows[flow].planned.from).map(|loss| loss.at).or(sites.completed_at);
     let mut waits = Vec::new();
@@ -61,7 +62,7 @@ fn max_lag(sites: &SiteModel, flow: usize) -> MirrorLag {
         }
     }
     let firsts = sites.flows[flow].partitions.values().filter_map(|own| Some(own.copies.first()?.at));
-    let started = firsts.min().unwrap_or(NEVER);
+    let started = firsts.min().unwrap_or(Instant::ZERO);
     let (mut acks, mut copies): (Vec<_>, Vec<_>) =
         waits.into_iter().filter(|(acked, _)| *acked >= started).unzip();
     let age_us =

@@ -187,15 +187,13 @@ fn the_loss_of_the_copies_does_not_explain_a_dropped_record() {
 }
 
 #[test]
-fn a_batch_that_is_never_accepted_explains_only_the_records_that_are_lost_behind_it() {
-    let finding = |first, upstream| {
-        let retry =
-            MirrorEvent::Retried { partition: source(), upstream, error: "NOT_ENOUGH_REPLICAS".to_owned() };
-        Trace::new().copy(first..4).read(4..6).mirror(retry).lose_source().finding("mirror-copies-all")
+fn a_stalled_write_explains_only_the_records_that_are_lost_behind_it() {
+    let finding = |first, seconds| {
+        Trace::new().copy(first..4).read(4..6).wait(seconds).lose_source().finding("mirror-copies-all")
     };
-    let is_named = |batch| finding(0, batch).permitted[0].reason.contains("NOT_ENOUGH_REPLICAS");
-    assert_eq!([is_named((4, 5)), is_named((2, 3))], [true, false]);
-    assert_eq!([0, 1].map(|first| finding(first, (4, 5)).result), [PermittedLoss, Violated]);
+    let is_named = |seconds| finding(0, seconds).permitted[0].reason.contains("the target did not accept");
+    assert_eq!([is_named(1), is_named(10)], [false, true]);
+    assert_eq!([0, 1].map(|first| finding(first, 10).result), [PermittedLoss, Violated]);
 }
 
 #[test]

@@ -170,8 +170,9 @@ pub struct ClusterView {
     /// The clients, groups and partitions that cannot make progress for a known cause: permanently (index 0),
     /// and at present (index 1).
     blocked: [Blocked; 2],
-    /// Transactions that are open, or whose markers are not all written.
-    transactions: VecSet<Arc<str>>,
+    /// Transactions that are open, or whose markers are not all written, each with the partitions that get a marker
+    /// once its outcome is decided.
+    transactions: VecMap<Arc<str>, Vec<TopicPartition>>,
     /// For each partition, the offset at which each consumer last caught up.
     caught_up: BTreeMap<TopicPartition, VecMap<HostId, Offset>>,
     /// The topic id that each client associates with each topic name.
@@ -331,7 +332,7 @@ impl ClusterView {
             in_flight: VecMap::new(),
             blocked: Default::default(),
 
-            transactions: VecSet::new(),
+            transactions: VecMap::new(),
             caught_up: BTreeMap::new(),
             known: VecMap::new(),
 
@@ -449,11 +450,12 @@ impl ClusterView {
                 let committed = self.replica(host, &LogId::metadata()).high_watermark;
                 return self.commit_voters(host, committed);
             }
-            Observation::TransactionChanged { transactional_id, state, .. } => {
+            Observation::TransactionChanged { transactional_id, state, partitions, .. } => {
                 use TransactionState::*;
                 match state {
-                    Ongoing | PrepareCommit | PrepareAbort => {
-                        self.transactions.insert(transactional_id.clone());
+                    Ongoing => _ = self.transactions.insert(transactional_id.clone(), Vec::new()),
+                    PrepareCommit | PrepareAbort => {
+                        self.transactions.insert(transactional_id.clone(), partitions.clone());
                     }
                     Empty | CompleteCommit | CompleteAbort | Dead => {
                         self.transactions.remove(transactional_id);

@@ -53,7 +53,7 @@ pub(super) fn alternatives(scenario: &Scenario, plan: &Plan, check: &str) -> Vec
         }
     }
     for (n, mirror) in plan.sites.iter().flat_map(|sites| &sites.mirrors).enumerate() {
-        all.of_mirror(&format!("mirror.{n}"), mirror.config.typed());
+        all.of_mirror(&format!("mirror.{n}"), mirror);
     }
     all.of_tiered_storage(plan);
     all.of_restarts(plan);
@@ -115,9 +115,16 @@ impl ConfigChanges {
         }
     }
 
-    fn of_mirror(&mut self, table: &str, config: &engine::config::MirrorConfig) {
+    fn of_mirror(&mut self, table: &str, mirror: &crate::plan::PlannedMirror) {
+        let config = mirror.config.typed();
         if !config.is_exactly_once {
             self.config(table, "exactly.once.source.support", quoted("enabled"));
+        }
+        if mirror.nodes.len() > 1 && !config.rebalance_delay.is_zero() {
+            self.config(table, "scheduled.rebalance.max.delay.ms", 0);
+        }
+        if config.replication_factor < 3 {
+            self.config(table, "replication.factor", 3);
         }
         if !config.syncs_group_offsets {
             self.config(table, "sync.group.offsets.enabled", true);

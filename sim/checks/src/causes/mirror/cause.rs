@@ -16,10 +16,10 @@ pub enum MirrorCause {
     SiteLost(String),
     /// The site was lost before the flow had found the partition. It looks for partitions at this interval, in seconds.
     NotDiscovered { refresh_seconds: u64 },
-    /// The site was lost while no node ran a source task for the partition.
-    NoTask { has_other_node: bool },
-    /// The site was lost, and the target never accepted a batch that was retried after this error.
-    Retrying(String),
+    /// The site was lost while the partition had no source task, or only one on a paused node.
+    NoTask,
+    /// The site was lost while a task waited for the target. `has_few_replicas`: copies have fewer than three.
+    TargetStalled { is_below_min_isr: bool, has_few_replicas: bool },
     /// The target has deleted copies that the source still had.
     CopyExpired(ShorterRetention),
     /// The sites of the original and of the copy were lost.
@@ -78,8 +78,8 @@ impl MirrorCause {
             SitesLost
             | SiteLost(_)
             | NotDiscovered { .. }
-            | NoTask { .. }
-            | Retrying(_)
+            | NoTask
+            | TargetStalled { .. }
             | NotMirrored(_)
             | TaskFailed(_)
             | TransactionFailed { .. }
@@ -115,16 +115,19 @@ impl MirrorCause {
                 ),
                 Some("a lower refresh.topics.interval.seconds"),
             ),
-            NoTask { has_other_node } => (
+            NoTask => (
                 "the site was lost while no node of MirrorMaker ran a task for their partition".to_owned(),
-                Some(match has_other_node {
-                    true => "a faster restart, or a lower scheduled.rebalance.max.delay.ms if another node keeps running",
-                    false => "a faster restart, or a second node with a low scheduled.rebalance.max.delay.ms",
-                }),
+                Some("a faster recovery of the node; another node takes over after at most session.timeout.ms plus scheduled.rebalance.max.delay.ms"),
             ),
-            Retrying(error) => (
-                format!("the site was lost, and MirrorMaker's writes to the target were failing with {error}"),
-                Some("an alert on the lag of MirrorMaker, whose task stays RUNNING while it retries"),
+            TargetStalled { is_below_min_isr, has_few_replicas } => (
+                format!(
+                    "the site was lost while the target did not accept MirrorMaker's writes{}",
+                    if *is_below_min_isr { " (NOT_ENOUGH_REPLICAS)" } else { "" }
+                ),
+                Some(match *is_below_min_isr && *has_few_replicas {
+                    true => "a replication.factor in MirrorMaker above the target's min.insync.replicas",
+                    false => "an alert on the lag of MirrorMaker, whose task stays RUNNING while it retries",
+                }),
             ),
             CopyExpired(retention) => (
                 format!("the target had deleted their copies ({retention})"),
@@ -142,7 +145,7 @@ impl MirrorCause {
                 format!(
                     "MirrorMaker's source task failed with {error}, because its transaction had timed out"
                 ),
-                Some("restarting the node, or a higher producer.transaction.timeout.ms in MirrorMaker"),
+                Some("restarting the node once the target accepts writes, or a producer.transaction.timeout.ms in MirrorMaker that outlasts the outage"),
             ),
             TransactionFailed { error, .. } => (
                 format!(
@@ -268,7 +271,10 @@ fn limits(error: &str) -> &'static str {
         ("delivery.timeout.ms", "the default producer.delivery.timeout.ms of MirrorMaker"),
         ("retries", "the default producer.retries of MirrorMaker"),
         ("RecordTooLarge", "a higher producer.max.request.size in MirrorMaker"),
-        ("MESSAGE_TOO_LARGE", "a higher message.max.bytes on the target"),
+        (
+            "MESSAGE_TOO_LARGE",
+            "a higher message.max.bytes on the target, or max.message.bytes if the copy overrides it",
+        ),
         ("RECORD_LIST_TOO_LARGE", "a producer.batch.size in MirrorMaker below the segment.bytes of the copy"),
         ("INVALID_TIMESTAMP", "a higher message.timestamp.before.max.ms or message.timestamp.after.max.ms"),
     ];

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker::ids::Offset;
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::Acks;
 use engine::plan::OffsetReset;
@@ -17,8 +17,11 @@ use super::{Cause, Taint, Taints};
 use crate::ContributingEvent;
 use crate::anomaly::Subject;
 use crate::model::sites::{
-    CopiedPartition, Flow, FlowPartition, Jump, MissingOffset, MovableGroup, Record, SiteLog, SiteModel,
+    CopiedPartition, Flow, FlowPartition, Jump, MissingOffset, MovableGroup, Read, Record, SiteLog, SiteModel,
 };
+
+/// The time after which a write to the target is no longer part of a flow's ordinary lag. Source: ours.
+const STALLED_WRITE: Duration = Duration::from_secs(5);
 
 /// The errors with which a record that the source has accepted can fail a source task.
 const REJECTIONS: [&str; 5] = [
@@ -152,7 +155,7 @@ impl Detector<'_> {
             }
         }
         if !config.is_exactly_once && !config.producer.enable_idempotence {
-            let is_retried = |offset| history.retries.iter().any(|batch| batch.contains(&offset));
+            let is_retried = |offset| history.retries.iter().any(|(batch, _)| batch.contains(&offset));
             let offsets = |one: &Record| [vec![one.offset], one.other_offsets.clone()].concat();
             self.add(MirrorCause::Retried, None, |_, one| {
                 one.copies.len() > 1 && offsets(one).into_iter().any(is_retried)
@@ -242,6 +245,26 @@ impl Detector<'_> {
             .then(|| MirrorCause::TransactionFailed { error: error.to_owned(), is_timeout })
     }
 
+    /// Returns the cause if a task that ran at this time had been waiting long for the target to accept a record.
+    fn stalled_write(&self, flow: &Flow, history: &FlowPartition, time: Instant) -> Option<MirrorCause> {
+        let is_waiting = |read: &Read| {
+            read.at + STALLED_WRITE <= time
+                && history.passes[read.pass].stopped_at.is_none_or(|at| at >= time)
+        };
+        let unwritten =
+            self.copied.records.iter().rev().take_while(|one| one.copied_at.is_none_or(|at| at > time));
+        let oldest =
+            unwritten.filter_map(|one| Some(history.reads[one.first_read?])).filter(is_waiting).last()?;
+        let is_below_min_isr = history
+            .retries
+            .iter()
+            .any(|(batch, error)| batch.contains(&oldest.offset) && error.contains("NOT_ENOUGH_REPLICAS"));
+        Some(MirrorCause::TargetStalled {
+            is_below_min_isr,
+            has_few_replicas: flow.config().replication_factor < 3,
+        })
+    }
+
     /// Records why records were lost with their site: first what had stopped the flow, then its ordinary lag.
     fn of_site_loss(&mut self, flow: &Flow, history: &FlowPartition, loss: &ContributingEvent) {
         let (sites, position, config) = (self.sites, self.copied.position(), flow.config());
@@ -252,17 +275,12 @@ impl Detector<'_> {
             self.add(MirrorCause::NotDiscovered { refresh_seconds }, Some(loss), |_, _| true);
         }
         if !sites.is_lost(to) {
-            if let Some(since) = history.without_task_since(loss.at) {
-                let has_other_node = flow.planned.nodes.len() > 1;
-                self.add(MirrorCause::NoTask { has_other_node }, Some(loss), |n, one| {
+            if let Some(since) = flow.without_task_since(history, loss.at) {
+                self.add(MirrorCause::NoTask, Some(loss), |n, one| {
                     n >= position && one.acked_at > Some(since)
                 });
-            }
-            let pending = self.copied.records.get(position).zip(history.retries.last());
-            if pending.is_some_and(|(next, batch)| batch.contains(&next.offset)) {
-                self.add(MirrorCause::Retrying(history.retry_error.clone()), Some(loss), |n, _| {
-                    n >= position
-                });
+            } else if let Some(cause) = self.stalled_write(flow, history, loss.at) {
+                self.add(cause, Some(loss), |n, _| n >= position);
             }
         }
         self.add(MirrorCause::SiteLost(sites.name(from).to_owned()), Some(loss), |n, _| n >= position);

@@ -9,7 +9,7 @@ use broker::time::Instant;
 use broker::trace::TransactionState;
 use engine::history::{CopiedRecord, MirrorEvent, PositionReason, Value};
 use engine::plan::{HostId, MirrorConfig, PlannedMirror};
-use engine::trace::TraceEvent;
+use engine::trace::{TraceEvent, WorldEvent};
 
 use crate::ContributingEvent;
 
@@ -47,6 +47,7 @@ pub struct Read {
     pub log: usize,
     /// The index of the pass.
     pub pass: usize,
+    pub at: Instant,
 }
 
 /// A copy that the target has acknowledged.
@@ -74,10 +75,8 @@ pub struct FlowPartition {
     pub reads: Vec<Read>,
     /// The highest offset that `auto.offset.reset` has chosen.
     pub reset_end: Offset,
-    /// The source offsets of the batches that were sent again.
-    pub retries: Vec<RangeInclusive<Offset>>,
-    /// The error that caused the last retry.
-    pub retry_error: String,
+    /// The source offsets of the batches that were sent again, each with the error of the previous attempt.
+    pub retries: Vec<(RangeInclusive<Offset>, String)>,
     /// The source offsets of the batches that have failed, each with its error and event.
     pub failed_batches: Vec<(RangeInclusive<Offset>, String, ContributingEvent)>,
     pub copies: Vec<AckedCopy>,
@@ -89,12 +88,6 @@ pub struct FlowPartition {
 }
 
 impl FlowPartition {
-    /// Returns when the partition's last task stopped, if it had one before this time, and none was running then.
-    pub fn without_task_since(&self, time: Instant) -> Option<Instant> {
-        let earlier = self.passes.iter().filter(|pass| pass.began.at <= time);
-        earlier.map(|pass| pass.stopped_at.unwrap_or(time)).max().filter(|last| *last < time)
-    }
-
     /// Returns the error and the event with which the partition's task has failed, unless another task has taken over.
     pub fn failure(&self) -> Option<&(String, ContributingEvent)> {
         self.passes.last()?.failure.as_ref().filter(|_| self.passes.iter().all(|pass| !pass.is_running()))
@@ -114,6 +107,8 @@ pub struct Flow {
     pub requests: Vec<TraceEvent>,
     /// The nodes that are running.
     pub running: VecSet<HostId>,
+    /// The nodes that are down or paused, and since when. It stops changing when the source's site is lost.
+    pub(super) inactive: VecMap<HostId, Instant>,
     /// When the open transaction of each source task began.
     pub(super) transactions: VecMap<u32, Instant>,
 }
@@ -130,6 +125,25 @@ impl Flow {
             topic: self.topics.get(&partition.topic)?.clone(),
             partition: partition.partition,
         })
+    }
+
+    /// Returns since when no active node had run a task for a partition, if that was so at the loss of the source.
+    pub fn without_task_since(&self, history: &FlowPartition, lost_at: Instant) -> Option<Instant> {
+        let end_of_node = |host: &HostId| self.inactive.get(host).copied().unwrap_or(lost_at);
+        let ends = history.passes.iter().filter(|pass| pass.began.at <= lost_at).map(|pass| {
+            pass.host.iter().map(end_of_node).fold(pass.stopped_at.unwrap_or(lost_at), Instant::min)
+        });
+        let last = ends.max().or_else(|| self.planned.nodes.iter().map(end_of_node).max());
+        last.filter(|last| *last < lost_at)
+    }
+
+    /// Processes a change of a node's process before the loss of the source.
+    pub(super) fn on_process_event(&mut self, node: HostId, event: &WorldEvent, at: Instant) {
+        match event {
+            WorldEvent::Started { .. } | WorldEvent::Resumed => _ = self.inactive.remove(&node),
+            WorldEvent::Stopped { .. } | WorldEvent::Paused => _ = self.inactive.entry(node).or_insert(at),
+            _ => {}
+        }
     }
 
     pub(super) fn partition(&mut self, partition: &TopicPartition) -> &mut FlowPartition {
@@ -220,9 +234,7 @@ impl Flow {
                 passes.extend(last.map(|last| Pass { began, reset_to: Some(*offset), ..last }));
             }
             MirrorEvent::Retried { partition, upstream: (first, last), error } => {
-                let own = self.partition(partition);
-                own.retries.push(*first..=*last);
-                own.retry_error.clone_from(error);
+                self.partition(partition).retries.push((*first..=*last, error.clone()))
             }
             MirrorEvent::BatchFailed { partition, upstream: (first, last), error } => {
                 let failed = ContributingEvent::event(event, format!("{} {data}", self.name));

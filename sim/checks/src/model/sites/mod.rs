@@ -27,7 +27,7 @@ use engine::plan::{GroupProtocol, HostId, OffsetReset, Plan, ShorterRetention, S
 use scenarios::model::{ConfigMap, Failover};
 
 pub use copies::{CopiedPartition, Record};
-pub use flow::{Flow, FlowPartition, OffsetPair};
+pub use flow::{Flow, FlowPartition, OffsetPair, Read};
 pub use groups::{Jump, MissingOffset, MovableGroup};
 pub use log::{Ack, SiteLog};
 
@@ -119,6 +119,7 @@ impl SiteModel {
             partitions: VecMap::new(),
             requests: Vec::new(),
             running: VecSet::new(),
+            inactive: VecMap::new(),
             transactions: VecMap::new(),
         });
         let mut groups: VecMap<Arc<str>, MovableGroup> = VecMap::new();

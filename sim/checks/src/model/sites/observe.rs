@@ -108,8 +108,13 @@ impl SiteModel {
     }
 
     fn on_world_event(&mut self, cluster: usize, event: &TraceEvent, data: &WorldEvent) {
-        let flow =
+        let mut flow =
             event.host.and_then(|host| self.flows.iter_mut().find(|flow| flow.planned.nodes.contains(&host)));
+        if let (Some(flow), Some(node)) = (&mut flow, event.host)
+            && !self.lost.contains_key(&flow.planned.from)
+        {
+            flow.on_process_event(node, data, event.at);
+        }
         match (data, flow) {
             (WorldEvent::FaultFired { targets, .. }, _)
                 if cluster == 0
@@ -145,7 +150,14 @@ impl SiteModel {
                 let Some(log) = self.log_of(self.flows[index].planned.from, partition) else { return };
                 let own = self.flows[index].partition(partition);
                 let Some(pass) = own.passes.iter().rposition(|pass| pass.host == event.host) else { return };
-                own.reads.extend(records.iter().map(|&(offset, value)| Read { offset, value, log, pass }));
+                let at = event.at;
+                own.reads.extend(records.iter().map(|&(offset, value)| Read {
+                    offset,
+                    value,
+                    log,
+                    pass,
+                    at,
+                }));
             }
             MirrorEvent::Copied { partition, records } => {
                 let Some(log) = self.target_log(&self.flows[index], partition) else { return };

@@ -183,6 +183,29 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
     assert!(fixture.world.is_ended && fixture.director.is_settled());
 }
 
+#[test]
+fn only_an_unwritable_partition_of_its_own_keeps_the_transaction_of_a_mirror_from_completing() {
+    let is_awaited = |state, unwritable| {
+        let mut fixture = Fixture::new(Vec::new());
+        let mut blocked = crate::trace::Blocked::default();
+        blocked.unwritable.insert(TopicPartition::new("a.orders", unwritable));
+        fixture.view.set_blocked([blocked.clone(), blocked]);
+        let data = Observation::TransactionChanged {
+            transactional_id: crate::config::MirrorConfig::transactional_id("a", 0).into(),
+            producer_id: 1,
+            producer_epoch: 0,
+            state,
+            coordinator_epoch: 0,
+            partitions: vec![TopicPartition::new("a.orders", 0)],
+        };
+        fixture.observe(Some(HostId(0)), EventData::Node(data));
+        fixture.view.unsettled().iter().any(|line| line.ends_with("is not complete"))
+    };
+    assert!(!is_awaited(TransactionState::PrepareAbort, 0));
+    assert!(is_awaited(TransactionState::PrepareAbort, 1));
+    assert!(is_awaited(TransactionState::Ongoing, 0), "the coordinator can still time it out");
+}
+
 /// Returns whether a blocked client explains a run that is healthy only this many seconds before its end.
 fn is_explained_if_healthy_before_the_end(seconds: u64) -> bool {
     let unhealthy = || {

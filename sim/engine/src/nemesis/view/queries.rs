@@ -67,7 +67,7 @@ impl ClusterView {
 
     /// Returns the `transactional.id`s whose transaction is open, or not all of whose markers are written.
     pub fn open_transactions(&self) -> impl Iterator<Item = &str> {
-        self.transactions.iter().map(|id| &**id)
+        self.transactions.keys().map(|id| &**id)
     }
 
     /// Returns the committed state of every partition.
@@ -138,9 +138,13 @@ impl ClusterView {
 
     /// Returns the leader of the internal topic's partition that this key maps to.
     fn leader_for(&self, topic: &str, key: &str) -> Option<NodeId> {
+        self.partition(&self.coordinator_partition(topic, key)?)?.leader
+    }
+
+    /// Returns the partition of an internal topic that this key maps to.
+    pub(super) fn coordinator_partition(&self, topic: &str, key: &str) -> Option<TopicPartition> {
         let count = self.partitions.keys().filter(|partition| *partition.topic == *topic).count();
-        let number = partition_of(key, i32::try_from(count).ok()?);
-        self.partition(&TopicPartition::new(topic, number))?.leader
+        Some(TopicPartition::new(topic, partition_of(key, i32::try_from(count).ok()?)))
     }
 
     /// Returns whether a partition has no eligible leader, so that operations on it cannot complete.

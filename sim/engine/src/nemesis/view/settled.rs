@@ -244,7 +244,7 @@ impl ClusterView {
 
     /// Returns the transactions that will complete and have not yet.
     fn incomplete_transactions(&self, blocked: &Blocked) -> impl Iterator<Item = &Arc<str>> {
-        self.transactions.iter().filter(|id| !self.is_transaction_blocked(id, blocked))
+        self.transactions.keys().filter(|id| !self.is_transaction_blocked(id, blocked))
     }
 
     /// Returns whether a consumer must read its partitions to their end before the run can end.

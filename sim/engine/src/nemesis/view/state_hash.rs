@@ -53,6 +53,7 @@ impl ClusterView {
     /// of each log, including internal ones, and what each client has sent, had acknowledged and read.
     pub fn hash_progress<H: Hasher>(&self, hasher: &mut H) {
         (&self.replicas, self.quorum_epoch).hash(hasher);
-        (&self.in_flight, &self.acked, &self.farthest, &self.transactions, self.progress_count).hash(hasher);
+        let transactions = Vec::from_iter(self.transactions.keys());
+        (&self.in_flight, &self.acked, &self.farthest, transactions, self.progress_count).hash(hasher);
     }
 }

@@ -3,6 +3,7 @@
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 
 use super::ClusterView;
+use crate::config::MirrorConfig;
 use crate::plan::{HostId, Plan};
 use crate::trace::Blocked;
 
@@ -61,7 +62,7 @@ impl ClusterView {
 
     /// Returns whether this `transactional.id` has a transaction that is not complete.
     pub fn is_transaction_open(&self, id: &str) -> bool {
-        self.transactions.iter().any(|open| **open == *id)
+        self.transactions.keys().any(|open| **open == *id)
     }
 
     /// Returns whether the transaction with this `transactional.id` cannot complete. A producer that stays down
@@ -71,9 +72,17 @@ impl ClusterView {
             |one: &Writer| one.transactional_id.as_deref() == Some(id) && blocked.clients.contains(&one.host);
         let is_unwritable = |topic: &str| blocked.unwritable.iter().any(|one| *one.topic == *topic);
         self.writers.iter().any(is_blocked)
+            || MirrorConfig::task_of(id).is_some() && self.awaits_unwritable_partition(id, blocked)
             || blocked.lost_transactions.contains(id)
             || self.transactional_producers.iter().any(|one| {
                 is_blocked(one) && (is_unwritable(&one.topic) || is_unwritable(TRANSACTION_STATE_TOPIC))
             })
+    }
+
+    /// Returns whether a transaction's state, or one of its markers, must be written to an unwritable partition.
+    fn awaits_unwritable_partition(&self, id: &str, blocked: &Blocked) -> bool {
+        let state = self.coordinator_partition(TRANSACTION_STATE_TOPIC, id);
+        let markers = self.transactions.get(id).into_iter().flatten();
+        markers.chain(&state).any(|partition| blocked.unwritable.contains(partition))
     }
 }
