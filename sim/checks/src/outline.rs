@@ -134,10 +134,13 @@ impl fmt::Display for Overload {
 
 impl Overload {
     /// Returns the overload of a member's group, if all members are like this one and poll in the foreground. After a
-    /// rolling update only the new members count. Producers of a short burst are ignored.
+    /// rolling update only the new members count. Producers of a short burst are ignored. The load of a stream
+    /// application that reads its own output, such as a repartition topic, is unknown.
     fn of(plan: &Plan, member: &PlannedMember) -> Option<Overload> {
         const MINUTE_US: u64 = 60_000_000;
-        let work = member.work().filter(|work| !work.in_background)?;
+        let mut outputs = member.stream.iter().flat_map(|stream| &stream.writes);
+        let reads_own_output = outputs.any(|topic| member.topics.contains(topic));
+        let work = member.work().filter(|work| !work.in_background && !reads_own_output)?;
         let new = plan.faults.iter().find_map(|fault| match &fault.action {
             FaultAction::RollingRestart { replace_with: Some(name), .. } => {
                 Some(plan.clients_of_table(name)).filter(|new| new.contains(&member.host))

@@ -88,6 +88,15 @@ fn threads_share_the_processing_time() {
 }
 
 #[test]
+fn the_backlog_of_a_repartition_topic_gets_no_estimate_of_threads() {
+    let text = shipped("slow-processing").replace(
+        "shop, SUM(amount) AS total FROM orders GROUP BY shop",
+        "amount, COUNT(*) AS n FROM orders GROUP BY amount",
+    );
+    assert_has(&run(&text, 0), &["behind (the thread was still processing records)"]);
+}
+
+#[test]
 fn a_longer_poll_interval_repairs_a_record_that_is_always_too_slow() {
     let text = shipped("thread-stalls-on-a-record")
         .replace(", once = true", "")

@@ -533,10 +533,14 @@ impl Reader {
                 wait.blocked_at = Some(now);
             }
             wait.attribute(reason, elapsed.min(now - wait.since));
-            let reason = wait.reason().cloned();
+            let (mut reason, waited) = (wait.reason().cloned(), now - wait.since);
             let written = times.get(&log).and_then(|times| times.committed_by(wait.offset));
             let delay = now - written.unwrap_or(now).max(self.started);
             if kind == StallKind::Processing && delay > self.max_delay.0 {
+                if reason == Some(Reason::Processing) && waited * 2 < delay && self.is_slow_stream(model) {
+                    // The application commits regularly, so the delay is its backlog.
+                    reason = Some(Reason::ProcessingRound);
+                }
                 let topic = &model.log(log).id.partition.topic;
                 self.max_delay = (
                     delay,
@@ -544,6 +548,13 @@ impl Reader {
                 );
             }
         }
+    }
+
+    /// Returns whether this is an exactly-once stream application whose records take time.
+    fn is_slow_stream(&self, model: &Model) -> bool {
+        self.is_transactional
+            && !self.processing_time.is_zero()
+            && self.spec(model).is_some_and(|spec| spec.stream_commit_interval.is_some())
     }
 
     fn reason(&self, kind: StallKind, log: usize, faults: &NetworkFaults, model: &Model) -> Option<Reason> {
