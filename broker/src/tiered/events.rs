@@ -70,6 +70,7 @@ pub enum TieredChange {
     /// A fetch gets these offsets from a remote segment.
     Read { segment: Arc<RemoteSegment>, offsets: Range<Offset> },
     /// A client's fetch gets no records: the read has exceeded this `remote.fetch.max.wait.ms`, or else has failed.
+    /// For a ShareFetch request, `client_id` is the id of the share group.
     ReadFailed { client_id: Arc<str>, offset: Offset, timeout: Option<Duration> },
     /// A call to the store has failed.
     CallFailed(StoreOperation),

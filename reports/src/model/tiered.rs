@@ -32,7 +32,7 @@ pub struct TieredTopic {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RemoteReadStall {
-    /// The consumer's `client.id`.
+    /// The consumer's `client.id`, or the id of a share group.
     pub client_id: String,
     /// The partition, as `topic/index`.
     pub partition: String,

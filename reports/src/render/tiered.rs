@@ -20,13 +20,13 @@ fn size(bytes: u64) -> String {
 
 fn topic(name: &str, topic: &TieredTopic) -> String {
     let mut text = format!(
-        "tiered topic {name}: {} uploaded; a broker needed up to {} of local disk, {} beyond local retention; uploads \
-         lagged by up to {} and {}",
+        "tiered topic {name}: {} uploaded; a broker needed up to {} of local disk, {} beyond local retention; up to \
+         {} waited for upload, and an upload with its retries took up to {}",
         counted(topic.uploaded_segments, "segment"),
         size(topic.peak_local_bytes),
         size(topic.peak_excess_bytes),
-        seconds(topic.longest_upload_lag_us),
         size(topic.peak_upload_lag_bytes),
+        seconds(topic.longest_upload_lag_us),
     );
     if topic.failed_calls > 0 {
         text += &format!("; {} to the object store failed", counted(topic.failed_calls, "call"));

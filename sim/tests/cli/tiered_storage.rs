@@ -2,6 +2,7 @@
 
 use serde_json::Value as Json;
 
+use crate::applications::with_broker;
 use crate::guides::follow;
 use crate::summary::{assert_has, run};
 use crate::support::{directory, kafkasim};
@@ -74,6 +75,26 @@ fn a_stall_names_both_the_absent_consumer_and_the_remote_reads() {
             &["no consumer was running; for about", &format!("s {reason}")],
         );
     }
+}
+
+#[test]
+fn a_stall_names_a_remote_read_that_is_slow_but_in_time() {
+    let late = "[[consumer]]\ntopic = 't'\nconfig.auto.offset.reset = 'earliest'\n\
+                [[fault]]\nat = '5s'\ncrash = 'client(c-0)'\nfor = '15s'\n\
+                [[fault]]\nat = '5s'\nobject_store = { calls = ['read'], delay = '15s' }\nfor = '25s'";
+    let text = with_broker(&format!("{TIERED}{late}"), "remote.fetch.max.wait.ms = 20000");
+    assert_has(&run(&text, 0), &["s its fetches waited for remote reads"]);
+}
+
+#[test]
+fn the_failing_remote_reads_of_a_share_group_are_reported() {
+    let late = "[[share_group]]\nid = 'g'\nmembers = 1\ntopics = ['t']\nconfig.share.auto.offset.reset = 'earliest'\n\
+                [[fault]]\nat = '5s'\nshutdown = 'members(g)'\nfor = '15s'\n\
+                [[fault]]\nat = '5s'\nobject_store.calls = ['read']\nfor = '35s'";
+    let one_replica = "offsets.topic.replication.factor = 1\n\
+                       share.coordinator.state.topic = { replication.factor = 1, min.isr = 1 }";
+    let out = run(&with_broker(&format!("{TIERED}{late}"), one_replica), 0);
+    assert_has(&out, &["calls to the object store failed", "consumer g made no progress in t/0"]);
 }
 
 #[test]

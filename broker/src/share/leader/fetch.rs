@@ -12,7 +12,7 @@ use crate::io::Disk;
 use crate::log::{AbortedTransaction, Batch, BatchHeader, LogError, PartitionLog, batches};
 use crate::replica::PartitionKey;
 use crate::share::{ShareGroupConfig, ShareKey};
-use crate::tiered::{RemoteLog, StoreOperation};
+use crate::tiered::{RemoteLog, StoreOperation, TieredChange};
 use crate::wire::share::AcquiredRecords;
 
 /// The size of one read. A request's byte limit is usually far more than its records need.
@@ -112,7 +112,14 @@ fn read_all(
         let until = if config.is_read_committed { log.last_stable_offset() } else { log.high_watermark() };
         let (batches, available) = match log.is_remote(offset) {
             true => {
-                read_remote(context.replica.remote_log(&key)?, offset, (limits, at_least_one), context.disk)?
+                let remote = context.replica.remote_log(&key)?;
+                let read = read_remote(remote, offset, (limits, at_least_one), context.disk);
+                if read.is_none() {
+                    let client_id = request.member.group.clone();
+                    TieredChange::CallFailed(StoreOperation::Read).emit(log.id(), context.out);
+                    TieredChange::ReadFailed { client_id, offset, timeout: None }.emit(log.id(), context.out);
+                }
+                read?
             }
             false => read(log, (offset, until), window_end, (limits, at_least_one), context.disk),
         };

@@ -202,6 +202,7 @@ impl Diagnosis<'_> {
             .or_else(|| self.unavailable_output(owner))
             .or_else(|| self.reader.is_busy(owner, model).then_some(Reason::Processing))
             .or_else(|| self.fetch_lost_with_power(owner))
+            .or_else(|| self.remote_read())
             .or_else(|| model.config().outline.fetch_waits.get(&owner).copied().map(Reason::FetchWait))
     }
 
@@ -254,6 +255,15 @@ impl Diagnosis<'_> {
         } else {
             is_throttled.then_some(Reason::Throttled(owner)).or_else(|| self.failing_remote_reads())
         }
+    }
+
+    /// Returns the reason if the leader must read the next record from the object store.
+    fn remote_read(&self) -> Option<Reason> {
+        let (log, next) = (self.log(), self.partition.processed.wait.as_ref()?.offset);
+        let leader = log.replica(self.model.leader_of(log)?)?;
+        ((log.start..leader.local_start).contains(&next)
+            && log.not_uploaded(&leader.chain, next..next + 1).is_empty())
+        .then_some(Reason::RemoteRead)
     }
 
     /// Returns the reason if the owner's last fetch has needed the object store, and got no records.

@@ -94,6 +94,8 @@ pub(super) enum Reason {
     LaggingFollower(NodeId),
     /// Reads from the object store exceed this `remote.fetch.max.wait.ms` (KIP-405).
     SlowRemoteRead(Duration),
+    /// The next record is only in the object store.
+    RemoteRead,
     /// Reads from the object store fail.
     FailedRemoteRead,
     /// A quota throttles this consumer.

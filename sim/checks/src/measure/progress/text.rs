@@ -162,8 +162,9 @@ impl Subject<'_> {
             Reason::LaggingFollower(node) => self.lagging_follower(*node),
             Reason::SlowRemoteRead(wait) => advised(
                 format!("remote reads exceeded remote.fetch.max.wait.ms={}", wait.as_millis()),
-                "a remote.fetch.max.wait.ms above the latency of the object store",
+                "a remote.fetch.max.wait.ms above the latency of the object store, and below the consumer's request.timeout.ms",
             ),
+            Reason::RemoteRead => plain("its fetches waited for remote reads"),
             Reason::FailedRemoteRead => advised(
                 "remote reads failed with UNKNOWN_SERVER_ERROR",
                 "a local retention that covers the lag of the consumers",
