@@ -48,6 +48,13 @@ impl IdleTimers {
         self.timer_if(at, || true);
     }
 
+    /// Like [`IdleTimers::timer`], for a timeout that a periodic check enforces. Once it has passed, that check is
+    /// real work and stays on time.
+    pub fn checked_timeout(&mut self, at: &mut Instant) {
+        let is_pending = *at >= self.now;
+        self.timer_if(at, || is_pending);
+    }
+
     /// Like [`IdleTimers::timer`], for a timer that is idle only in some states.
     pub fn timer_if(&mut self, at: &mut Instant, is_idle: impl FnOnce() -> bool) {
         match self.resume_at {

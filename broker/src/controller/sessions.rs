@@ -128,6 +128,6 @@ impl Sessions {
 
     /// Lists the expiry of each session.
     pub(super) fn idle_timers(&mut self, idle: &mut IdleTimers) {
-        self.expiry.reschedule_each(|_, at| idle.timer(at));
+        self.expiry.reschedule_each(|_, at| idle.checked_timeout(at));
     }
 }

@@ -119,6 +119,14 @@ fn random_scenarios_have_the_same_results_with_and_without_skipping() {
     assert!(ended.code == Some(0) && !ended.out.contains(" 0 scenarios skipped"), "{ended:?}");
 }
 
+/// The scenario is quiet between the end of a crashed broker's session and the controller's next check.
+#[test]
+fn skipping_does_not_delay_the_fencing_of_a_broker() {
+    let arguments = ["dev", "skipping", "--runs", "1", "--first", "2027010101497"];
+    let ended = kafkasim(directory(&[]).path(), &arguments);
+    assert_eq!(ended.code, Some(0), "{ended:?}");
+}
+
 #[test]
 fn a_run_stops_at_its_event_budget() {
     let out = run(&format!("event_budget = 2000\n{}", quiet("segment.ms = 604800000", "")), 2);
