@@ -254,11 +254,15 @@ impl Detector<'_> {
         let unwritten =
             self.copied.records.iter().rev().take_while(|one| one.copied_at.is_none_or(|at| at > time));
         let oldest =
-            unwritten.filter_map(|one| Some(history.reads[one.first_read?])).filter(is_waiting).last()?;
-        let is_below_min_isr = history
-            .retries
-            .iter()
-            .any(|(batch, error)| batch.contains(&oldest.offset) && error.contains("NOT_ENOUGH_REPLICAS"));
+            unwritten.filter_map(|one| Some(history.reads[one.first_read?])).filter(is_waiting).last();
+        // A task that waits for the target's metadata reads nothing further.
+        let leaderless = self.copied.target.and_then(|log| self.sites.logs[log].leaderless_since(time));
+        if oldest.is_none() && leaderless.is_none_or(|since| since + STALLED_WRITE > time) {
+            return None;
+        }
+        let is_below_min_isr = history.retries.iter().any(|(batch, error)| {
+            oldest.is_some_and(|read| batch.contains(&read.offset)) && error.contains("NOT_ENOUGH_REPLICAS")
+        });
         Some(MirrorCause::TargetStalled {
             is_below_min_isr,
             has_few_replicas: flow.config().replication_factor < 3,

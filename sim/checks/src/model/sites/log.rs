@@ -48,6 +48,8 @@ pub struct SiteLog {
     /// The committed records at the end of the run, if the partition had a leader then.
     pub contents: Option<FinalLog>,
     leader: Option<(LeaderEpoch, Option<HostId>)>,
+    /// The periods from the stop of a leader to the start of the next one.
+    leaderless: Vec<Range<Instant>>,
     /// The offsets that the leader of each epoch has appended.
     epochs: VecMap<LeaderEpoch, Range<Offset>>,
     /// The batches that have a producer id, without markers.
@@ -71,6 +73,7 @@ impl SiteLog {
             acks: Vec::new(),
             contents: None,
             leader: None,
+            leaderless: Vec::new(),
             epochs: VecMap::new(),
             batches: Vec::new(),
             last_markers: VecMap::new(),
@@ -95,6 +98,7 @@ impl SiteLog {
         let is_leader = self.leader.is_some_and(|(_, leader)| leader == host);
         match *observation {
             Observation::BecameLeader { leader_epoch, epoch_start: start, .. } => {
+                self.leaderless.iter_mut().for_each(|period| period.end = period.end.min(now));
                 self.epochs.entry(leader_epoch).or_insert(start..start);
                 if self.leader.is_none_or(|(newest, _)| newest < leader_epoch) {
                     self.leader = Some((leader_epoch, host));
@@ -124,6 +128,18 @@ impl SiteLog {
             Observation::CleaningBegan { .. } => self.is_compacted = true,
             _ => {}
         }
+    }
+
+    /// Notes that a process of the log's cluster has stopped.
+    pub(super) fn on_host_stopped(&mut self, host: Option<HostId>, now: Instant) {
+        if self.leader.is_some_and(|(_, leader)| leader == host) {
+            self.leaderless.push(now..Instant::NEVER);
+        }
+    }
+
+    /// Returns since when the partition had had no running leader, if it had none at this time.
+    pub fn leaderless_since(&self, time: Instant) -> Option<Instant> {
+        self.leaderless.iter().find(|period| period.contains(&time)).map(|period| period.start)
     }
 
     fn append(&mut self, epoch: LeaderEpoch, batch: BatchSummary, is_leader: bool) {

@@ -108,6 +108,10 @@ impl SiteModel {
     }
 
     fn on_world_event(&mut self, cluster: usize, event: &TraceEvent, data: &WorldEvent) {
+        if matches!(data, WorldEvent::Stopped { .. }) {
+            let own = self.logs.iter_mut().filter(|log| log.cluster == cluster);
+            own.for_each(|log| log.on_host_stopped(event.host, event.at));
+        }
         let mut flow =
             event.host.and_then(|host| self.flows.iter_mut().find(|flow| flow.planned.nodes.contains(&host)));
         if let (Some(flow), Some(node)) = (&mut flow, event.host)
