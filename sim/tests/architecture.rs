@@ -136,7 +136,7 @@ fn layering_violations_are_detected() {
 fn declared(manifest: &str) -> Vec<String> {
     let mut is_list = false;
     let mut names = Vec::new();
-    for line in manifest.lines() {
+    for line in manifest.lines().filter(|line| !line.starts_with('#')) {
         if line.starts_with('[') {
             is_list = line.ends_with("dependencies]");
         } else if let (true, Some((name, _))) = (is_list, line.split_once(['.', ' ', '='])) {
