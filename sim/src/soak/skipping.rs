@@ -4,6 +4,7 @@
 //! only if no run without it has that result.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use broker::collections::sort;
 use broker::time::Duration;
@@ -16,8 +17,12 @@ use crate::run::{BranchPoint, Outcome, RunOptions, RunSetup, simulate};
 use crate::seed::Seed;
 use crate::trace::{EventData, TraceEvent};
 
-/// The number of further runs without skipping that are tried before a difference counts.
-const RERUNS: u64 = 60;
+/// The number of reruns without skipping that keep the heartbeat intervals.
+const UNCHANGED_RERUNS: usize = 30;
+
+/// The milliseconds by which the other reruns shorten them. Each moves the phase at a late fault by about 200 ms, so
+/// a coarser step can return to the same few phases.
+const SHORTENINGS_MS: Range<u64> = 1..60;
 
 /// The results of one plan with and without skipping.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,17 +56,17 @@ pub fn compare(plan: &Plan) -> Comparison {
 /// Describes where `own`, the results with skipping, differ from the run `without` it and from all its reruns.
 ///
 /// The reruns have the same seed until the clients start, so that the same brokers are leaders and coordinators. They
-/// draw other latencies, and every second one gives the heartbeats another phase, as skipping does.
+/// draw other latencies, and most give the heartbeats another phase, as skipping does.
 fn differences(own: &BTreeSet<String>, without: &Outcome) -> Vec<String> {
     let mut open = own ^ &results(without);
     let clients_start =
         without.trace.iter().flatten().find(|event| matches!(event.data, EventData::Client(_)));
     let after = clients_start.map_or(0, |event| event.event);
-    for n in 0..RERUNS {
+    for (n, ms) in SHORTENINGS_MS.chain([0; UNCHANGED_RERUNS]).enumerate() {
         if open.is_empty() {
             break;
         }
-        let plan = with_shorter_heartbeats(&without.plan, if n % 2 == 0 { 0 } else { n });
+        let plan = with_shorter_heartbeats(&without.plan, ms);
         let seed = Seed(plan.seed.derive(&format!("skipping/{n}")));
         let other =
             results(&run(&plan, Some(BranchPoint { after, seed, left_out: SuppressedFaults::Nothing })));
