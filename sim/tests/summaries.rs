@@ -61,6 +61,24 @@ fn summaries_change_no_result() {
 }
 
 #[test]
+fn a_deletion_into_a_batch_counts_its_deleted_records() {
+    let text = "format = 1
+        name = 'a'
+        cluster = { brokers = 1 }
+        topic = [{ name = 't', replication_factor = 1 }]
+        producer = [{ topic = 't', rate = '100/s', records = 100, config.linger.ms = 200 }]
+        fault = [
+            { at = '5s', admin.delete_records = { partition = 't/0', before = 3 } },
+            { at = '6s', admin.delete_records = { partition = 't/0', before = 7 } },
+        ]";
+    let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
+    let plan = Plan::build(&parsed, Seed(1)).unwrap();
+    for setup in [RunSetup::kafka(), RunSetup { checker: &forgetful, ..RunSetup::kafka() }] {
+        assert_eq!(results(&plan, &setup).1, BTreeMap::from([("lost in t/0".to_owned(), 7)]));
+    }
+}
+
+#[test]
 #[ignore = "a campaign"]
 fn summaries_change_no_result_in_many_plans() {
     assert_same_results(31..2_000);

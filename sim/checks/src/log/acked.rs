@@ -31,6 +31,8 @@ struct AckedRange {
     /// Whether other records had replaced the batch when its offsets were summarised. Its hash cannot be compared
     /// afterwards.
     is_overwritten: bool,
+    /// Whether the first records of the batch were deleted, so that its key does not name the record at its offset.
+    is_partly_deleted: bool,
     /// The event of the (first) acknowledgement, and its time.
     acked: (u64, Instant),
 }
@@ -244,6 +246,20 @@ impl AckedDurable {
         }
     }
 
+    /// Splits a committed batch with `acks=all` at a new log start offset. DeleteRecords can move it into a batch.
+    fn split_deleted_batch(&mut self, index: usize, start: Offset, log: &LogModel) {
+        let acked_ranges = self.acked_ranges.entry(index).or_default();
+        let inside = acked_ranges
+            .range_mut(..(start, Value(0)))
+            .find(|(_, range)| start < range.end && range.is_acks_all && range.is_in(&log.committed, log));
+        if let Some((&(_, value), range)) = inside {
+            let rest = AckedRange { is_partly_deleted: true, ..range.clone() };
+            // The log has no hash inside a batch.
+            (range.end, range.hash) = (start, None);
+            acked_ranges.insert((start, value), rest);
+        }
+    }
+
     /// Removes and returns the acknowledged batches of a log, from this offset on, for which `should_take` is
     /// true.
     fn take(
@@ -285,6 +301,7 @@ impl Check for AckedDurable {
                 is_acks_all: *acks == Acks::All,
                 is_summarised: false,
                 is_overwritten: false,
+                is_partly_deleted: false,
                 acked: (event.event, event.at),
             };
             // After an unclean election a leader can write again at offsets that its predecessor had deleted.
@@ -296,6 +313,7 @@ impl Check for AckedDurable {
         let Some((log, host)) = step.log.zip(event.host) else { return };
         if let Some(deletion) = &step.deletion {
             self.split(log, deletion.to);
+            self.split_deleted_batch(log, deletion.to, model.log(log));
             let acked_ranges = self.acked_ranges.entry(log).or_default();
             // A stale leader can delete offsets at which the fate of a batch with `acks=1` is still open.
             let decided = deletion.to.min(model.log(log).committed.end());
@@ -382,7 +400,7 @@ impl Check for AckedDurable {
             let lost = self.take(index, 0, |key, range| {
                 findings.evaluations += 1;
                 !range.is_in(&replica.chain, log) && !is_confirmed(key, range, final_log, log)
-                    || !range.is_summarised && is_replaced(key, final_log)
+                    || !range.is_summarised && !range.is_partly_deleted && is_replaced(key, final_log)
                     || is_read_as_other(key, range, log)
             });
             report_missing(&end.as_event(), (index, host), lost, model)
