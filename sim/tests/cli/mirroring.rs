@@ -362,3 +362,10 @@ fn the_guide_works() {
     let example = text.split("```toml").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
     assert_has(&run(example, 0), &["PASS", "refresh.groups.interval.seconds=600"]);
 }
+
+#[test]
+fn a_task_that_fails_after_a_site_loss_is_not_its_reason() {
+    let text = read(&root(), "scenarios/regressions/323-mirror-marker-for-an-unwritable-copy.toml");
+    let text = text.split("[[phase]]").next().unwrap().to_owned() + &at(50, "lose_site = 'primary'");
+    assert_has(&run(&text, 1), &["the target did not accept", "try a replication.factor in MirrorMaker"]);
+}

@@ -260,9 +260,12 @@ impl Detector<'_> {
         if oldest.is_none() && leaderless.is_none_or(|since| since + STALLED_WRITE > time) {
             return None;
         }
-        let is_below_min_isr = history.retries.iter().any(|(batch, error)| {
+        let is_rejected = history.retries.iter().any(|(batch, error)| {
             oldest.is_some_and(|read| batch.contains(&read.offset)) && error.contains("NOT_ENOUGH_REPLICAS")
         });
+        // A task that waits for the marker of its transaction does not see that error.
+        let is_below_min_isr =
+            is_rejected || self.copied.target.is_some_and(|log| self.sites.logs[log].was_below_min_isr(time));
         Some(MirrorCause::TargetStalled {
             is_below_min_isr,
             has_few_replicas: flow.config().replication_factor < 3,
@@ -297,12 +300,17 @@ impl Detector<'_> {
     fn of_lag(&mut self, flow: &Flow, history: &FlowPartition) {
         let (sites, position) = (self.sites, self.copied.position());
         let (from, to) = (flow.planned.from, flow.planned.to);
+        let mut site_loss = sites.lost.get(&from);
         if let Some((_, event)) = history.failure()
             && let Some(cause) = self.cause_of_failure(flow, history)
         {
+            // If both explain a record, the earlier one is reported.
+            if let Some(loss) = site_loss.take_if(|loss| loss.event < event.event) {
+                self.of_site_loss(flow, history, loss);
+            }
             self.add(cause, Some(event), |_, one| Some(one.offset) > history.stored);
         }
-        if let Some(loss) = sites.lost.get(&from) {
+        if let Some(loss) = site_loss {
             self.of_site_loss(flow, history, loss);
         }
         let lacks_topics = history.copies.is_empty()

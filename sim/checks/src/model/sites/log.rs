@@ -5,7 +5,7 @@ use std::ops::Range;
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, LogId, Offset, ProducerId};
 use broker::time::Instant;
-use broker::trace::{AppendRole, BatchSummary, Observation};
+use broker::trace::{AppendRole, BatchSummary, Observation, PartitionSnapshot};
 use engine::history::Value;
 use engine::plan::HostId;
 
@@ -50,6 +50,8 @@ pub struct SiteLog {
     leader: Option<(LeaderEpoch, Option<HostId>)>,
     /// The periods from the stop of a leader to the start of the next one.
     leaderless: Vec<Range<Instant>>,
+    /// For each change of the partition, its time and whether it left a leader with fewer than `min.insync.replicas`.
+    below_min_isr: Vec<(Instant, bool)>,
     /// The offsets that the leader of each epoch has appended.
     epochs: VecMap<LeaderEpoch, Range<Offset>>,
     /// The batches that have a producer id, without markers.
@@ -74,6 +76,7 @@ impl SiteLog {
             contents: None,
             leader: None,
             leaderless: Vec::new(),
+            below_min_isr: Vec::new(),
             epochs: VecMap::new(),
             batches: Vec::new(),
             last_markers: VecMap::new(),
@@ -135,6 +138,15 @@ impl SiteLog {
         if self.leader.is_some_and(|(_, leader)| leader == host) {
             self.leaderless.push(now..Instant::NEVER);
         }
+    }
+
+    pub(super) fn on_partition_changed(&mut self, state: &PartitionSnapshot, now: Instant) {
+        self.below_min_isr.push((now, state.leader.is_some() && (state.isr.len() as i32) < state.min_isr));
+    }
+
+    /// Returns whether the partition had a leader but fewer than `min.insync.replicas` in its ISR at this time.
+    pub fn was_below_min_isr(&self, time: Instant) -> bool {
+        self.below_min_isr.iter().rfind(|(at, _)| *at <= time).is_some_and(|(_, is_below)| *is_below)
     }
 
     /// Returns since when the partition had had no running leader, if it had none at this time.

@@ -71,7 +71,10 @@ impl SiteModel {
                     flow.topics.extend(copy.map(|copy| (topic.as_str().into(), copy.into())));
                 }
             }
-            MetadataEvent::PartitionChanged { log, .. } => _ = self.log_with_id(cluster, log),
+            MetadataEvent::PartitionChanged { log, state, .. } => {
+                let log = self.log_with_id(cluster, log);
+                self.logs[log].on_partition_changed(state, event.at);
+            }
             MetadataEvent::TopicDeleted { topic, topic_id } => {
                 self.configs.remove(&(cluster, topic.clone()));
                 self.offsets.retain(|(own, _, partition), _| *own != cluster || *partition.topic != **topic);
