@@ -1,5 +1,7 @@
 //! Tests of the limits of random faults, and of a run's phases.
 
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+
 use super::*;
 
 #[test]
@@ -185,10 +187,11 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
 
 #[test]
 fn only_an_unwritable_partition_of_its_own_keeps_the_transaction_of_a_mirror_from_completing() {
-    let is_awaited = |state, unwritable| {
+    let is_awaited = |state, topic, unwritable| {
         let mut fixture = Fixture::new(Vec::new());
+        (0..2).for_each(|partition| fixture.lead_in(TRANSACTION_STATE_TOPIC, partition, 1, &[1]));
         let mut blocked = crate::trace::Blocked::default();
-        blocked.unwritable.insert(TopicPartition::new("a.orders", unwritable));
+        blocked.unwritable.insert(TopicPartition::new(topic, unwritable));
         fixture.view.set_blocked([blocked.clone(), blocked]);
         let data = Observation::TransactionChanged {
             transactional_id: crate::config::MirrorConfig::transactional_id("a", 0).into(),
@@ -201,9 +204,11 @@ fn only_an_unwritable_partition_of_its_own_keeps_the_transaction_of_a_mirror_fro
         fixture.observe(Some(HostId(0)), EventData::Node(data));
         fixture.view.unsettled().iter().any(|line| line.ends_with("is not complete"))
     };
-    assert!(!is_awaited(TransactionState::PrepareAbort, 0));
-    assert!(is_awaited(TransactionState::PrepareAbort, 1));
-    assert!(is_awaited(TransactionState::Ongoing, 0), "the coordinator can still time it out");
+    assert!(!is_awaited(TransactionState::PrepareAbort, "a.orders", 0));
+    assert!(is_awaited(TransactionState::PrepareAbort, "a.orders", 1));
+    assert!(is_awaited(TransactionState::Ongoing, "a.orders", 0), "the coordinator can still time it out");
+    let [one, other] = [0, 1].map(|n| is_awaited(TransactionState::Ongoing, TRANSACTION_STATE_TOPIC, n));
+    assert_ne!(one, other, "only one partition has the transaction's state");
 }
 
 /// Returns whether a blocked client explains a run that is healthy only this many seconds before its end.

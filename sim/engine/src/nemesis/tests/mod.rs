@@ -184,9 +184,12 @@ impl Fixture {
     }
 
     fn lead(&mut self, partition: i32, leader: i32, isr: &[i32]) {
+        self.lead_in("orders", partition, leader, isr);
+    }
+
+    fn lead_in(&mut self, topic: &str, partition: i32, leader: i32, isr: &[i32]) {
         self.offset += 1;
-        let log =
-            LogId { partition: TopicPartition::new("orders", partition), topic_id: TopicId::from_u128(7) };
+        let log = LogId { partition: TopicPartition::new(topic, partition), topic_id: TopicId::from_u128(7) };
         let state = PartitionSnapshot {
             leader: (leader >= 0).then_some(NodeId(leader)),
             leader_epoch: self.offset as i32,
