@@ -172,6 +172,7 @@ pub(crate) fn guarantee_details(guarantee: &Guarantee) -> GuaranteeDetails {
     let topics = ["__consumer_offsets", "__transaction_state"].into_iter().filter(is_at_risk);
     let mut settings = guarantee.reason.iter().flat_map(|reason| reason.split(" and "));
     GuaranteeDetails {
+        cluster: None,
         subject,
         internal_topics: topics.map(str::to_owned).collect(),
         initially_unsynced: settings.any(|setting| setting == "flush.messages above 1"),

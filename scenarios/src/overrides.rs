@@ -5,6 +5,8 @@
 //! by their default name (`p`, `c`, `fault-1`), or by 0-based index. Below a `config` table, the rest of the
 //! path is one Kafka config name.
 
+use std::cmp::Reverse;
+
 use crate::diagnostic::Diagnostic;
 use crate::model::{CLASSIC_CONSUMER_CONFIGS, CLASSIC_STREAMS_CONFIGS, Span};
 use crate::names::nearest;
@@ -119,16 +121,19 @@ fn child<'t>(table: &'t mut Table, key: &str, at: Span) -> Result<&'t mut Table,
 }
 
 /// Returns the index of the element that the path starts with, and the rest of the path. The longest matching
-/// name wins, because names may contain dots.
+/// name wins, because names may contain dots. Of equal names in several clusters, that without `cluster` wins, or else
+/// the first.
 fn element<'p>(items: &[Node], key: &str, rest: &'p str, at: Span) -> Result<(usize, &'p str), Diagnostic> {
     let names: Vec<String> =
         items.iter().enumerate().map(|(index, node)| element_name(node, key, index)).collect();
     let after = |name: &str| rest.strip_prefix(name).and_then(|rest| rest.strip_prefix('.'));
+    let has_cluster =
+        |index: usize| items[index].as_table().is_some_and(|table| table.get("cluster").is_some());
     let by_name = names
         .iter()
         .enumerate()
         .filter_map(|(index, name)| after(name).map(|rest| (name.len(), index, rest)))
-        .max_by_key(|(length, _, _)| *length);
+        .min_by_key(|(length, index, _)| (Reverse(*length), has_cluster(*index)));
     if let Some((_, index, rest)) = by_name {
         return Ok((index, rest));
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Guarantee {
     /// The subject: a topic name, `topic <- producer`, `group ID`, `mirror A->B`, or
-    /// `cluster` for the controller quorum.
+    /// `cluster` for the controller quorum. In a further cluster, it ends with `@NAME`.
     pub subject: String,
     /// The kind of failure that the guarantee is about, such as a broker crash.
     pub failure_mode: FailureMode,
@@ -53,6 +53,9 @@ impl Guarantee {
 pub struct GuaranteeDetails {
     /// What the guarantee is about.
     pub subject: GuaranteeSubject,
+    /// The name of the subject's cluster; absent for the first or only one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
     /// The internal topics that are at risk, sorted, e.g. `__consumer_offsets`.
     pub internal_topics: Vec<String>,
     /// Whether one reason for the risk is that the initial configuration does not sync each write to disk,

@@ -34,37 +34,21 @@ struct Event {
 /// The process id for events that belong to no machine. Machines have the following ids.
 const WORLD: u32 = 1;
 
-fn process(machine: u32) -> u32 {
-    WORLD + 1 + machine
-}
-
-/// Renders a run as JSON in Chrome's trace event format.
-pub fn perfetto(report: &Report, recording: &Recording) -> String {
+/// Renders a run as JSON in Chrome's trace event format, from the recording of each of its clusters.
+pub fn perfetto(report: &Report, recordings: &[Recording]) -> String {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct Trace {
         display_time_unit: &'static str,
         trace_events: Vec<Event>,
     }
-    let writer = Writer { recording, end_us: report.time.end_us };
     let mut events = vec![named("process_name", WORLD, 0, "faults")];
     events.extend(faults(report));
-    for (index, machine) in (0..).zip(&recording.machines) {
-        events.extend(writer.machine(process(index), machine));
+    for recording in recordings {
+        events.extend(
+            Writer { recording, machines: &recordings[0].machines, end_us: report.time.end_us }.events(),
+        );
     }
-    let own = recording.partitions.iter().filter(|partition| !partition.name.starts_with("__"));
-    for (thread, partition) in (2..).zip(own) {
-        events.extend(writer.roles(thread, partition));
-        events.extend(writer.log_ends(partition));
-    }
-    events.extend(recording.lines.iter().map(|line| Event {
-        ph: "i",
-        name: line.description.clone(),
-        cat: "line",
-        pid: line.machine.map_or(WORLD, process),
-        ts: writer.time(line.at),
-        ..Event::default()
-    }));
     let trace = Trace { display_time_unit: "ms", trace_events: events };
     serde_json::to_string(&trace).expect("events have string keys")
 }
@@ -93,10 +77,39 @@ fn faults(report: &Report) -> impl Iterator<Item = Event> {
 
 struct Writer<'a> {
     recording: &'a Recording,
+    /// The machines in the first cluster's order. Each cluster lists all, beginning with its own.
+    machines: &'a [Machine],
     end_us: u64,
 }
 
 impl Writer<'_> {
+    fn events(&self) -> Vec<Event> {
+        let mut events = Vec::new();
+        for (index, machine) in (0..).zip(&self.recording.machines) {
+            events.extend(self.machine(self.process(index), machine));
+        }
+        let own = self.recording.partitions.iter().filter(|partition| !partition.name.starts_with("__"));
+        for (thread, partition) in (2..).zip(own) {
+            events.extend(self.roles(thread, partition));
+            events.extend(self.log_ends(partition));
+        }
+        events.extend(self.recording.lines.iter().map(|line| Event {
+            ph: "i",
+            name: line.description.clone(),
+            cat: "line",
+            pid: line.machine.map_or(WORLD, |machine| self.process(machine)),
+            ts: self.time(line.at),
+            ..Event::default()
+        }));
+        events
+    }
+
+    fn process(&self, machine: u32) -> u32 {
+        let own = self.recording.machines.get(machine as usize).map(|one| &one.name);
+        let index = self.machines.iter().position(|one| Some(&one.name) == own);
+        index.map_or(WORLD, |index| WORLD + 1 + index as u32)
+    }
+
     fn time(&self, point: u32) -> u64 {
         self.recording.time_axis.get(point).map_or(self.end_us, |(_, t_us)| t_us)
     }
@@ -135,7 +148,8 @@ impl Writer<'_> {
         for (index, committed) in partition.committed.iter().enumerate() {
             let is_match = |machine: &Machine| machine.node.is_some() && machine.node == committed.leader;
             let Some(leader) = self.recording.machines.iter().position(is_match) else { continue };
-            let (pid, to) = (process(leader as u32), partition.committed.get(index + 1).map(|next| next.at));
+            let (pid, to) =
+                (self.process(leader as u32), partition.committed.get(index + 1).map(|next| next.at));
             events.push(named("thread_name", pid, tid, &partition.name));
             let name = format!("leader in epoch {}, ISR {:?}", committed.leader_epoch, committed.isr);
             events.push(self.slice((pid, tid), (committed.at, to), name));
@@ -145,7 +159,7 @@ impl Writer<'_> {
 
     fn log_ends(&self, partition: &Partition) -> Vec<Event> {
         let of = |replica: &super::Replica| {
-            let pid = process(replica.machine);
+            let pid = self.process(replica.machine);
             let tracks = [("log end offset", &replica.end), ("high watermark", &replica.high_watermark)];
             tracks.map(|(name, track)| self.counter(pid, &format!("{} {name}", partition.name), track))
         };

@@ -253,18 +253,6 @@ impl Recording {
             *values = used.iter().map(|point| values[*point as usize]).collect();
         }
     }
-
-    /// Returns the time-axis point of the first trace line after `point`, or `point` if there is none.
-    pub fn next_line(&self, point: u32) -> u32 {
-        let next = self.lines.partition_point(|line| line.at <= point);
-        self.lines.get(next).map_or(point, |line| line.at)
-    }
-
-    /// Returns the time-axis point of the last trace line before `point`, or `point` if there is none.
-    pub fn line_before(&self, point: u32) -> u32 {
-        let after = self.lines.partition_point(|line| line.at < point);
-        after.checked_sub(1).map_or(point, |index| self.lines[index].at)
-    }
 }
 
 impl Track {

@@ -14,12 +14,17 @@ pub fn guarantees(all: &[Guarantee], style: &Style) -> String {
     let section = |guarantees: &[Guarantee]| {
         let mut out = format!("{}\n", style.paint(Tone::Strong, &printable(&subject(&guarantees[0]))));
         let held = guarantees.iter().filter(|one| one.holds).map(|one| one.failure_mode);
-        let (shared, kept): (Vec<_>, Vec<_>) = held.partition(|mode| breaks_cluster(all, *mode));
+        let (shared, kept): (Vec<_>, Vec<_>) =
+            held.partition(|mode| breaks_cluster(all, &guarantees[0], *mode));
         if !kept.is_empty() {
             out += &style.wrapped("  survives: ", Tone::Good, &listed(&kept));
         }
         if !shared.is_empty() {
-            let risk = format!("{} (the metadata quorum, see `cluster`)", listed(&shared));
+            let risk = format!(
+                "{} (the metadata quorum, see `cluster{}`)",
+                listed(&shared),
+                cluster_suffix(&guarantees[0])
+            );
             out += &style.wrapped("  at risk: ", Tone::Warning, &risk);
         }
         for guarantee in guarantees.iter().filter(|one| !one.holds) {
@@ -35,10 +40,13 @@ pub fn guarantees(all: &[Guarantee], style: &Style) -> String {
     by_subject(all).map(section).collect::<Vec<_>>().join("\n")
 }
 
-/// Returns whether a failure breaks the controller quorum. No topic or group survives it then.
-fn breaks_cluster(guarantees: &[Guarantee], mode: FailureMode) -> bool {
+/// Returns whether a failure breaks the quorum of a guarantee's cluster. No topic or group survives it then.
+fn breaks_cluster(guarantees: &[Guarantee], of: &Guarantee, mode: FailureMode) -> bool {
     guarantees.iter().any(|one| {
-        one.failure_mode == mode && !one.holds && one.details().subject == GuaranteeSubject::Cluster
+        one.failure_mode == mode
+            && !one.holds
+            && one.details().subject == GuaranteeSubject::Cluster
+            && one.details().cluster == of.details().cluster
     })
 }
 
@@ -65,7 +73,8 @@ pub(super) fn summary(guarantees: &[Guarantee], has_details: bool) -> Vec<String
 fn survives(guarantees: &[Guarantee], has_details: bool) -> Vec<String> {
     let rows =
         by_subject(guarantees).filter(|own| has_details || is_about_topic(&own[0])).filter_map(|own| {
-            let kept = own.iter().filter(|one| one.holds && !breaks_cluster(guarantees, one.failure_mode));
+            let kept =
+                own.iter().filter(|one| one.holds && !breaks_cluster(guarantees, one, one.failure_mode));
             let kept: Vec<FailureMode> = kept.map(|one| one.failure_mode).collect();
             (!kept.is_empty()).then(|| (listed(&kept), subject(&own[0])))
         });
@@ -108,13 +117,18 @@ pub(super) fn is_about_topic(guarantee: &Guarantee) -> bool {
 /// Returns the subject with its kind: `topic orders`, `topic orders (producer p-0)`, `group billing` or
 /// `cluster`.
 pub(super) fn subject(guarantee: &Guarantee) -> String {
+    let suffix = cluster_suffix(guarantee);
     match guarantee.details().subject {
         GuaranteeSubject::Topic { name, producers: Some(producers) } => {
-            format!("topic {name} (producer {producers})")
+            format!("topic {name}{suffix} (producer {producers})")
         }
-        GuaranteeSubject::Topic { name, producers: None } => format!("topic {name}"),
-        other => other.to_string(),
+        GuaranteeSubject::Topic { name, producers: None } => format!("topic {name}{suffix}"),
+        other => format!("{other}{suffix}"),
     }
+}
+
+fn cluster_suffix(guarantee: &Guarantee) -> String {
+    guarantee.details().cluster.map(|name| format!("@{name}")).unwrap_or_default()
 }
 
 /// Returns the subject and the internal topics that are at risk: `group billing (__consumer_offsets)`.
@@ -132,7 +146,7 @@ fn setting(guarantee: &Guarantee) -> &str {
 }
 
 fn by_subject(guarantees: &[Guarantee]) -> impl Iterator<Item = &[Guarantee]> {
-    guarantees.chunk_by(|a, b| a.details().subject == b.details().subject)
+    guarantees.chunk_by(|a, b| subject(a) == subject(b))
 }
 
 /// Groups values by key, in the order in which the keys first appear.

@@ -52,7 +52,7 @@ fn a_perfetto_trace_has_machines_faults_and_log_end_offsets() {
     let partition = Partition { name: "t/0".to_owned(), replicas: vec![replica], ..Partition::default() };
     recording.partitions.push(partition);
 
-    let trace: serde_json::Value = serde_json::from_str(&page::perfetto(&report, &recording)).unwrap();
+    let trace: serde_json::Value = serde_json::from_str(&page::perfetto(&report, &[recording])).unwrap();
     let events = trace["traceEvents"].as_array().unwrap();
     let of = |ph: &str| events.iter().filter(|event| event["ph"] == ph).collect::<Vec<_>>();
     assert_eq!((of("b").len(), of("e").len()), (report.faults.len(), report.faults.len()));

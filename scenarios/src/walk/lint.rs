@@ -8,7 +8,8 @@ use crate::catalogue::{ConfigRole, Section};
 use crate::diagnostic::Diagnostic;
 use crate::model::{
     Compare, Condition, Consumer, Coordination, CrashMode, DiskFault, DiskMode, ExpectedVerdict, Fault,
-    FaultAction, Links, Measure, Micros, Mode, Operation, RollingMode, Scenario, Target, Topic, Trigger,
+    FaultAction, Links, Measure, Micros, Mode, Operation, RollingMode, Scenario, Span, Target, Topic,
+    Trigger,
 };
 use crate::syntax::tree::{Node, Table};
 
@@ -30,7 +31,10 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     fetch_longer_than_lag(walk, scenario, root);
     internal_topic_rf_above_brokers(walk, scenario, root);
     control_differs_by_more_than_fix(walk, scenario);
-    reach_unreachable(walk, scenario, root);
+    // Another cluster may reach a goal.
+    if walk.sites.clusters.len() < 2 {
+        reach_unreachable(walk, scenario, root);
+    }
 }
 
 /// The lints that a file may suppress with `allow`, by code without the `scn::` prefix.
@@ -216,9 +220,14 @@ fn has_cluster_min_isr(scenario: &Scenario) -> bool {
         && scenario.cluster.coordination == Coordination::Kraft
 }
 
+/// Returns where the file sets a config for all brokers of a cluster.
+fn broker_config_span(walk: &Walk<'_>, root: &Table, name: &str) -> Option<Span> {
+    let config = |table| value_of(value_of(root, table)?.as_table()?, "config");
+    ["cluster", "broker"].into_iter().find_map(|table| walk.config_span(config(table), name))
+}
+
 fn min_isr_in_brokers_files(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
-    let config = value_of(root, "broker").and_then(|node| node.as_table()?.get("config"));
-    let place = walk.config_span(config.map(|entry| &entry.node), MIN_ISR);
+    let place = broker_config_span(walk, root, MIN_ISR);
     let Some(span) = place.filter(|_| has_cluster_min_isr(scenario)) else { return };
     let message =
         "with isolated controllers, `min.insync.replicas` in the brokers' static config has no effect";
@@ -230,8 +239,7 @@ fn min_isr_in_brokers_files(walk: &mut Walk<'_>, scenario: &Scenario, root: &Tab
 /// `KafkaConfig.validateValues`.
 fn fetch_longer_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     let [wait, lag] = ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"];
-    let config = value_of(root, "broker").and_then(|node| node.as_table()?.get("config"));
-    let place = |name| walk.config_span(config.map(|entry| &entry.node), name);
+    let place = |name| broker_config_span(walk, root, name);
     let (wait_ms, lag_ms) = (walk.node_ms(scenario, wait), walk.node_ms(scenario, lag));
     let Some(span) = place(wait).or_else(|| place(lag)).filter(|_| wait_ms > lag_ms) else { return };
     let message = format!("Kafka brokers reject a {wait} ({wait_ms}) greater than {lag} ({lag_ms})");
@@ -284,9 +292,11 @@ fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
     if may_be_combined(scenario) {
         return;
     }
-    for (table, other, other_role) in
-        [("broker", "controller", ConfigRole::Controllers), ("controller", "broker", ConfigRole::Brokers)]
-    {
+    for (table, own, other, other_role) in [
+        ("broker", "broker", "controller", ConfigRole::Controllers),
+        ("cluster", "broker", "controller", ConfigRole::Controllers),
+        ("controller", "controller", "broker", ConfigRole::Brokers),
+    ] {
         let config = value_of(root, table).and_then(|node| node.as_table()?.get("config")?.node.as_table());
         let mut entries = Vec::new();
         if let Some(config) = config {
@@ -295,7 +305,7 @@ fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
         for (name, span, _) in
             entries.into_iter().filter(|(name, _, _)| walk.language.configs.role(name) == other_role)
         {
-            let message = format!("`{name}` has no effect on a {table}: only {other}s use it");
+            let message = format!("`{name}` has no effect on a {own}: only {other}s use it");
             let finding = Diagnostic::warning("scn::config_without_reader", message).at(span, "");
             walk.report(finding.help(format!("move it to [{other}.config]")));
         }

@@ -20,7 +20,7 @@ const SHARED: [&str; 8] = ["format", "name", "defects", "allow", "broker", "cont
 /// The names that a cluster's faults may use although it does not declare them.
 #[derive(Debug, Default)]
 pub(super) struct SiteNames {
-    clusters: Vec<String>,
+    pub clusters: Vec<String>,
     topics: Vec<String>,
     pub groups: Vec<String>,
 }

@@ -6,12 +6,18 @@ use reports::page::Recording;
 
 use super::screen::Screen;
 use super::{Failure, until};
+use crate::plan::Plan;
 use crate::run::Until;
 
-/// Prints the state of the cluster at `at`. With `steps`, reads further positions from standard input.
-pub fn print_state(recording: &Recording, at: Until, steps: bool, screen: &Screen) -> Result<(), Failure> {
-    let mut position = find(recording, at);
-    screen.print(&reports::render::cluster_state(recording, position, &screen.style))?;
+/// Prints the state of each cluster at `at`. With `steps`, reads further positions from standard input.
+pub fn print_state(
+    recordings: &[Recording],
+    plan: &Plan,
+    mut at: Until,
+    steps: bool,
+    screen: &Screen,
+) -> Result<(), Failure> {
+    screen.print(&render(recordings, plan, at, screen))?;
     let lines = std::io::stdin().lock().lines().map_while(Result::ok);
     let mut lines = steps.then_some(lines).into_iter().flatten();
     loop {
@@ -19,20 +25,40 @@ pub fn print_state(recording: &Recording, at: Until, steps: bool, screen: &Scree
             eprint!("Enter: next, b: back, a time (18.4s) or an event (53212): jump, q: quit > ");
         }
         let Some(line) = lines.next() else { return Ok(()) };
-        position = match line.trim() {
+        let events = recordings.iter().flat_map(line_events);
+        let current = recordings.iter().filter_map(|one| event_at(one, find(one, at))).max();
+        at = match line.trim() {
             "q" => return Ok(()),
-            "" => recording.next_line(position),
-            "b" => recording.line_before(position),
+            "" => events.filter(|event| Some(*event) > current).min().map_or(at, Until::Event),
+            "b" => events.filter(|event| Some(*event) < current).max().map_or(at, Until::Event),
             other => match until::parse("", other) {
-                Ok(at) => find(recording, at),
+                Ok(at) => at,
                 Err(failure) => {
                     failure.print(screen);
                     continue;
                 }
             },
         };
-        screen.print(&format!("\n{}", reports::render::cluster_state(recording, position, &screen.style)))?;
+        screen.print(&format!("\n{}", render(recordings, plan, at, screen)))?;
     }
+}
+
+fn render(recordings: &[Recording], plan: &Plan, at: Until, screen: &Screen) -> String {
+    let states = recordings.iter().enumerate().map(|(index, recording)| {
+        let name = plan.sites.as_ref().map(|sites| format!("cluster {} ", sites.all[index].name));
+        name.unwrap_or_default()
+            + &reports::render::cluster_state(recording, find(recording, at), &screen.style)
+    });
+    Vec::from_iter(states).join("\n")
+}
+
+/// Returns the numbers of the events that have a trace line.
+fn line_events(recording: &Recording) -> impl Iterator<Item = u64> {
+    recording.lines.iter().filter_map(|line| event_at(recording, line.at))
+}
+
+fn event_at(recording: &Recording, point: u32) -> Option<u64> {
+    recording.time_axis.get(point).map(|(event, _)| event)
 }
 
 fn find(recording: &Recording, at: Until) -> u32 {

@@ -73,13 +73,13 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
         compare(old, &mut new);
     }
     let about = &origin.parsed.scenario.about;
-    let recording = page::recording(&outcome);
-    page::write_run(&args.page, &new, recording.as_ref(), about)?;
-    if let (Some(file), Some(recording)) = (&args.perfetto, &recording) {
-        page::write(file, &reports::page::perfetto(&new, recording))?;
+    let recordings = Vec::from_iter(outcome.clusters().filter_map(page::recording));
+    page::write_run(&args.page, &new, recordings.first(), about)?;
+    if let Some(file) = &args.perfetto {
+        page::write(file, &reports::page::perfetto(&new, &recordings))?;
     }
-    if let (Some(at), Some(recording)) = (at, &recording) {
-        cluster_state::print_state(recording, at, args.step, screen)?;
+    if let Some(at) = at {
+        cluster_state::print_state(&recordings, &plan, at, args.step, screen)?;
         return Ok(Exit::from_code(i32::from(new.exit_code)));
     }
     if args.format == Format::Json {

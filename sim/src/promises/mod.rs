@@ -45,9 +45,21 @@ use rules::BrokenRule;
 use settings::{Group, Log, Quorum, Writer};
 use storage::Storage;
 
-/// Returns all guarantees of a plan, both kept and broken: flows, topics, groups, then the first cluster.
+/// Returns all guarantees of a plan, both kept and broken: flows, then the topics, groups and quorum of each cluster.
 pub fn promises(plan: &Plan) -> Vec<Guarantee> {
-    let mut all = [mirrors::promises(plan), of_initial_config(plan)].concat();
+    let mut all = [mirrors::promises(plan), of_cluster(plan)].concat();
+    for (other, site) in plan.sites.iter().flat_map(|sites| sites.others.iter().zip(&sites.all[1..])) {
+        for mut promise in of_cluster(&other.clone().with_standby_producers(site)) {
+            promise.subject += &format!("@{}", site.name);
+            promise.details.iter_mut().for_each(|details| details.cluster = Some(site.name.clone()));
+            all.push(promise);
+        }
+    }
+    all
+}
+
+fn of_cluster(plan: &Plan) -> Vec<Guarantee> {
+    let mut all = of_initial_config(plan);
     let mut changed = plan.clone();
     for fault in &plan.faults {
         let is_changed = match &fault.action {
@@ -187,6 +199,7 @@ fn promise(subject: &GuaranteeSubject, failure_mode: FailureMode, broken: Vec<Br
     let internal_topics: VecSet<&str> = broken.iter().filter_map(|rule| rule.internal_topic).collect();
     let details = GuaranteeDetails {
         subject: subject.clone(),
+        cluster: None,
         internal_topics: internal_topics.into_iter().map(str::to_owned).collect(),
         initially_unsynced: broken.iter().any(|rule| rule.because == Guarantee::UNSYNCED),
     };

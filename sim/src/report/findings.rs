@@ -83,14 +83,10 @@ pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
 
 /// Returns the events that explain a finding, if the trace was kept and includes the finding.
 fn explanation(outcome: &Outcome, query: &ExplainQuery<'_>) -> Option<Explanation> {
-    let Some((index, sites)) =
-        outcome.other_cluster_of(query.check, query.event).zip(outcome.plan.sites.as_ref())
-    else {
+    let Some((other, ids, query)) = outcome.other_cluster_of(query) else {
         return explain(&outcome.plan, outcome.trace.as_deref()?, query);
     };
-    let ids = sites.all[index + 1].ids;
-    let query = ExplainQuery { host: query.host.map(|host| ids.to_cluster(host)), ..query.clone() };
-    let mut explained = explanation(&outcome.other_clusters[index], &query)?;
+    let mut explained = explanation(other, &query)?;
     explained.steps.iter_mut().for_each(|step| step.host = step.host.map(|host| ids.to_world(host)));
     Some(explained)
 }

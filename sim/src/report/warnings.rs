@@ -29,11 +29,11 @@ pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
     for phase in outcome.phases.iter().filter(|phase| phase.end.is_some() && !phase.is_met) {
         warnings.push(format!("phase {} ended before its condition was met", phase.name));
     }
-    warnings.extend(postponed_fault_hint(outcome));
+    warnings.extend(outcome.clusters().find_map(postponed_fault_hint));
     warnings.extend(recovery_hint(outcome));
-    warnings.extend(stall_hint(outcome));
+    warnings.extend(outcome.clusters().find_map(stall_hint));
     warnings.extend(dropped_connection_hint(outcome));
-    warnings.extend(shared_quota_hints(outcome));
+    warnings.extend(outcome.clusters().flat_map(shared_quota_hints));
     if outcome.skipped_faults > 0 {
         let skipped = outcome.skipped_faults;
         warnings.push(format!(

@@ -5,9 +5,9 @@ use reports::model::{EndReason, Goal, Operations, UnfiredFault};
 use scenarios::model::Level;
 
 use super::{Conclusion, RunStats};
-use crate::checks::{CheckResults, PermittedLoss};
+use crate::checks::{CheckResults, ExplainQuery, PermittedLoss};
 use crate::nemesis::PhaseRecord;
-use crate::plan::Plan;
+use crate::plan::{HostIds, Plan};
 use crate::trace::{Checkpoint, TraceEvent};
 use crate::world::Traffic;
 
@@ -72,14 +72,30 @@ impl Outcome {
         std::iter::once(self).chain(&self.other_clusters)
     }
 
-    /// Returns the index of the further cluster in which a check has made a finding at this event, if it is not the first.
-    pub fn other_cluster_of(&self, check: &str, event: u64) -> Option<usize> {
-        self.other_clusters.iter().position(|other| {
-            let mut findings = other.check_results.findings.iter().filter(|finding| finding.check == check);
+    /// Returns the outcome of the further cluster that has made a finding, its host ids, and the query in those ids.
+    /// Returns `None` for a finding of the first cluster, or one across clusters.
+    pub fn other_cluster_of<'q>(
+        &self,
+        query: &ExplainQuery<'q>,
+    ) -> Option<(&Outcome, HostIds, ExplainQuery<'q>)> {
+        let mut others = self.other_clusters.iter().zip(&self.plan.sites.as_ref()?.all[1..]);
+        let (other, site) = others.find(|(other, _)| {
+            let mut findings =
+                other.check_results.findings.iter().filter(|finding| finding.check == query.check);
             findings.any(|own| {
-                own.violations.iter().any(|one| one.event == event)
-                    || own.permitted.iter().any(|one| one.event == event)
+                own.violations.iter().any(|one| one.event == query.event)
+                    || own.permitted.iter().any(|one| one.event == query.event)
             })
+        })?;
+        let host = query.host.map(|host| site.ids.to_cluster(host));
+        Some((other, site.ids, ExplainQuery { host, ..query.clone() }))
+    }
+
+    /// Returns the traced event with this number, and the plan of its cluster, which names its hosts.
+    pub fn traced_event(&self, number: u64) -> Option<(&TraceEvent, &Plan)> {
+        self.clusters().find_map(|cluster| {
+            let trace = cluster.trace.as_deref()?;
+            Some((&trace[trace.binary_search_by_key(&number, |one| one.event).ok()?], &cluster.plan))
         })
     }
 

@@ -148,9 +148,10 @@ fn run_recorded(
         }
     };
     let keep = recorder.options;
-    let recorder_of = |other: Plan| {
+    let recorder_of = |cluster, other: Plan| {
         let checker = (setup.checker)(&other);
-        Recorder::new(other, options.inert_faults, checker, keep)
+        let branch_point = options.branch_point.map(|point| point.for_cluster(cluster, &plan));
+        Recorder::new(other, options.inert_faults, checker, keep).with_branch_point(branch_point)
     };
     let mut run = match &plan.sites {
         Some(sites) => run(spec, Box::new(ClusterSet::new(recorder, sites, recorder_of))),
@@ -303,7 +304,7 @@ pub(super) fn conclude(
         operations,
         skipped_faults: recorder.nemesis.skipped(),
         stats,
-        reach: goals(&plan, &check_results),
+        reach: Vec::new(),
         check_results,
         conclusion: Conclusion::UNDECIDED,
         warnings,
@@ -312,6 +313,7 @@ pub(super) fn conclude(
         plan,
     };
     clusters::merge(&mut outcome);
+    outcome.reach = goals(&outcome.plan, &outcome.check_results);
     outcome.conclusion = decide(&outcome, matches!(end.reason, host::EndReason::Failed { .. }));
     outcome
 }

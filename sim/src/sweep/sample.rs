@@ -293,7 +293,8 @@ pub(super) const MEASURES: &[Row] = &[
         definition: "brokers, and controllers or ZooKeeper servers",
         unit: Unit::Count,
         value: |_, outcome| {
-            Some(outcome.plan.hosts().filter(|(host, _)| outcome.plan.is_server(*host)).count() as u64)
+            let servers = |plan: &Plan| plan.hosts().filter(|(host, _)| plan.is_server(*host)).count() as u64;
+            Some(outcome.plan.clusters().map(servers).sum())
         },
     },
 ];

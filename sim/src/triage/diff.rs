@@ -19,7 +19,11 @@ pub fn diff(runs: [(&ScenarioSource, &Outcome, &Report); 2]) -> RunDiff {
     let reports = runs.map(|(_, _, report)| report);
     let is_replayed = runs.iter().all(|(_, outcome, report)| outcome.fingerprint == report.fingerprint.last);
     let first_difference = |steps: fn(&Outcome) -> Vec<Step>, is_same: fn(&Step, &Step) -> bool| {
-        let [one, other] = runs.map(|(_, outcome, _)| steps(outcome));
+        let [one, other] = runs.map(|(_, outcome, _)| {
+            let mut all = Vec::from_iter(outcome.clusters().flat_map(steps));
+            all.sort_by_key(|step| step.event);
+            all
+        });
         let same = one.iter().zip(&other).take_while(|(one, other)| is_same(one, other)).count();
         let first = [one, other].map(|steps| steps.get(same).cloned());
         (is_replayed && first != [None, None]).then_some(first)
@@ -69,7 +73,9 @@ fn state_changes(outcome: &Outcome) -> Vec<Step> {
             .filter(|step| step.event > begin && outcome.plan.client(&step.node).is_none())?;
         Some(match &event.data {
             EventData::Node(Observation::MetadataCommitted { record, .. }) => {
-                Step::new(step.event, step.t_us, "controllers", &metadata_record(record).1)
+                // The nodes of a further cluster end with its name.
+                let cluster = step.node.find('.').map_or("", |dot| &step.node[dot..]);
+                Step::new(step.event, step.t_us, &format!("controllers{cluster}"), &metadata_record(record).1)
             }
             _ => step,
         })

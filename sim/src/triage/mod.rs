@@ -7,11 +7,13 @@
 //! | file | contents |
 //! |---|---|
 //! | `symptom.rs` | [`Symptom`]: what went wrong in a run, and whether another run reproduces it |
+//! | `cluster.rs` | the tables of a scenario file that belong to one of its clusters |
 //! | `shrink/` | [`Shrinker`]: removes and simplifies whatever the symptom does not need |
 //! | `explain/` | [`explain`](fn@explain): six key events, when the failure became inevitable, and what would have prevented it |
 //! | `diff.rs` | [`diff`](fn@diff): where two runs diverge, and why |
 //! | `regression.rs` | [`RegressionStatus`]: saves a shrunk scenario with its expectation, and checks that it still reproduces |
 
+mod cluster;
 mod diff;
 mod explain;
 mod regression;

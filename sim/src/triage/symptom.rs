@@ -1,5 +1,7 @@
 //! Symptoms: what went wrong in a run, and whether another run reproduces it.
 
+use std::collections::BTreeMap;
+
 use broker::collections::sort_by_key;
 use broker::time::Instant;
 use reports::model::{Anomaly, Verdict};
@@ -15,6 +17,8 @@ pub struct Symptom {
     /// The id of the check that reported the violation or anomaly.
     pub check: &'static str,
     pub(super) seen: SymptomKind,
+    /// The records of the whole run with the same anomaly, partition and reason. It is 0 for a violation.
+    total_records: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,9 +83,19 @@ impl Symptom {
     }
 
     pub(super) fn of_finding(finding: &Finding) -> impl Iterator<Item = Symptom> {
-        let violated = finding.violations.first().cloned().map(SymptomKind::Violated);
-        let permitted = finding.permitted.iter().cloned().map(SymptomKind::Permitted);
-        violated.into_iter().chain(permitted).map(|seen| Symptom { check: finding.check, seen })
+        let key = |loss: &PermittedLoss| (loss.anomaly, loss.partition_label(), loss.reason.clone());
+        let mut totals = BTreeMap::new();
+        finding.permitted.iter().for_each(|loss| *totals.entry(key(loss)).or_default() += loss.records);
+        let violated = finding.violations.first().map(|one| (SymptomKind::Violated(one.clone()), 0));
+        let permitted = finding
+            .permitted
+            .iter()
+            .map(move |loss| (SymptomKind::Permitted(loss.clone()), totals[&key(loss)]));
+        violated.into_iter().chain(permitted).map(|(seen, total_records)| Symptom {
+            check: finding.check,
+            seen,
+            total_records,
+        })
     }
 
     /// Returns the symptom with the same check and reason in another run. Hosts, partitions and counts may
@@ -104,8 +118,17 @@ impl Symptom {
         if self.anomaly().is_some() { Verdict::PermittedLoss } else { Verdict::Violation }
     }
 
-    /// Describes the symptom in one sentence.
+    /// Describes the symptom in one sentence, with the records of the whole run.
     pub fn summary(&self) -> String {
+        self.describe(|_| self.total_records)
+    }
+
+    /// Like [`Self::summary`], with only the records of the symptom's event.
+    pub(super) fn event_summary(&self) -> String {
+        self.describe(|loss| loss.records)
+    }
+
+    fn describe(&self, records: impl Fn(&PermittedLoss) -> u64) -> String {
         match &self.seen {
             SymptomKind::Violated(violation) => violation.summary.clone(),
             SymptomKind::Permitted(loss) if loss.anomaly == Anomaly::Unavailable => {
@@ -117,7 +140,7 @@ impl Symptom {
                 format!("{failure}: {}", loss.reason)
             }
             SymptomKind::Permitted(loss) => {
-                let records = reports::render::counted(loss.records, "record");
+                let records = reports::render::counted(records(loss), "record");
                 format!("{records} {} in {}: {}", loss.anomaly, loss.partition_label(), loss.reason)
             }
         }

@@ -10,6 +10,7 @@ mod exits;
 mod explore;
 mod failed_commits;
 mod fencing;
+mod further_clusters;
 mod guides;
 mod high_rates;
 mod idle_connections;

@@ -69,30 +69,39 @@ impl Coverage {
 
     /// Returns every counter with its name.
     pub fn all(&self) -> [(&'static str, u64); 23] {
+        self.clone().counters().map(|(name, count)| (name, *count))
+    }
+
+    /// Adds the counters of another cluster.
+    pub fn add(&mut self, other: &Coverage) {
+        self.counters().into_iter().zip(other.all()).for_each(|((_, count), (_, more))| *count += more);
+    }
+
+    fn counters(&mut self) -> [(&'static str, &mut u64); 23] {
         [
-            ("leader_changes", self.leader_changes),
-            ("unclean_elections", self.unclean_elections),
-            ("isr_shrinks", self.isr_shrinks),
-            ("isr_expands", self.isr_expands),
-            ("acked_records", self.acked_records),
-            ("consumed_records", self.consumed_records),
-            ("crashes", self.crashes),
-            ("power_losses", self.power_losses),
-            ("network_partitions", self.partitions),
-            ("pauses", self.pauses),
-            ("controller_elections", self.controller_elections),
-            ("voter_changes", self.voter_changes),
-            ("truncations", self.truncations),
-            ("truncated_records", self.truncated_records),
-            ("held_messages", self.held_messages),
-            ("dropped_messages", self.dropped_messages),
-            ("wipes", self.wipes),
-            ("shutdowns", self.shutdowns),
-            ("read_replica_redirects", self.referrals),
-            ("compacted_records", self.compacted_records),
-            ("expired_segments", self.expired_segments),
-            ("failed_log_dirs", self.failed_log_dirs),
-            ("moved_logs", self.moved_logs),
+            ("leader_changes", &mut self.leader_changes),
+            ("unclean_elections", &mut self.unclean_elections),
+            ("isr_shrinks", &mut self.isr_shrinks),
+            ("isr_expands", &mut self.isr_expands),
+            ("acked_records", &mut self.acked_records),
+            ("consumed_records", &mut self.consumed_records),
+            ("crashes", &mut self.crashes),
+            ("power_losses", &mut self.power_losses),
+            ("network_partitions", &mut self.partitions),
+            ("pauses", &mut self.pauses),
+            ("controller_elections", &mut self.controller_elections),
+            ("voter_changes", &mut self.voter_changes),
+            ("truncations", &mut self.truncations),
+            ("truncated_records", &mut self.truncated_records),
+            ("held_messages", &mut self.held_messages),
+            ("dropped_messages", &mut self.dropped_messages),
+            ("wipes", &mut self.wipes),
+            ("shutdowns", &mut self.shutdowns),
+            ("read_replica_redirects", &mut self.referrals),
+            ("compacted_records", &mut self.compacted_records),
+            ("expired_segments", &mut self.expired_segments),
+            ("failed_log_dirs", &mut self.failed_log_dirs),
+            ("moved_logs", &mut self.moved_logs),
         ]
     }
 

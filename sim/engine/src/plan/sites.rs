@@ -140,14 +140,23 @@ impl Plan {
         std::iter::once(self).chain(self.sites.iter().flat_map(|sites| &sites.others))
     }
 
-    /// Returns the plan of a cluster of this run, with the check levels, defects and time limit of this one.
+    /// Returns the plan of a cluster of this run, with the check levels, expectations, defects and time limit of this one.
     pub fn with_run_settings(&self, cluster: &Plan) -> Plan {
         Plan {
             checks: self.checks.clone(),
+            expect: self.expect.clone(),
             defects: self.defects.clone(),
             time_limit_us: self.time_limit_us,
             ..cluster.clone()
         }
+    }
+
+    /// Returns this cluster's plan with the producers that a failover to its site starts.
+    pub fn with_standby_producers(mut self, site: &Site) -> Plan {
+        let own =
+            |one: &PlannedProducer| PlannedProducer { host: site.ids.to_cluster(one.host), ..one.clone() };
+        self.producers.extend(site.standby_producers.iter().map(own));
+        self
     }
 
     /// Returns whether a host belongs to another cluster, or is a client that a failover starts.

@@ -60,10 +60,11 @@ pub(super) struct ClusterSet {
 }
 
 impl ClusterSet {
-    /// Creates the observer from the recorder of the first cluster. `recorder_of` creates those of the others.
-    pub fn new(first: Recorder, sites: &Sites, recorder_of: impl Fn(Plan) -> Recorder) -> ClusterSet {
+    /// Creates the observer from the recorder of the first cluster. `recorder_of` creates those of the others, by index.
+    pub fn new(first: Recorder, sites: &Sites, recorder_of: impl Fn(usize, Plan) -> Recorder) -> ClusterSet {
         let plan = first.plan.clone();
-        let others = sites.others.iter().map(|other| recorder_of(plan.with_run_settings(other)));
+        let others =
+            (1..).zip(&sites.others).map(|(index, other)| recorder_of(index, plan.with_run_settings(other)));
         let mut cluster_of = vec![0; plan.hosts.len()];
         let clusters = std::iter::once(first).chain(others).zip(&sites.all).enumerate().map(
             |(index, (mut recorder, site))| {

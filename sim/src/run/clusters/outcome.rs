@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker::collections::sort_by_key;
 use broker::ids::METADATA_TOPIC;
-use reports::model::{CheckResult, EndReason};
+use reports::model::{CheckResult, EndReason, WITHIN_LIMITS};
 use scenarios::model::FaultAction;
 
 use super::{Cluster, ClusterSet};
@@ -98,7 +98,9 @@ pub(in crate::run) fn merge(outcome: &mut Outcome) {
             merge_finding(finding, own.clone(), site);
         }
         merge_measurements(&mut results.measurements, other.check_results.measurements.clone(), &site.name);
+        results.coverage.add(&other.check_results.coverage);
         outcome.stats.add(&other.stats);
+        outcome.skipped_faults += other.skipped_faults;
         outcome.unfired.extend_from_slice(&other.unfired);
         outcome.unsettled.extend(other.unsettled.iter().map(|reason| format!("on {}, {reason}", site.name)));
         let (operations, own) = (&mut outcome.operations, other.operations.clone());
@@ -149,7 +151,11 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     finding.violations.extend(own.violations);
     finding.permitted.extend(own.permitted);
     finding.causes.extend(own.causes);
-    finding.unverified.extend(own.unverified);
+    match finding.check {
+        // One cluster with a group is enough to check `max_lag`.
+        WITHIN_LIMITS => finding.unverified.retain(|reason| own.unverified.contains(reason)),
+        _ => finding.unverified.extend(own.unverified),
+    }
     own.skipped.into_iter().for_each(|(reason, count)| *finding.skipped.entry(reason).or_default() += count);
 }
 
@@ -157,11 +163,17 @@ fn merge_measurements(all: &mut Measurements, mut own: Measurements, cluster: &s
     let suffix = format!("@{cluster}");
     own.failovers.iter_mut().for_each(|one| one.partition += &suffix);
     own.isr_changes.iter_mut().for_each(|one| one.partition += &suffix);
+    own.truncations.iter_mut().for_each(|one| one.partition += &suffix);
+    own.dropped_records.iter_mut().for_each(|one| one.topic += &suffix);
+    all.truncations.extend(own.truncations);
+    all.dropped_records.extend(own.dropped_records);
     all.failovers.extend(own.failovers);
     all.isr_changes.extend(own.isr_changes);
     sort_by_key(&mut all.failovers, |one| one.elected_us.or(one.fault_us));
     sort_by_key(&mut all.isr_changes, |one| one.t_us);
+    sort_by_key(&mut all.truncations, |one| one.event);
     all.availability.extend(own.availability.into_iter().map(|(name, one)| (name + &suffix, one)));
     all.groups.extend(own.groups.into_iter().map(|(name, one)| (name + &suffix, one)));
+    all.tiered_topics.extend(own.tiered_topics.into_iter().map(|(name, one)| (name + &suffix, one)));
     all.notices.extend(own.notices);
 }

@@ -1,6 +1,6 @@
 //! The programs of the hosts that the first cluster's plan does not describe.
 
-use crate::plan::{Plan, PlannedMember, PlannedProducer, Sites};
+use crate::plan::{Plan, PlannedMember, Sites};
 use crate::run::world_spec::host_specs;
 use crate::run::{ProgramFactory, RunError};
 use crate::world::HostSpec;
@@ -18,12 +18,7 @@ pub(in crate::run) fn add_other_hosts(
 ) -> Result<(), RunError> {
     for (plan, site) in first.clusters().zip(&sites.all) {
         // A standby client is built like a client of the cluster that it connects to.
-        let (mut plan, ids) = (first.with_run_settings(plan), site.ids);
-        plan.producers.extend(
-            site.standby_producers
-                .iter()
-                .map(|one| PlannedProducer { host: ids.to_cluster(one.host), ..one.clone() }),
-        );
+        let (mut plan, ids) = (first.with_run_settings(plan).with_standby_producers(site), site.ids);
         plan.members.extend(
             site.standby_members
                 .iter()

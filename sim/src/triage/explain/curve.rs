@@ -21,7 +21,7 @@ const CONFIRMING_RUNS: u32 = 4;
 /// Returns that curve and, if it rises, the event at which it rises most.
 pub(super) fn measure(context: &ExplainContext<'_>) -> (Vec<CurvePoint>, Option<CriticalEvent>) {
     let trace = context.trace();
-    let mut curve = Curve { context, points: VecMap::new() };
+    let mut curve = Curve { context, trace: &trace, points: VecMap::new() };
     match context.effort.runs {
         Some(_) => curve.survey(),
         None => curve.bisect(),
@@ -40,25 +40,31 @@ pub(super) fn measure(context: &ExplainContext<'_>) -> (Vec<CurvePoint>, Option<
 
 /// Returns the first of these events or, if that only ends a fault or a phase, the fault that fires in the
 /// same step as a result.
-fn decisive_event(events: &[TraceEvent]) -> &TraceEvent {
+fn decisive_event<'a>(events: &[&'a TraceEvent]) -> &'a TraceEvent {
     let is_boundary = |one: &&TraceEvent| {
         matches!(one.data, EventData::World(WorldEvent::FaultHealed { .. } | WorldEvent::PhaseStarted { .. }))
     };
-    let next = events.iter().take_while(|one| one.at == events[0].at).find(|one| !is_boundary(one));
+    let next = events.iter().copied().take_while(|one| one.at == events[0].at).find(|one| !is_boundary(one));
     next.filter(|one| matches!(one.data, EventData::World(WorldEvent::FaultFired { .. })))
-        .unwrap_or(&events[0])
+        .unwrap_or(events[0])
 }
 
 struct Curve<'a> {
     context: &'a ExplainContext<'a>,
+    trace: &'a [&'a TraceEvent],
     /// The reruns, by the trace index after which they diverge.
     points: VecMap<usize, Sample>,
 }
 
 impl Curve<'_> {
+    /// Returns the time at which the symptom was found. A check at the end of the run may name an earlier one.
+    fn end(&self) -> Instant {
+        self.trace.last().map_or(Instant::ZERO, |last| last.at).max(self.context.symptom.at())
+    }
+
     /// Measures evenly spaced points, then bisects the steepest rise. Returns `None` if it has to stop.
     fn survey(&mut self) -> Option<()> {
-        let (trace, end) = (self.context.trace(), self.context.symptom.at().0);
+        let (trace, end) = (self.trace, self.end().0);
         let between = (0..PARTS).map(|part| trace.partition_point(|event| event.at.0 < end * part / PARTS));
         for place in between.chain([trace.len()]) {
             self.measure(place.min(trace.len() - 1), 1)?;
@@ -71,7 +77,7 @@ impl Curve<'_> {
 
     /// Bisects with one rerun for each step, and confirms the result with more. Returns `None` if it has to stop.
     fn bisect(&mut self) -> Option<()> {
-        let last = self.context.trace().len().checked_sub(1)?;
+        let last = self.trace.len().checked_sub(1)?;
         let (mut from, mut to) = (0, last);
         self.measure(last, 1)?;
         while from + 1 < to {
@@ -84,13 +90,13 @@ impl Curve<'_> {
 
     /// Measures a point with `--runs` reruns, or else with `runs`. Returns `None` if none was possible.
     fn measure(&mut self, place: usize, runs: u32) -> Option<Sample> {
-        let (context, start) = (self.context, &self.context.trace()[place]);
+        let (context, start) = (self.context, self.trace[place]);
         (context.effort.progress)(&format!(
             "rerunning from {} with other seeds",
             reports::time::seconds(start.at.0)
         ));
         // A rerun without faults would otherwise wait until every trigger has timed out.
-        let horizon = Instant(context.symptom.at().0 / 4 * 5);
+        let horizon = Instant(self.end().0 / 4 * 5);
         let until =
             Some(horizon).filter(|horizon| context.effort.runs.is_none() && *horizon < context.outcome.at);
         let (plan, left_out) = (&context.outcome.plan, SuppressedFaults::AllHarmful);
@@ -115,7 +121,7 @@ impl Curve<'_> {
     /// Chooses the next trace index to measure: just before or after a fault if one is in the range, since
     /// the curve usually jumps there.
     fn between(&self, from: usize, to: usize) -> usize {
-        let place = |event| self.context.trace().partition_point(|data| data.event < event);
+        let place = |event| self.trace.partition_point(|data| data.event < event);
         let firings = self.context.firings().iter().map(|firing| place(firing.event));
         let edges = firings.flat_map(|place| [place.saturating_sub(1), place]);
         let edges: Vec<usize> = edges.filter(|edge| (from + 1..to).contains(edge)).collect();

@@ -7,10 +7,11 @@ use reports::Report;
 use reports::model::{Anomaly, Effect, Experiment, Fault, Step};
 
 use super::{ExplainContext, fault_step};
-use crate::checks::EvidenceKind;
+use crate::checks::{EvidenceKind, ExplainQuery};
 use crate::history::HistoryEvent;
 use crate::plan::Plan;
 use crate::report::{node, step};
+use crate::run::Outcome;
 use crate::trace::{EventData, TraceEvent};
 use crate::triage::{Symptom, clients_start_event};
 
@@ -74,12 +75,7 @@ fn steps_across_clusters(context: &ExplainContext<'_>) -> Vec<Step> {
         .into_iter()
         .rev()
         .filter(|(event, ..)| outcome.plan.has_other_clusters() && !is_shown(*event));
-    let host = |event| {
-        outcome.clusters().find_map(|cluster| {
-            let trace = cluster.trace.as_deref()?;
-            Some(node(&cluster.plan, trace[trace.binary_search_by_key(&event, |one| one.event).ok()?].host))
-        })
-    };
+    let host = |number| outcome.traced_event(number).map(|(event, plan)| node(plan, event.host));
     named
         .filter_map(|(event, at, description)| Some(Step::new(event, at.0, &host(event)?, description)))
         .collect()
@@ -110,7 +106,18 @@ fn first_violation(context: &ExplainContext<'_>) -> Option<Symptom> {
 }
 
 fn symptom_step(plan: &Plan, symptom: &Symptom) -> Step {
-    Step::new(symptom.event(), symptom.at().0, &node(plan, symptom.explain_query().host), &symptom.summary())
+    Step::new(
+        symptom.event(),
+        symptom.at().0,
+        &node(plan, symptom.explain_query().host),
+        &symptom.event_summary(),
+    )
+}
+
+/// Returns the outcome of the cluster in which a symptom was found, and its query with that cluster's host ids.
+fn cluster_of<'a>(outcome: &'a Outcome, symptom: &'a Symptom) -> (&'a Outcome, ExplainQuery<'a>) {
+    let query = symptom.explain_query();
+    outcome.other_cluster_of(&query).map_or((outcome, query), |(other, _, query)| (other, query))
 }
 
 /// Returns the steps of the symptom's evidence, with the reason for each ISR change.
@@ -119,11 +126,9 @@ fn evidence_steps(
     symptom: &Symptom,
     report: &Report,
 ) -> Vec<(EvidenceKind, Step)> {
-    let plan = &context.outcome.plan;
-    if context.outcome.other_cluster_of(symptom.check, symptom.event()).is_some() {
-        return Vec::new();
-    }
-    let evidence = checks::evidence(plan, context.trace(), &symptom.explain_query()).unwrap_or_default();
+    let (cluster, query) = cluster_of(context.outcome, symptom);
+    let plan = &cluster.plan;
+    let evidence = checks::evidence(plan, context.trace_of(cluster), &query).unwrap_or_default();
     let with_reason = |(kind, evidence)| {
         let mut step = step(plan, &evidence);
         if let Some(change) = report.isr_changes.iter().find(|change| change.event == Some(step.event)) {
@@ -145,7 +150,8 @@ fn evidence_steps(
 /// duplicated.
 fn client_steps(context: &ExplainContext<'_>) -> Vec<Step> {
     let symptom = context.symptom;
-    let (anomaly, place) = (symptom.anomaly(), symptom.explain_query().partition);
+    let (cluster, query) = cluster_of(context.outcome, symptom);
+    let (anomaly, place) = (symptom.anomaly(), query.partition);
     let is_of_share_group = context.outcome.plan.share_groups.keys().any(|id| symptom.is_about_group(id));
     let is_about = |event: &&TraceEvent| match &event.data {
         EventData::Client(
@@ -163,7 +169,7 @@ fn client_steps(context: &ExplainContext<'_>) -> Vec<Step> {
         }
         _ => false,
     };
-    let mut events: Vec<&TraceEvent> = context.trace().iter().rev().filter(is_about).collect();
+    let mut events: Vec<&TraceEvent> = context.trace_of(cluster).iter().rev().filter(is_about).collect();
     // Keep only the latest event of each host.
     let mut hosts = std::collections::BTreeSet::new();
     events.retain(|event| hosts.insert(event.host));

@@ -108,9 +108,16 @@ impl<'a> ExplainContext<'a> {
         ExplainContext { outcome, symptom, effort, spent_events: 0.into(), is_over_budget: false.into() }
     }
 
-    /// Returns all events up to the symptom.
-    fn trace(&self) -> &[TraceEvent] {
-        let trace = self.outcome.trace.as_deref().unwrap_or_default();
+    /// Returns the events of all clusters up to the symptom.
+    fn trace(&self) -> Vec<&TraceEvent> {
+        let mut all = Vec::from_iter(self.outcome.clusters().flat_map(|cluster| self.trace_of(cluster)));
+        all.sort_by_key(|event| event.event);
+        all
+    }
+
+    /// Returns the events of one cluster up to the symptom.
+    fn trace_of(&self, cluster: &'a Outcome) -> &[TraceEvent] {
+        let trace = cluster.trace.as_deref().unwrap_or_default();
         &trace[..trace.partition_point(|event| event.event <= self.symptom.event())]
     }
 
@@ -122,9 +129,10 @@ impl<'a> ExplainContext<'a> {
 
     /// Formats an event as the trace does.
     fn step(&self, event: &TraceEvent) -> Step {
+        let (_, plan) = self.outcome.traced_event(event.event).expect("the event is from a trace");
         match self.firings().iter().find(|firing| firing.event == event.event) {
             Some(firing) => fault_step(firing),
-            None => TracePrinter::new(&self.outcome.plan, TraceLevel::Debug)
+            None => TracePrinter::new(plan, TraceLevel::Debug)
                 .step(event)
                 .expect("the debug level prints every event"),
         }

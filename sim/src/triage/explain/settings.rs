@@ -4,11 +4,14 @@ use broker::config::TopicConfig;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Duration;
 use reports::model::WITHIN_LIMITS;
+use scenarios::Parsed;
+use scenarios::draft::Draft;
 use scenarios::model::{CORRECTIONS, ConfigMap, Producer, Scenario};
 
 use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::history::Acks;
 use crate::plan::{Plan, PlannedTopic};
+use crate::triage::cluster::ClusterTables;
 use crate::triage::quoted;
 
 /// One config change, applied everywhere it is relevant.
@@ -19,10 +22,38 @@ pub(super) struct ConfigChange {
     pub values: Vec<(String, String)>,
 }
 
+impl ConfigChange {
+    /// Adds the names of the changed topics to the description, if the file also has others.
+    fn name_topics(&mut self, draft: &Draft) {
+        let text = |n: usize, key| Some(draft.get(&format!("topic.{n}.{key}"))?.value.replace('"', ""));
+        let count = (0..).map_while(|n| text(n, "name")).count();
+        let is_changed =
+            |n: &usize| self.values.iter().any(|(path, _)| path.starts_with(&format!("topic.{n}.")));
+        let label = |n| Vec::from_iter(text(n, "name").into_iter().chain(text(n, "cluster"))).join("@");
+        let changed = Vec::from_iter((0..count).filter(is_changed).map(label));
+        if (1..count).contains(&changed.len()) {
+            self.description += &format!(" ({})", changed.join(", "));
+        }
+    }
+}
+
 /// Returns the changes to try: a safer value for each setting (or a weaker one if it cannot tolerate one
 /// failure), each timeout shorter and longer, and the other group protocol. `check` is the check that
 /// reported the symptom.
-pub(super) fn alternatives(scenario: &Scenario, plan: &Plan, check: &str) -> Vec<ConfigChange> {
+pub(super) fn alternatives(parsed: &Parsed, plan: &Plan, check: &str) -> Vec<ConfigChange> {
+    let (draft, mut all) = (Draft::of(parsed), ConfigChanges::default());
+    for cluster in ClusterTables::all(&draft, &parsed.scenario, plan) {
+        for ConfigChange { description, values } in alternatives_in(cluster.scenario, cluster.plan, check) {
+            values.into_iter().for_each(|(path, value)| all.add(&description, cluster.path(path), value));
+        }
+        all.of_copies(&cluster, plan);
+    }
+    all.0.iter_mut().for_each(|change| change.name_topics(&draft));
+    all.0
+}
+
+/// Returns the changes to try in one cluster, with the paths of a file that has no other.
+fn alternatives_in(scenario: &Scenario, plan: &Plan, check: &str) -> Vec<ConfigChange> {
     let mut all = ConfigChanges::default();
     if !plan.defects.is_empty() {
         all.add(format!("without the planted defect {}", plan.defects.join(", ")), "defects", "[]");
@@ -131,6 +162,30 @@ impl ConfigChanges {
         }
         if !config.consumer.is_read_committed {
             self.config(table, "consumer.isolation.level", quoted("read_committed"));
+        }
+    }
+
+    /// Adds safer topic defaults if a cluster is the target of a flow. MirrorMaker does not copy these configs.
+    fn of_copies(&mut self, cluster: &ClusterTables<'_>, first: &Plan) {
+        let (Some(sites), Some(name)) = (&first.sites, &cluster.scenario.cluster.name) else { return };
+        let Some(flow) = sites.mirrors.iter().find(|flow| flow.to == sites.index_of(name)) else { return };
+        let Ok(current) = TopicConfig::resolve(cluster.plan.first_controller_config(), &ConfigMap::new())
+        else {
+            return;
+        };
+        // Isolated controllers do not read the config of their `[[cluster]]`.
+        let is_isolated =
+            cluster.plan.controllers().iter().any(|host| !cluster.plan.brokers().contains(host));
+        let table = if is_isolated { "controller" } else { "cluster" };
+        let mut set = |config: &str, value: &str| {
+            let path = cluster.path(format!("{table}.config.{config}"));
+            self.add(format!("with {config}={value} as the default on {name}"), path, value);
+        };
+        if current.min_insync_replicas == 1 && flow.config.typed().replication_factor > 1 {
+            set("min.insync.replicas", "2");
+        }
+        if current.unclean_leader_election {
+            set("unclean.leader.election.enable", "false");
         }
     }
 
@@ -303,8 +358,36 @@ impl ConfigChanges {
     fn add(&mut self, description: impl ToString, path: impl ToString, value: impl ToString) {
         let (description, value) = (description.to_string(), (path.to_string(), value.to_string()));
         match self.0.iter_mut().find(|known| known.description == description) {
+            Some(known) if known.values.contains(&value) => {}
             Some(known) => known.values.push(value),
             None => self.0.push(ConfigChange { description, values: vec![value] }),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::language::LANGUAGE;
+    use crate::seed::Seed;
+
+    #[test]
+    fn the_settings_of_a_flow_and_of_its_target_are_tried() {
+        let text = "format = 1
+            name = 'a'
+            cluster = [{ name = 'a', brokers = 3 }, { name = 'b', brokers = 3, mode = 'combined' }]
+            topic = [{ name = 't' }]
+            mirror = [{ from = 'a', to = 'b', nodes = 2 }]";
+        let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
+        let changes = alternatives(&parsed, &Plan::build(&parsed, Seed(1)).unwrap(), "mirror-copies-all");
+        let values = changes.iter().flat_map(|change| &change.values);
+        let tried = Vec::from_iter(values.map(|(path, value)| format!("{path}={value}")));
+        for expected in [
+            "mirror.0.config.replication.factor=3",
+            "mirror.0.config.scheduled.rebalance.max.delay.ms=0",
+            "cluster.1.config.min.insync.replicas=2",
+        ] {
+            assert!(tried.iter().any(|one| one == expected), "{expected} is not in {tried:?}");
         }
     }
 }

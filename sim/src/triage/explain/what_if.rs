@@ -41,8 +41,9 @@ pub(super) fn faults(context: &ExplainContext<'_>, explanation: &mut Explanation
     let plan = &context.outcome.plan;
     // Later faults take fewer reruns, because fewer triggers depend on them.
     for firing in context.firings().iter().rev().filter(|firing| firing.occurrence == 1) {
+        let mut planned = plan.clusters().flat_map(|cluster| &cluster.faults);
         // A kill by a liveness probe is not in the plan.
-        let Some(index) = plan.faults.iter().position(|fault| fault.id == firing.id) else { continue };
+        let Some(index) = planned.position(|fault| fault.id == firing.id) else { continue };
         let change = match firing.kind.as_str() {
             "heal" => format!("delayed to the end of the run: {}", firing.description),
             _ => format!("without {}", firing.description),
@@ -67,7 +68,7 @@ pub(super) fn faults(context: &ExplainContext<'_>, explanation: &mut Explanation
 /// from chance.
 pub(super) fn settings(context: &ExplainContext<'_>, parsed: &Parsed, explanation: &mut Explanation) {
     let (plan, baseline) = (&context.outcome.plan, explanation.baseline);
-    for setting in settings::alternatives(&parsed.scenario, plan, context.symptom.check) {
+    for setting in settings::alternatives(parsed, plan, context.symptom.check) {
         let mut draft = without_labels(parsed);
         setting.values.iter().for_each(|(path, value)| draft.set(path, value));
         // A config that Kafka would reject is not a remedy.
@@ -119,9 +120,9 @@ fn with_the_same_faults(
     for firing in context.firings() {
         let is_missing = !first.stats.faults.iter().any(|one| one.id == firing.id)
             && !context.symptom.has_same_effect_in(&first);
-        let Some(fault) =
-            plan.faults.iter_mut().find(|one| is_missing && !one.is_chaos && one.id == firing.id)
-        else {
+        let others = plan.sites.iter_mut().flat_map(|sites| &mut sites.others);
+        let mut planned = plan.faults.iter_mut().chain(others.flat_map(|other| &mut other.faults));
+        let Some(fault) = planned.find(|one| is_missing && !one.is_chaos && one.id == firing.id) else {
             continue;
         };
         (fault.scope, fault.trigger) = (FaultScope::Run, PlannedTrigger::At { at_us: firing.fired_at_us });

@@ -1,15 +1,18 @@
 //! A scenario that reproduces the symptom, and edits of it.
 
+use std::collections::BTreeMap;
+
 use broker::collections::VecSet;
 use reports::model::Fault;
 use scenarios::Parsed;
 use scenarios::draft::Draft;
 use scenarios::model::Micros;
 
-use crate::plan::Plan;
+use crate::plan::{Plan, PlannedFault};
 use crate::promises::promises;
 use crate::run::Outcome;
 use crate::seed::Seed;
+use crate::triage::cluster::ClusterTables;
 use crate::triage::{Symptom, quoted};
 
 /// The size of a failing run, which shrinking minimizes. Fewer faults are always smaller, whatever the number
@@ -36,6 +39,16 @@ impl Case {
         &self.outcome.plan
     }
 
+    pub fn clusters(&self) -> impl Iterator<Item = ClusterTables<'_>> {
+        ClusterTables::all(&self.draft, &self.parsed.scenario, self.plan())
+    }
+
+    /// Returns the scripted faults of all clusters, in the order of the file.
+    pub fn faults(&self) -> Vec<&PlannedFault> {
+        let indexed = self.clusters().flat_map(|cluster| cluster.indexes("fault").zip(&cluster.plan.faults));
+        BTreeMap::from_iter(indexed).into_values().collect()
+    }
+
     pub fn size(&self) -> Size {
         Size { faults: self.outcome.stats.faults.len(), events: self.outcome.events }
     }
@@ -55,6 +68,7 @@ impl Case {
             let broken = promises(case.plan()).into_iter().filter(|promise| !promise.holds);
             broken.map(|promise| (promise.failure_mode, promise.reason)).collect()
         };
+        let has_producers = |case: &Case| case.plan().clusters().any(|plan| !plan.producers.is_empty());
         let is_bounded = old.plan().bounds.contains_key(old.symptom.check) && old.plan().defects.is_empty();
         if old.symptom.anomaly().is_none() && !is_bounded {
             return true;
@@ -64,7 +78,7 @@ impl Case {
                 .symptom
                 .remedy()
                 .is_none_or(|old| self.symptom.remedy().is_some_and(|new| new.changes_same_setting(old)))
-            && self.plan().producers.is_empty() == old.plan().producers.is_empty()
+            && has_producers(self) == has_producers(old)
             && broken(self).is_subset(&broken(old))
     }
 

@@ -2,7 +2,7 @@
 //! costs no run.
 
 use scenarios::draft::Part;
-use scenarios::model::{Level, PhaseKind, Trigger};
+use scenarios::model::{Level, PhaseKind};
 
 use super::case::{Case, Edit, EditGoal, time, warnings};
 use super::{OTHER_SEEDS, pin};
@@ -76,7 +76,7 @@ fn other_seed(case: &Case, choice: usize) -> Option<Vec<Edit>> {
 
 /// Removes a fault that others wait for with `after`, and makes those fire at their original times.
 fn unchain_faults(case: &Case, n: usize) -> Option<Vec<Edit>> {
-    let faults = &case.parsed.scenario.faults;
+    let faults = case.faults();
     let id = quoted(&faults.get(n)?.id);
     let waiting = (0..faults.len())
         .filter(|n| case.draft.get(&format!("fault.{n}.after")).is_some_and(|after| after.value == id));
@@ -87,7 +87,7 @@ fn unchain_faults(case: &Case, n: usize) -> Option<Vec<Edit>> {
 
 /// Makes a repeating fault fire only once, or not after the symptom.
 fn single_firings(case: &Case, n: usize) -> Option<Vec<Edit>> {
-    let Trigger::Every { .. } = case.parsed.scenario.faults.get(n)?.trigger else { return Some(Vec::new()) };
+    let PlannedTrigger::Every { .. } = case.faults().get(n)?.trigger else { return Some(Vec::new()) };
     let times = times_of(case, n);
     let once = times.first().into_iter().chain(times.last()).map(|at| fire_at(Edit::default(), n, *at));
     Some(once.chain([Edit::new(EditGoal::Shorter).set(format!("fault.{n}.count"), times.len())]).collect())
@@ -115,7 +115,7 @@ fn reduce_counts(case: &Case, choice: usize) -> Option<Vec<Edit>> {
 
 /// Shortens the wait before the n-th fault, moving it and all later faults earlier by whole seconds.
 fn begin_sooner(case: &Case, choice: usize) -> Option<Vec<Edit>> {
-    let timed = case.plan().faults.iter().enumerate().filter_map(|(n, fault)| match fault.trigger {
+    let timed = case.faults().into_iter().enumerate().filter_map(|(n, fault)| match fault.trigger {
         PlannedTrigger::At { at_us } if fault.scope == FaultScope::Run => Some((at_us, n)),
         _ => None,
     });
@@ -167,7 +167,7 @@ fn events_for_times(case: &Case, n: usize) -> Option<Vec<Edit>> {
     /// The highest `nth` to use. A trigger on the twentieth occurrence of an event explains no more than a
     /// time.
     const MAX_NTH: u32 = 3;
-    let id = &case.parsed.scenario.faults.get(n)?.id;
+    let id = &case.faults().get(n).copied()?.id;
     let at = case.draft.get(&format!("fault.{n}.at")).and_then(|at| at.duration());
     let is_odd = at.is_some_and(|at| at.0 % SECOND != 0);
     let Some(firing) = case.firings().find(|firing| is_odd && firing.id == *id) else {
@@ -211,7 +211,8 @@ fn is_in_list(part: &Part) -> bool {
 
 /// Returns the times, in microseconds, at which the n-th fault fired before the symptom.
 fn times_of(case: &Case, n: usize) -> Vec<u64> {
-    let firings = case.firings().filter(|firing| firing.id == case.plan().faults[n].id);
+    let fault = case.faults()[n];
+    let firings = case.firings().filter(|firing| firing.id == fault.id);
     firings.map(|firing| firing.fired_at_us).collect()
 }
 

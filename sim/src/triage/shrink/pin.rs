@@ -2,7 +2,9 @@
 //! be changed independently.
 
 use reports::model::Fault as Firing;
-use scenarios::model::{Fault, FaultAction, Halves, Micros, PartitionShape, Point, Rate, Target, Trigger};
+use scenarios::model::{
+    Fault, FaultAction, Halves, Micros, PartitionShape, Point, Rate, Scenario, Target, Trigger,
+};
 
 use super::case::{Case, Edit, time};
 use crate::nemesis::{ClusterView, point_of, random_sides, target_of};
@@ -13,29 +15,46 @@ use crate::triage::{clients_start_event, quoted, run_traced};
 
 /// Replaces each range or list of choices with the value that was sampled.
 pub(super) fn values(case: &Case) -> Vec<Edit> {
-    let plan = case.plan();
-    let counts = counts(case).into_iter().map(|(path, count)| (path, count.to_string()));
+    let mut values = of_all_clusters(case, values_in);
+    values.retain(|(path, _)| case.draft.get(path).is_some_and(|part| !part.is_leaf));
+    values.into_iter().map(|(path, value)| Edit::default().set(path, value)).collect()
+}
+
+/// Collects the values of each cluster, with their paths in the file.
+fn of_all_clusters<T>(case: &Case, values_in: fn(&Scenario, &Plan) -> Vec<(String, T)>) -> Vec<(String, T)> {
+    let all = case.clusters().flat_map(|cluster| {
+        values_in(cluster.scenario, cluster.plan)
+            .into_iter()
+            .map(move |(path, value)| (cluster.path(path), value))
+    });
+    all.collect()
+}
+
+fn values_in(scenario: &Scenario, plan: &Plan) -> Vec<(String, String)> {
+    let counts = counts_in(scenario, plan).into_iter().map(|(path, count)| (path, count.to_string()));
     let mut values: Vec<(String, String)> = counts.collect();
-    for (n, interval_us) in intervals(case) {
+    for (n, interval_us) in intervals(scenario, plan) {
         values.retain(|(path, _)| *path != format!("producer.{n}.rate"));
         values.push((format!("producer.{n}.rate"), rate(interval_us)));
     }
     let is_combined = plan.controllers().iter().any(|host| plan.brokers().contains(host));
     values.push(("cluster.mode".to_owned(), quoted(if is_combined { "combined" } else { "isolated" })));
-    for (n, fault) in plan.faults.iter().enumerate() {
+    for (n, fault) in plan.faults.iter().take(scenario.faults.len()).enumerate() {
         values.extend(fault.hold_us.map(|us| (format!("fault.{n}.for"), time(us))));
         if let PlannedTrigger::At { at_us } = fault.trigger {
             values.push((format!("fault.{n}.at"), time(at_us)));
         }
     }
-    values.retain(|(path, _)| case.draft.get(path).is_some_and(|part| !part.is_leaf));
-    values.into_iter().map(|(path, value)| Edit::default().set(path, value)).collect()
+    values
 }
 
 /// Returns every count with its path, whether or not the file sets it: nodes, partitions, clients, records
 /// per second, and records.
 pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
-    let (plan, scenario) = (case.plan(), &case.parsed.scenario);
+    of_all_clusters(case, counts_in)
+}
+
+fn counts_in(scenario: &Scenario, plan: &Plan) -> Vec<(String, u64)> {
     let clients =
         |name: &str| (0..).take_while(|n| plan.client(&format!("{name}-{n}")).is_some()).count() as u64;
     let mut counts = vec![
@@ -77,11 +96,14 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
     for (n, table) in scenario.applications.iter().enumerate() {
         counts.push((format!("application.{n}.instances"), clients(&table.name)));
     }
+    for (n, table) in scenario.sites.mirrors.iter().enumerate() {
+        counts.push((format!("mirror.{n}.nodes"), clients(&table.name)));
+    }
     for (n, table) in scenario.producers.iter().enumerate() {
         counts.push((format!("producer.{n}.count"), clients(&table.name)));
         counts.extend(table.records.map(|records| (format!("producer.{n}.records"), records)));
     }
-    counts.extend(intervals(case).map(|(n, us)| (format!("producer.{n}.rate"), 1_000_000 / us)));
+    counts.extend(intervals(scenario, plan).map(|(n, us)| (format!("producer.{n}.rate"), 1_000_000 / us)));
     counts
 }
 
@@ -96,10 +118,10 @@ fn rate(interval_us: u64) -> String {
 }
 
 /// Returns the index of each producer table with the microseconds between the records of its first producer.
-fn intervals(case: &Case) -> impl Iterator<Item = (usize, u64)> {
-    case.parsed.scenario.producers.iter().enumerate().filter_map(|(n, table)| {
-        let host = case.plan().client(&format!("{}-0", table.name))?;
-        let first = case.plan().producers.iter().find(|one| one.host == host)?;
+fn intervals(scenario: &Scenario, plan: &Plan) -> impl Iterator<Item = (usize, u64)> {
+    scenario.producers.iter().enumerate().filter_map(|(n, table)| {
+        let host = plan.client(&format!("{}-0", table.name))?;
+        let first = plan.producers.iter().find(|one| one.host == host)?;
         Some((n, first.interval_us))
     })
 }
@@ -111,7 +133,9 @@ pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let outcome = run_traced(case.plan());
     let written = |is_exact: bool| {
         let tables = case.firings().filter_map(|firing| {
-            let fault = case.plan().faults.iter().find(|fault| fault.is_chaos && fault.id == firing.id)?;
+            let (cluster, fault) = case.clusters().find_map(|cluster| {
+                Some((cluster, planned_fault(cluster.plan, firing).filter(|fault| fault.is_chaos)?))
+            })?;
             let (at, lasts) = (firing.fired_at_us, fault.hold_us?);
             let (trigger, lasts) = match &fault.trigger {
                 PlannedTrigger::On { point, .. } if is_exact => {
@@ -121,17 +145,30 @@ pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
                 PlannedTrigger::On { .. } => (Trigger::at(Micros(at + 1)), lasts - 1),
                 _ => (Trigger::at(Micros(at)), lasts),
             };
-            let action = pinned_action(case.plan(), fault, firing)?;
-            Some(Fault::new(trigger, action, Some(Micros(lasts))).to_inline_table())
+            let action = pinned_action(cluster.plan, fault, firing)?;
+            Some((Fault::new(trigger, action, Some(Micros(lasts))).to_inline_table(), cluster.key()))
         });
-        tables.fold(Edit::default().remove("chaos").remove("swarm"), |edit, table| edit.push("fault", table))
+        let mut edit = Edit::default().remove("chaos").remove("swarm");
+        for (n, (table, cluster)) in (case.faults().len()..).zip(tables) {
+            edit = edit.push("fault", table);
+            if let Some(cluster) = cluster {
+                edit = edit.set(format!("fault.{n}.cluster"), cluster);
+            }
+        }
+        edit
     };
     Some(vec![written(false), written(true)])
 }
 
-/// Returns each occurrence of these injection points before a fault fired: its time in microseconds, and the
-/// `on` trigger that matches it.
+fn planned_fault<'a>(plan: &'a Plan, firing: &Firing) -> Option<&'a PlannedFault> {
+    plan.faults.iter().find(|fault| fault.id == firing.id)
+}
+
+/// Returns each occurrence of these injection points in a fault's cluster before it fired: its time in microseconds,
+/// and the `on` trigger that matches it.
 pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &Outcome) -> Vec<(u64, Point)> {
+    let outcome =
+        outcome.clusters().find(|one| planned_fault(&one.plan, firing).is_some()).unwrap_or(outcome);
     let (mut view, begin) = (ClusterView::new(&outcome.plan), clients_start_event(outcome));
     let mut points: Vec<(u64, Point)> = Vec::new();
     for event in outcome.trace.iter().flatten().take_while(|event| event.event < firing.event) {
