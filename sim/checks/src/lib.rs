@@ -134,6 +134,7 @@ pub use config::{
 pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord};
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
+pub use limits::WithinLimits;
 pub use measure::{Coverage, Measurements};
 pub use model::sites::{FinalCluster, SiteModel};
 pub use model::{ContributingEvent, EvidenceStep, Model, QuorumState, Step, StepState, TopicDeletion};

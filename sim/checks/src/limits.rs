@@ -1,6 +1,6 @@
 //! The `within-limits` check: what clients experienced stays within the limits that the scenario sets.
 
-use reports::model::{StallKind, WITHIN_LIMITS};
+use reports::model::{SiteFailover, StallKind, WITHIN_LIMITS};
 use reports::time::seconds;
 
 use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Measurements, Model, Violation};
@@ -16,6 +16,9 @@ impl WithinLimits {
     /// The name of each limit, and whether it is a duration.
     pub const BOUNDS: &[(&str, bool)] =
         &[("max_unavailable", true), ("max_lag", false), ("max_dropped", false)];
+
+    /// Why `max_lag` is not verified in a cluster without a group.
+    pub const NO_GROUP: &str = "max_lag cannot be checked: no consumer group ran";
 
     /// Returns whether the scenario sets a limit.
     pub fn is_bounded(config: &CheckerConfig) -> bool {
@@ -38,8 +41,11 @@ impl Check for WithinLimits {
         for ((name, is_duration), measure) in Self::BOUNDS.iter().zip([outages, lags, dropped]) {
             let Some(limit) = model.config().bound(WITHIN_LIMITS, name) else { continue };
             let values = measure(measured);
-            if values.is_empty() && *name == "max_lag" {
-                findings.unverified.push("max_lag cannot be checked: no consumer group ran".to_owned());
+            if failovers(measured).any(|failover| *name != "max_lag" || !failover.groups.is_empty()) {
+                let reason = "the clients that a failover moves are not measured throughout the run";
+                findings.unverified.push(format!("{name} cannot be confirmed: {reason}"));
+            } else if values.is_empty() && *name == "max_lag" {
+                findings.unverified.push(Self::NO_GROUP.to_owned());
                 continue;
             }
             findings.count_comparison(values.len() as u64);
@@ -78,7 +84,22 @@ fn outages(measured: &Measurements) -> Vec<Measured> {
         let stalls = group.stalls.iter().filter(|stall| stall.kind == StallKind::Processing);
         all.extend(stalls.map(|stall| (stall.duration_us(), stall.describe(id), Some(id.clone()))));
     }
+    for SiteFailover { to, writes_unavailable_us, groups, .. } in failovers(measured) {
+        let stopped = |what: &str, us| {
+            (us, format!("{what} stopped for {} in the failover to {to}", seconds(us)), None)
+        };
+        all.extend(writes_unavailable_us.map(|us| stopped("writes", us)));
+        all.extend(
+            groups
+                .iter()
+                .filter_map(|(id, group)| Some(stopped(&format!("group {id}"), group.unavailable_us?))),
+        );
+    }
     all
+}
+
+fn failovers(measured: &Measurements) -> impl Iterator<Item = &SiteFailover> {
+    measured.mirroring.iter().flat_map(|all| &all.failovers)
 }
 
 fn lags(measured: &Measurements) -> Vec<Measured> {

@@ -369,3 +369,33 @@ fn a_task_that_fails_after_a_site_loss_is_not_its_reason() {
     let text = text.split("[[phase]]").next().unwrap().to_owned() + &at(50, "lose_site = 'primary'");
     assert_has(&run(&text, 1), &["the target did not accept", "try a replication.factor in MirrorMaker"]);
 }
+
+#[test]
+fn a_failover_can_exceed_a_limit_but_not_confirm_it() {
+    let faults = [group(""), at(20, "lose_site = 'a'"), at(40, FAILOVER)].concat();
+    let other = "[[group]]\nid = 'h'\ncluster = 'b'\ntopics = ['u']\n[expect]\n";
+    let text = mirrored("", &[SYNC, &faults, other])
+        .replace("{ name = 't' }", "{ name = 't' }, { name = 'u', cluster = 'b' }");
+    let limited = |limit, code| run(&[text.as_str(), limit].concat(), code);
+    assert_has(&limited("max_unavailable = '10s'", 1), &["in the failover to b, expected at most 10.000s"]);
+    assert_has(&limited("max_unavailable = '60s'", 2), &["max_unavailable cannot be confirmed"]);
+    assert_has(&limited("max_lag = 1000", 2), &["max_lag cannot be confirmed"]);
+}
+
+#[test]
+fn a_partition_of_sites_counts_as_a_network_partition() {
+    let fault = at(20, "partition_sites = ['a', 'b']\nfor = '2s'");
+    run(&mirrored("", &[&fault, "[expect]\nreach.network_partitions = '== 1'"]), 0);
+}
+
+#[test]
+fn a_target_that_cannot_have_a_coordinator_is_refused() {
+    let files = directory(&[("a.toml", &mirrored("", &["exactly.once.source.support = 'enabled'"]))]);
+    for topic in ["offsets.topic", "transaction.state.log"] {
+        let setting = format!("{topic}.replication.factor=3");
+        let ended =
+            kafkasim(files.path(), &["run", "a.toml", "--set", &format!("cluster.b.config.{setting}")]);
+        assert_eq!(ended.code, Some(65), "{ended:?}");
+        assert_has(&ended.err, &["coordinator", &setting]);
+    }
+}

@@ -151,7 +151,9 @@ impl Coverage {
             EventData::World(WorldEvent::Stopped { kind }) if kind.is_controlled_shutdown() => {
                 self.shutdowns += 1
             }
-            EventData::World(WorldEvent::FaultFired { kind, .. }) if kind == "partition" => {
+            EventData::World(WorldEvent::FaultFired { kind, .. })
+                if matches!(&**kind, "partition" | "partition_sites") =>
+            {
                 self.partitions += 1
             }
             _ => {}

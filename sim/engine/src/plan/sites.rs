@@ -359,6 +359,18 @@ impl Plan {
         }
     }
 
+    /// Returns the remedy if this cluster cannot create the topic of a coordinator that a flow into it needs.
+    fn missing_coordinator(&self, config: &MirrorConfig) -> Option<String> {
+        let (broker, brokers) = (self.first_broker_config(), self.initial_broker_count());
+        let factors = [
+            ("offsets.topic", broker.offsets_topic_replication_factor, true),
+            ("transaction.state.log", broker.transaction_topic_replication_factor, config.is_exactly_once),
+        ];
+        let (topic, factor, _) =
+            factors.into_iter().find(|(_, factor, is_used)| *is_used && *factor as usize > brokers)?;
+        Some(format!("lower {topic}.replication.factor={factor} to the number of brokers, {brokers}"))
+    }
+
     /// Checks that a flow can create its topics, and that no copy is a topic of the target's own.
     fn check_mirror(&self, mirror: &PlannedMirror, span: Span, sites: &Sites) -> Result<(), PlanError> {
         let plan = |cluster: usize| cluster.checked_sub(1).map_or(self, |other| &sites.others[other]);
@@ -387,6 +399,9 @@ impl Plan {
                 "its topics need more brokers than the clusters have: set {}",
                 too_high.join(", ")
             ));
+        }
+        if let Some(remedy) = plan(mirror.to).missing_coordinator(config) {
+            return refuse(format!("it finds no coordinator on {}: {remedy}", name(mirror.to)));
         }
         // Each round follows the copies through one more flow.
         let own = |cluster| plan(cluster).topics.iter().map(move |topic| (cluster, topic.name.clone()));

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use broker::collections::sort_by_key;
 use broker::ids::METADATA_TOPIC;
-use reports::model::{CheckResult, EndReason, WITHIN_LIMITS};
+use reports::model::{CheckResult, EndReason};
 use scenarios::model::FaultAction;
 
 use super::{Cluster, ClusterSet};
-use crate::checks::{FinalCluster, Finding, Measurements, Remedy};
+use crate::checks::{FinalCluster, Finding, Measurements, Remedy, WithinLimits};
 use crate::plan::{MirrorConfig, Site, Sites};
 use crate::run::recorder::{EventLine, Recorder};
 use crate::run::simulate::{FinalData, SimulationEnd, build_outcome_with, end_reason};
@@ -151,11 +151,9 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     finding.violations.extend(own.violations);
     finding.permitted.extend(own.permitted);
     finding.causes.extend(own.causes);
-    match finding.check {
-        // One cluster with a group is enough to check `max_lag`.
-        WITHIN_LIMITS => finding.unverified.retain(|reason| own.unverified.contains(reason)),
-        _ => finding.unverified.extend(own.unverified),
-    }
+    // One cluster with a group is enough to check `max_lag`.
+    finding.unverified.retain(|reason| reason != WithinLimits::NO_GROUP || own.unverified.contains(reason));
+    finding.unverified.extend(own.unverified.into_iter().filter(|reason| reason != WithinLimits::NO_GROUP));
     own.skipped.into_iter().for_each(|(reason, count)| *finding.skipped.entry(reason).or_default() += count);
 }
 
