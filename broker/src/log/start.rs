@@ -22,8 +22,9 @@ use crate::trace::Observation;
 /// The name of the file in each partition's directory that stores the log start offset.
 const FILE: &str = "log-start-offset";
 
-/// The byte between the text of `log-start-offset` and the remote prefix.
-const SEPARATOR: u8 = 0;
+/// The byte between the text of `log-start-offset` and the remote prefix: ASCII's record separator. It is not 0,
+/// because zeros at the end of a damaged file would then decode as a prefix that starts at offset 0.
+const SEPARATOR: u8 = 0x1e;
 
 /// The content of `log-start-offset`: the log start offset and the segment that contains it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

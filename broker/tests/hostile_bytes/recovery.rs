@@ -215,6 +215,16 @@ proptest! {
     }
 }
 
+#[test]
+fn zeros_after_the_log_start_offset_are_no_remote_prefix() {
+    let mut disk = Workload { batches: 8, truncate_at: None, start: Some(7) }.run_workload();
+    let path = format!("{DIR}/log-start-offset");
+    let content = disk.read_file(&path).expect("a disk that works").expect("the log start has advanced");
+    disk.replace(&path, [&content[..], &[0; 34]].concat().into()).expect("a disk that works");
+    let log = open(&mut disk, RecoveryHints::default()).expect("the same log");
+    assert_eq!(read(&log, &disk).len(), 8);
+}
+
 /// With any byte changed, a checkpoint yields either as many partitions as before or none.
 #[test]
 fn a_damaged_checkpoint_is_whole_or_nothing() {
