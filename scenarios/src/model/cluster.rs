@@ -18,7 +18,7 @@ pub(crate) const NODES_MAX: u32 = 1_000;
 table! {
     /// The number of nodes in each role. Brokers are numbered from `first_broker_id`.
     CLUSTER "[cluster]" => struct Cluster or Default {
-        /// The name of one of several [[cluster]] tables.
+        /// The name of one of several `[[cluster]]` tables.
         name: Option<String> = name() as Text, "none";
         /// Kafka configs of this cluster's brokers, which override [broker.config].
         /// They are included in [`super::Scenario::broker_config`].
