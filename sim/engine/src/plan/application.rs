@@ -1,6 +1,7 @@
 //! Plans what applications do besides sending and polling: transactions, exits, poison records and late starts.
 
 use broker::metadata::find_feature;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{
     Distribution, FaultAction, Group, Micros, Poison, Processing, Producer, RollingMode, Scenario, SlowRecord,
 };
@@ -164,7 +165,7 @@ impl Plan {
 
     /// Checks that the brokers' configs let every transactional producer get a producer id.
     pub(super) fn check_transactional_producers(&self) -> Result<(), PlanError> {
-        let (broker, brokers) = (self.first_broker_config(), self.initial_broker_count());
+        let broker = self.first_broker_config();
         let (allowed, replicas) =
             (broker.transaction_max_timeout_ms, broker.transaction_topic_replication_factor);
         for producer in self.producers.iter().filter(|producer| producer.transactions.is_some()) {
@@ -174,11 +175,8 @@ impl Plan {
                     "initTransactions fails with INVALID_TRANSACTION_TIMEOUT: lower transaction.timeout.ms={timeout}, \
                      or raise the brokers' transaction.max.timeout.ms={allowed}"
                 )
-            } else if replicas as usize > brokers {
-                format!(
-                    "initTransactions finds no coordinator: lower transaction.state.log.replication.factor={replicas} \
-                     to the number of brokers, {brokers}"
-                )
+            } else if let Some(remedy) = self.excess_replicas(TRANSACTION_STATE_TOPIC, replicas) {
+                format!("initTransactions finds no coordinator: {remedy}")
             } else {
                 continue;
             };

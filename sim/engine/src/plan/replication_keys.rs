@@ -4,6 +4,8 @@ use broker::group::OFFSETS_TOPIC;
 use broker::share::SHARE_STATE_TOPIC;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 
+use super::Plan;
+
 /// The names of the configs that determine a topic's replication. Internal topics use dedicated broker
 /// configs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,5 +34,14 @@ impl ReplicationKeys {
             _ => ("replication.factor", "min.insync.replicas"),
         };
         ReplicationKeys { factor, min_isr }
+    }
+}
+
+impl Plan {
+    /// Returns the remedy if the cluster has too few brokers to create `topic` with this replication factor.
+    pub(super) fn excess_replicas(&self, topic: &str, factor: impl Into<i64>) -> Option<String> {
+        let (key, factor, brokers) =
+            (ReplicationKeys::of(topic).factor, factor.into(), self.initial_broker_count());
+        (factor > brokers as i64).then(|| format!("lower {key}={factor} to the number of brokers, {brokers}"))
     }
 }

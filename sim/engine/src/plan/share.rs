@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::application::Input;
 use super::build::{known_topic, parse_configs, push_client};
 use super::sample::sample_value;
-use super::{HostId, HostKind, Plan, PlanError, ReplicationKeys};
+use super::{HostId, HostKind, Plan, PlanError};
 use crate::config::{Configs, ShareConsumerConfig};
 
 /// The time for which a leader retries a request to a share coordinator, or a dead letter. Source: `PersisterStateManager`.
@@ -191,7 +191,7 @@ impl Plan {
                 "errors.deadletterqueue.topic.name cannot begin with __: choose another name".to_owned()
             );
         }
-        let (broker, brokers) = (self.first_broker_config(), self.initial_broker_count());
+        let broker = self.first_broker_config();
         let (members, most) = (group.members.len(), broker.group_share_max_size);
         if members > most as usize {
             return Err(format!(
@@ -202,14 +202,12 @@ impl Plan {
             (OFFSETS_TOPIC, broker.offsets_topic_replication_factor),
             (SHARE_STATE_TOPIC, broker.share_topic_replication_factor),
         ];
-        match factors.into_iter().find(|(_, factor)| *factor as usize > brokers) {
+        factors.into_iter().try_for_each(|(topic, factor)| match self.excess_replicas(topic, factor) {
             None => Ok(()),
-            Some((topic, factor)) => Err(format!(
-                "the members would never get an assignment, because {topic} cannot be created: lower {}={factor} to the \
-                 number of brokers, {brokers}",
-                ReplicationKeys::of(topic).factor
+            Some(remedy) => Err(format!(
+                "the members would never get an assignment, because {topic} cannot be created: {remedy}"
             )),
-        }
+        })
     }
 
     /// Checks a group config against the controllers' `group.share.min.*` and `group.share.max.*`.

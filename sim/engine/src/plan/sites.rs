@@ -6,7 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use broker::group::OFFSETS_TOPIC;
 use broker::time::Duration;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{Micros, Mirror, PhaseEnd, Ppm, Processing, Scenario, Span};
 use serde::{Deserialize, Serialize};
 
@@ -361,14 +363,11 @@ impl Plan {
 
     /// Returns the remedy if this cluster cannot create the topic of a coordinator that a flow into it needs.
     fn missing_coordinator(&self, config: &MirrorConfig) -> Option<String> {
-        let (broker, brokers) = (self.first_broker_config(), self.initial_broker_count());
-        let factors = [
-            ("offsets.topic", broker.offsets_topic_replication_factor, true),
-            ("transaction.state.log", broker.transaction_topic_replication_factor, config.is_exactly_once),
-        ];
-        let (topic, factor, _) =
-            factors.into_iter().find(|(_, factor, is_used)| *is_used && *factor as usize > brokers)?;
-        Some(format!("lower {topic}.replication.factor={factor} to the number of brokers, {brokers}"))
+        let broker = self.first_broker_config();
+        let offsets = self.excess_replicas(OFFSETS_TOPIC, broker.offsets_topic_replication_factor);
+        let transactions =
+            self.excess_replicas(TRANSACTION_STATE_TOPIC, broker.transaction_topic_replication_factor);
+        offsets.or(transactions.filter(|_| config.is_exactly_once))
     }
 
     /// Checks that a flow can create its topics, and that no copy is a topic of the target's own.
