@@ -71,10 +71,17 @@ fn a_deletion_into_a_batch_counts_its_deleted_records() {
             { at = '5s', admin.delete_records = { partition = 't/0', before = 3 } },
             { at = '6s', admin.delete_records = { partition = 't/0', before = 7 } },
         ]";
-    let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
-    let plan = Plan::build(&parsed, Seed(1)).unwrap();
-    for setup in [RunSetup::kafka(), RunSetup { checker: &forgetful, ..RunSetup::kafka() }] {
-        assert_eq!(results(&plan, &setup).1, BTreeMap::from([("lost in t/0".to_owned(), 7)]));
+    for acks in ["all", "1"] {
+        let text = text.replace("config.linger", &format!("config.acks = '{acks}', config.linger"));
+        let parsed = LANGUAGE.parse("a.toml", &text).unwrap_or_else(|report| panic!("{report}"));
+        let plan = Plan::build(&parsed, Seed(1)).unwrap();
+        for setup in [RunSetup::kafka(), RunSetup { checker: &forgetful, ..RunSetup::kafka() }] {
+            assert_eq!(
+                results(&plan, &setup).1,
+                BTreeMap::from([("lost in t/0".to_owned(), 7)]),
+                "acks={acks}"
+            );
+        }
     }
 }
 

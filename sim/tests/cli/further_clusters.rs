@@ -1,9 +1,11 @@
 //! Limits, guarantees and the debugging commands, when the failure is not in the first cluster.
 
+use std::fs::File;
+
 use serde_json::Value as Json;
 
 use crate::summary::{assert_has, run};
-use crate::support::{directory, kafkasim, read};
+use crate::support::{CommandOutput, command, directory, kafkasim, read};
 
 /// Two clusters with a topic and a producer each. The tables of the second come first.
 const CLUSTERS: &str = "format = 1
@@ -103,4 +105,42 @@ fn replay_and_diff_show_every_cluster() {
         &["t/0 high watermark", "pay/0 high watermark"],
     );
     assert_has(&output(OUTAGE, "diff a.toml a.toml --set fault.0.at=6s"), &["process crash of broker-0.b"]);
+}
+
+#[test]
+fn a_step_goes_to_the_nearest_event_of_any_cluster() {
+    let files = directory(&[("a.toml", &[CLUSTERS, OUTAGE].concat()), ("keys", "\n\nb\n")]);
+    let mut replay = command(files.path(), &["replay", "a.toml", "--at", "4.999s", "--step"]);
+    let ended =
+        CommandOutput::from(replay.stdin(File::open(files.path().join("keys")).unwrap()).output().unwrap());
+    let states = Vec::from_iter(
+        ended.out.lines().filter_map(|line| line.strip_prefix("  broker-0.b")?.split_whitespace().next()),
+    );
+    // Before the fault, at the fault, at the crash, and at the fault again.
+    assert_eq!(states, ["running", "running", "down", "running"]);
+}
+
+#[test]
+fn a_sweep_counts_the_machines_of_every_cluster() {
+    let csv = written("", "sweep a.toml --set cluster.b.brokers=3 --seeds 1..1 --out out", "out/a/sweep.csv");
+    let (header, row) = csv.trim().split_once('\n').unwrap();
+    let machines = header.split(',').zip(row.split(',')).find(|(name, _)| name.starts_with("machines"));
+    assert_eq!(machines.unwrap().1, "5");
+}
+
+#[test]
+fn an_override_of_an_ambiguous_name_applies_to_the_first_cluster() {
+    let files = directory(&[("a.toml", &CLUSTERS.replace("'pay'", "'t'"))]);
+    let out = kafkasim(files.path(), &["promises", "a.toml", "--set", "topic.t.config.flush.messages=1"]).out;
+    let (first, second) = out.split_once("topic t@b").unwrap();
+    assert_eq!([first, second].map(|text| text.contains("flush.messages above 1")), [false, true]);
+}
+
+#[test]
+fn explain_counts_all_losses_with_the_same_reason() {
+    let deletions = "fault = [
+        { at = '8s', cluster = 'b', admin.delete_records = { partition = 'pay/0', before = 3 } },
+        { at = '9s', cluster = 'b', admin.delete_records = { partition = 'pay/0', before = 7 } },
+    ]";
+    assert_has(&output(deletions, "explain a.toml --runs 1"), &["PERMITTED: 7 records lost in pay/0"]);
 }

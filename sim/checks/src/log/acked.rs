@@ -31,7 +31,7 @@ struct AckedRange {
     /// Whether other records had replaced the batch when its offsets were summarised. Its hash cannot be compared
     /// afterwards.
     is_overwritten: bool,
-    /// Whether the first records of the batch were deleted, so that its key does not name the record at its offset.
+    /// Whether the first records of the batch were deleted.
     is_partly_deleted: bool,
     /// The event of the (first) acknowledgement, and its time.
     acked: (u64, Instant),
@@ -42,6 +42,11 @@ struct AckedRange {
 type BatchKey = (Offset, Value);
 
 impl AckedRange {
+    /// Returns whether this is one whole batch, whose key names the record at its offset.
+    fn is_whole_batch(&self) -> bool {
+        !self.is_summarised && !self.is_partly_deleted
+    }
+
     fn is_in(&self, chain: &HashChain, log: &LogModel) -> bool {
         match self.hash {
             _ if self.is_overwritten => false,
@@ -85,15 +90,9 @@ fn was_read(log: usize, to: Offset, model: &Model) -> bool {
 }
 
 /// Reports batches that were deleted with their topic, or from the start of their log.
-fn report_deleted(
-    log: usize,
-    mut batches: Vec<(BatchKey, AckedRange)>,
-    model: &Model,
-    findings: &mut Findings,
-) {
-    batches.retain(|(_, range)| range.is_acks_all);
+fn report_deleted(log: usize, batches: &[(BatchKey, AckedRange)], model: &Model, findings: &mut Findings) {
     findings.evaluations += batches.len() as u64;
-    let Some((from, to, records)) = extent(&batches) else { return };
+    let Some((from, to, records)) = extent(batches) else { return };
     let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
     let partition = &model.log(log).id.partition;
     let summary = format!(
@@ -132,7 +131,7 @@ fn report_removed(
             findings.anomaly(anomaly);
         }
     }
-    report_deleted(index, batches, model, findings);
+    report_deleted(index, &batches, model, findings);
 }
 
 /// Returns the anomalies for batches that the leader on `host` does not have.
@@ -222,14 +221,14 @@ fn is_confirmed(
 ) -> bool {
     let is_in_final_log = || final_log.and_then(|log| log.value_at(*base)) == Some(*value);
     let is_read = || !log.is_forked_at(*base) && log.delivered_at(*base).any(|read| read == *value);
-    !range.is_acks_all && !range.is_summarised && (is_in_final_log() || is_read())
+    !range.is_acks_all && range.is_whole_batch() && (is_in_final_log() || is_read())
 }
 
 /// Returns whether consumers received another record at an offset that was acknowledged with `acks=1`. This
 /// tells apart two batches of equal size that two leaders appended there.
 fn is_read_as_other((base, value): &BatchKey, range: &AckedRange, log: &LogModel) -> bool {
     !range.is_acks_all
-        && !range.is_summarised
+        && range.is_whole_batch()
         && !log.is_forked_at(*base)
         && log.delivered_at(*base).any(|read| read != *value)
 }
@@ -246,12 +245,12 @@ impl AckedDurable {
         }
     }
 
-    /// Splits a committed batch with `acks=all` at a new log start offset. DeleteRecords can move it into a batch.
+    /// Splits a committed batch at a new log start offset. DeleteRecords can move it into a batch.
     fn split_deleted_batch(&mut self, index: usize, start: Offset, log: &LogModel) {
         let acked_ranges = self.acked_ranges.entry(index).or_default();
-        let inside = acked_ranges
-            .range_mut(..(start, Value(0)))
-            .find(|(_, range)| start < range.end && range.is_acks_all && range.is_in(&log.committed, log));
+        let inside = acked_ranges.range_mut(..(start, Value(0))).find(|(key, range)| {
+            start < range.end && range.is_in(&log.committed, log) && !is_read_as_other(key, range, log)
+        });
         if let Some((&(_, value), range)) = inside {
             let rest = AckedRange { is_partly_deleted: true, ..range.clone() };
             // The log has no hash inside a batch.
@@ -400,7 +399,7 @@ impl Check for AckedDurable {
             let lost = self.take(index, 0, |key, range| {
                 findings.evaluations += 1;
                 !range.is_in(&replica.chain, log) && !is_confirmed(key, range, final_log, log)
-                    || !range.is_summarised && !range.is_partly_deleted && is_replaced(key, final_log)
+                    || range.is_whole_batch() && is_replaced(key, final_log)
                     || is_read_as_other(key, range, log)
             });
             report_missing(&end.as_event(), (index, host), lost, model)
