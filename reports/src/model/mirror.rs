@@ -92,7 +92,7 @@ pub struct LostSite {
     pub cluster: String,
     /// The time of the loss, in microseconds.
     pub t_us: u64,
-    /// Its records that were never copied, or whose copies had expired, by the first flow of their topic.
+    /// Its records that were never copied, or whose copies had expired or had been lost with their site.
     pub recovery_point: MirrorLag,
 }
 
@@ -110,10 +110,10 @@ pub struct SiteFailover {
     pub is_planned: bool,
     /// The records that the new cluster lacked when the first clients started there.
     pub recovery_point: MirrorLag,
-    /// The longest interruption of the writes or of a group, in microseconds; null if none of them resumed, or if
-    /// a group with unread records did not.
+    /// The longest interruption of the writes or of a group, in microseconds; null if any of them did not resume.
     pub recovery_time_us: Option<u64>,
-    /// The time from the last acknowledgement on the old cluster to the first on the new one, in microseconds.
+    /// The time from the interruption of the writes until every producer had an acknowledgement from the new cluster, in
+    /// microseconds; null if one had none, or if none moved.
     pub writes_unavailable_us: Option<u64>,
     /// The groups that moved, by id.
     pub groups: BTreeMap<String, MovedGroup>,
@@ -127,7 +127,8 @@ pub struct MovedGroup {
     pub read_again: u64,
     /// The number of surviving records that it never received; null if the group moved again.
     pub skipped: Option<u64>,
-    /// The time from its last record on the old cluster to its first on the new one, in microseconds; null if it got none.
+    /// The time from its interruption until it received a record on the new cluster or found none to read, in
+    /// microseconds; null if it did neither.
     pub unavailable_us: Option<u64>,
     /// Its offsets when it started on the new cluster.
     pub offsets: Vec<TranslatedOffset>,

@@ -186,6 +186,10 @@ fn ruled_out(report: &Report, has_redeliveries: bool) -> String {
         let is_contradicted = match word {
             "duplicated" => has_redeliveries,
             "lost" => application::open_windows(report).is_some(),
+            "left unconsumed" => report
+                .checks
+                .iter()
+                .any(|check| check.name == "failover-reads-all" && !check.skipped.is_empty()),
             _ => false,
         };
         !is_contradicted

@@ -392,6 +392,8 @@ pub struct CheckerConfig {
     pub has_external_clients: bool,
     /// Whether this is the first of several clusters, whose checker also runs the checks across them.
     pub has_mirrors: bool,
+    /// The numbers of the producers that a failover can start on this cluster.
+    pub moved_producers: Vec<u32>,
     /// `unclean.leader.election.enable` of topics that the plan does not have, such as `__consumer_offsets`.
     pub unclean_by_default: bool,
     /// Faults that request an unclean leader election: the topic, by fault id.

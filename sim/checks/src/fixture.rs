@@ -145,6 +145,7 @@ pub fn config() -> CheckerConfig {
         quotas: BTreeMap::new(),
         has_external_clients: false,
         has_mirrors: false,
+        moved_producers: Vec::new(),
         has_compaction: false,
         has_tombstones: false,
         settings: PlannedSettings { nodes: vec![BrokerConfig::default()], ..PlannedSettings::default() },

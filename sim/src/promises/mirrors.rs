@@ -23,6 +23,8 @@ struct Flow {
     /// The `auto.offset.reset` of a movable group that does not start at the earliest offset.
     reset_policy: Option<String>,
     has_groups: bool,
+    /// The group id of a reader that stays behind when its producers move to the target.
+    unmovable_reader: Option<String>,
     /// A topic of the source's producers that the flow does not copy.
     excluded_topic: Option<String>,
     /// Whether a movable group has a protocol that the target lacks.
@@ -147,6 +149,30 @@ const RULES: &[Rule<Flow>] = &[
         causes: &[GroupMoved],
         source: "KIP-545",
     },
+    Rule {
+        modes: &[SiteFailover, SiteLoss],
+        effect: "that are written to the target before the last copies may be skipped",
+        setting: |flow| {
+            let applies =
+                flow.has_groups && flow.config.syncs_group_offsets && flow.config.is_identity_policy;
+            setting(applies, "IdentityReplicationPolicy", &["the default replication.policy.class"])
+        },
+        causes: &[GroupMoved],
+        source: "KAFKA-9726",
+    },
+    Rule {
+        modes: &[SiteFailover, SiteLoss],
+        effect: "are not consumed on the target",
+        setting: |flow| {
+            setting(
+                true,
+                format!("{}, which a failover does not move", flow.unmovable_reader.as_ref()?),
+                &["a [[group]] in its place"],
+            )
+        },
+        causes: &[GroupMoved],
+        source: "KIP-545",
+    },
 ];
 
 /// Returns the retention with which the copy of a topic keeps less than the topic. A target without tiered storage
@@ -182,6 +208,14 @@ pub(super) fn promises(plan: &Plan) -> Vec<Guarantee> {
                 .find_map(|one| one.config.typed().consumer.skipping_reset_policy())
                 .map(|policy| policy.to_string()),
             has_groups: !members.is_empty(),
+            unmovable_reader: plan
+                .unmovable_readers()
+                .into_iter()
+                .find(|(_, topic)| {
+                    mirror.to != 0
+                        && sites.all[mirror.to].standby_producers.iter().any(|one| one.topic == *topic)
+                })
+                .map(|(id, _)| id.to_owned()),
             excluded_topic: clusters[mirror.from]
                 .producers
                 .iter()

@@ -105,6 +105,8 @@ impl RunChecker for KafkaChecker {
 
 /// Derives the checker's configuration from a plan.
 fn checker_config(plan: &Plan) -> CheckerConfig {
+    let after_failback = plan.failback_site().map(|site| plan.clone().with_standby_producers(site));
+    let plan = after_failback.as_ref().unwrap_or(plan);
     let consumers = plan.consumers.iter().map(|consumer| {
         let config = consumer.config.typed();
         ConsumerSpec {
@@ -155,6 +157,12 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         quotas: operations(plan, quota),
         has_external_clients,
         has_mirrors: plan.sites.is_some(),
+        moved_producers: plan
+            .producers
+            .iter()
+            .filter(|one| plan.is_foreign(one.host))
+            .map(|one| one.number)
+            .collect(),
         settings: settings(plan),
         max_clock_skew: clocks.max_skew,
         max_clock_gain: clocks.gain,

@@ -188,7 +188,8 @@ fn produce(plan: &Plan, producer: &PlannedProducer) -> ProduceLoad {
         resends: producer.resends,
         exit: producer.exit,
         transactions: producer.transactions,
-        shares_transactional_id: plan.shared_transactional_id(producer).is_some(),
+        shares_transactional_id: plan.shared_transactional_id(producer).is_some()
+            || plan.has_transactional_successor(producer),
         checkpoint: Default::default(),
         start_at: Instant::ZERO,
         gauge: Gauge::default(),

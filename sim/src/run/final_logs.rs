@@ -14,7 +14,7 @@ use broker::time::Instant;
 use crate::checks::{FinalLog, FinalLogs, StreamContents};
 use crate::history::{Value, raw};
 use crate::nemesis::ClusterView;
-use crate::plan::{HostId, Plan};
+use crate::plan::{HostId, Plan, PlannedProducer};
 
 /// The size of one read, in bytes.
 const READ_BYTES: usize = 256 * 1024;
@@ -64,12 +64,14 @@ pub(super) fn logs(
     (held.into_iter().collect(), contents)
 }
 
-/// Returns the plan's topics with the records of its own clients, without copies and the records of moved producers.
-pub(super) fn of_own_clients(plan: &Plan, logs: &FinalLogs) -> FinalLogs {
-    let own =
-        logs.iter().filter(|(partition, _)| plan.topics.iter().any(|topic| topic.name == *partition.topic));
+/// Returns the topics and records of the plan's own clients and of the producers that have moved to it, without copies.
+pub(super) fn of_own_clients(plan: &Plan, moved: &[PlannedProducer], logs: &FinalLogs) -> FinalLogs {
+    let topics = || plan.topics.iter().map(|topic| &topic.name).chain(moved.iter().map(|one| &one.topic));
+    let is_own =
+        |value: Value| is_simulated(plan, value) || moved.iter().any(|one| one.number == value.load());
+    let own = logs.iter().filter(|(partition, _)| topics().any(|topic| **topic == *partition.topic));
     own.map(|(partition, log)| {
-        (partition.clone(), log.iter().filter(|record| is_simulated(plan, record.value)).collect())
+        (partition.clone(), log.iter().filter(|record| is_own(record.value)).collect())
     })
     .collect()
 }

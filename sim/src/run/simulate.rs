@@ -19,7 +19,7 @@ use super::world_spec::{approximation_warnings, world_spec};
 use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, RunStats, SearchStrategy};
 use crate::checks::{CheckResults, ExplainedExit, FinalLogs, Finding, SiteModel, StreamContents};
 use crate::host;
-use crate::plan::Plan;
+use crate::plan::{Plan, Site};
 use crate::world::{Observer, Traffic, WorldSpec};
 
 /// Options for running a plan. Except for `inert_faults` and `branch_point`, they do not change what happens
@@ -148,8 +148,8 @@ fn run_recorded(
         }
     };
     let keep = recorder.options;
-    let recorder_of = |cluster, other: Plan| {
-        let checker = (setup.checker)(&other);
+    let recorder_of = |cluster, other: Plan, site: &Site| {
+        let checker = (setup.checker)(&other.clone().with_standby_producers(site));
         let branch_point = options.branch_point.map(|point| point.for_cluster(cluster, &plan));
         Recorder::new(other, options.inert_faults, checker, keep).with_branch_point(branch_point)
     };

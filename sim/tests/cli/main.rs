@@ -40,6 +40,7 @@ mod rollouts;
 mod serve;
 mod sharding;
 mod share_groups;
+mod site_failovers;
 mod size_limits;
 mod skipping;
 mod slow_clients;

@@ -7,11 +7,11 @@ use crate::guides::follow;
 use crate::summary::{assert_has, run};
 use crate::support::{directory, kafkasim, read, root};
 
-const SYNC: &str = "sync.group.offsets.enabled = true\n";
-const FAILOVER: &str = "failover.to = 'b'";
+pub const SYNC: &str = "sync.group.offsets.enabled = true\n";
+pub const FAILOVER: &str = "failover.to = 'b'";
 
 /// Returns a flow between clusters of one broker, with short intervals.
-fn flow(from: &str, to: &str) -> String {
+pub fn flow(from: &str, to: &str) -> String {
     let factors = ["", "checkpoints.topic.", "heartbeats.topic.", "offset-syncs.topic.", "offset.storage."];
     let intervals =
         ["emit.checkpoints", "sync.group.offsets", "refresh.groups", "refresh.topics", "sync.topic.configs"];
@@ -21,22 +21,22 @@ fn flow(from: &str, to: &str) -> String {
 }
 
 /// Returns a scenario in which `a` is mirrored to `b`, with these keys of the producer, then these configs and tables.
-fn mirrored(producer: &str, rest: &[&str]) -> String {
+pub fn mirrored(producer: &str, rest: &[&str]) -> String {
     let clusters = "cluster = [{ name = 'a', brokers = 1 }, { name = 'b', brokers = 1 }]";
     scenario(producer, &(flow("a", "b") + &rest.join("\n"))).replace("cluster.brokers = 1", clusters)
 }
 
 /// Like [`mirrored`], with a third cluster `c`.
-fn with_third(rest: &[&str]) -> String {
+pub fn with_third(rest: &[&str]) -> String {
     mirrored("", rest).replace("brokers = 1 }]", "brokers = 1 }, { name = 'c', brokers = 1 }]")
 }
 
-fn at(seconds: u32, keys: &str) -> String {
+pub fn at(seconds: u32, keys: &str) -> String {
     fault(keys).replacen("12s", &format!("{seconds}s"), 1)
 }
 
 /// Runs a scenario twice with the same fingerprint, and returns its results across clusters.
-fn results(text: &str, code: i32) -> Json {
+pub fn results(text: &str, code: i32) -> Json {
     let ended = kafkasim(
         directory(&[("a.toml", text)]).path(),
         &["run", "a.toml", "--determinism-check", "--format=json"],

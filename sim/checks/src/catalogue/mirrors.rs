@@ -51,6 +51,6 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "a group that moves to another cluster receives every record that it had not passed before",
         "KIP-545",
         &[Fault],
-        |config| config.has_mirrors && !config.groups.is_empty(),
+        |config| config.has_mirrors && !(config.groups.is_empty() && config.share_groups.is_empty()),
     ),
 ];

@@ -458,7 +458,7 @@ pub const CAUSES: &[CauseRow] = &[
         kind: MirroredAgain,
         recorded_when: "Without exactly-once mode, a source task starts again or its producer retries. In any mode, the \
             task's consumer is reset, or the target rejects a batch.",
-        scope: "The rejected batch. The records that were read or sent twice and, with one node, were not stored as copied. For a translation: the \
+        scope: "The rejected batch. The deleted records that only a replaced task had read. The records that were read or sent twice and, with one node, were not stored as copied. For a translation: the \
             records whose last copy precedes a repeated copy of an older one.",
         closes: "Never.",
         explains: "Duplicated and reordered copies; translations that skip records",
@@ -466,10 +466,10 @@ pub const CAUSES: &[CauseRow] = &[
     },
     CauseRow {
         kind: GroupMoved,
-        recorded_when: "A failover moves a group. It applies `auto.offset.reset` there, an operator has reset it, or its new \
-            cluster deletes records.",
+        recorded_when: "A failover moves a group. It applies `auto.offset.reset` there, an operator has reset it, its new \
+            cluster deletes records or has kept its offset in a deleted topic, or its translated offset passes that cluster's own records. Or a failover moves only its producers.",
         scope: "On the old cluster, what the group had not passed. On the new one, the records below the position, the \
-            records to replay, or the deleted ones.",
+            records to replay, or the deleted ones. For a group that stays, the records of the other cluster.",
         closes: "Never.",
         explains: "Unread records",
         source: "KIP-545",

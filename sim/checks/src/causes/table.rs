@@ -190,7 +190,7 @@ fn of_setting(setting: &ClientSetting) -> &'static [&'static [Entry]] {
 fn of_mirror(cause: &MirrorCause) -> &'static [&'static [Entry]] {
     use MirrorCause::*;
     match cause {
-        CopiedAfterFailure(_) | RetryOvertaken => &[&[(Reordered, REORDERED)]],
+        CopiedAfterFailure(_) | CopiedByReplacedTask | RetryOvertaken => &[&[(Reordered, REORDERED)]],
         SitesLost
         | CopyDeleted
         | SiteLost(_)
@@ -213,7 +213,14 @@ fn of_mirror(cause: &MirrorCause) -> &'static [&'static [Entry]] {
         Restarted { .. } | Retried | Reset => &[&[(Duplicate, DUPLICATED)]],
         Overtaken => &[&[(Skipped, None), (Unread, UNREAD)]],
         MarkerLost | ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
-        NoOffset { .. } | GroupReset { .. } | GroupStayed(_) | GoneBeforeRead(_) => &[&[(Unread, UNREAD)]],
+        NoOffset { .. }
+        | GroupReset { .. }
+        | GroupStayed(_)
+        | Unmovable(_)
+        | OnOtherSite(_)
+        | SharedTopic(_)
+        | StaleOffset(_)
+        | GoneBeforeRead(_) => &[&[(Unread, UNREAD)]],
         GroupMoved => &[&[(Stalled, None), (Unassigned, None), (Unread, None)]],
     }
 }

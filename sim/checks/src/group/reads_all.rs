@@ -182,8 +182,11 @@ impl GroupReadsAll {
             (self.expected_start.start_offset(group, partition), spec.is_read_committed);
         let (read, state) = (&*self.progress_mut(group, partition), model.log(log));
         // `failover-reads-all` covers what a moved group had not passed.
-        let is_drained = end.is_drained && !model.moved_groups.contains_key(group);
-        let to = if is_drained { committed } else { committed.min(state.start.max(read.advanced_to)) };
+        let to = match model.moved_groups.contains_key(group) {
+            true => committed.min(read.advanced_to),
+            false if end.is_drained => committed,
+            false => committed.min(state.start.max(read.advanced_to)),
+        };
         let from = read.start.unwrap_or(expected_start);
         findings.evaluations += u64::from(read.start.is_some() || from < to);
         for (gap, jump) in read.gaps(from, to) {

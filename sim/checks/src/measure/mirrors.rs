@@ -1,13 +1,16 @@
 //! Measures the flows between clusters, the loss of sites, and failovers.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use broker::time::Instant;
 use engine::history::{HistoryEvent, MirrorEvent};
 use engine::trace::EventData;
 use reports::model::{self as m, ConfigDifference, MirrorLag, Mirroring, TranslatedOffset};
 
-use crate::model::sites::{CopiedPartition, Flow, GroupOffsets, Record, SiteFailover, SiteModel};
+use crate::model::sites::{
+    CopiedPartition, Flow, GroupOffsets, MovableGroup, Record, SiteFailover, SiteModel,
+};
 
 const NEVER: Instant = Instant(u64::MAX);
 
@@ -16,7 +19,10 @@ pub(super) fn measure(sites: &SiteModel) -> Mirroring {
     let lost = sites.lost.iter().map(|(cluster, loss)| {
         let is_only = |one: &CopiedPartition| one.flow == sites.flows_of(one.cluster, &one.partition).next();
         let own = durable(sites, |one| one.cluster == *cluster && is_only(one));
-        let copied = sites.copied_by(|flow| flow.planned.from == *cluster);
+        let copied = sites.copied_by(|flow| {
+            flow.planned.from == *cluster
+                && sites.lost.get(&flow.planned.to).is_none_or(|other| other.at > loss.at)
+        });
         let recovery_point = lag(own.filter(|one| !copied.contains(&one.value())), loss.at);
         m::LostSite { cluster: sites.name(*cluster).to_owned(), t_us: loss.at.0, recovery_point }
     });
@@ -41,7 +47,7 @@ fn durable(
 
 /// Returns the number of these records, and the age of the oldest at a time.
 fn lag<'a>(records: impl Iterator<Item = &'a Record>, at: Instant) -> MirrorLag {
-    let ages = records.filter_map(|one| Some(at.0.saturating_sub(one.acked_at?.0)));
+    let ages = records.filter_map(|one| Some(at.0.saturating_sub(one.waiting_since?.0)));
     ages.fold(MirrorLag::default(), |lag, age| MirrorLag {
         records: lag.records + 1,
         age_us: lag.age_us.max(age),
@@ -58,7 +64,7 @@ fn max_lag(sites: &SiteModel, flow: usize) -> MirrorLag {
         let mut next_copy = end;
         for one in copied.records.iter().rev().filter(|one| one.is_durable) {
             next_copy = one.copied_at.or(next_copy);
-            waits.extend(one.acked_at.zip(next_copy));
+            waits.extend(one.waiting_since.zip(next_copy));
         }
     }
     let firsts = sites.flows[flow].partitions.values().filter_map(|own| Some(own.copies.first()?.at));
@@ -178,51 +184,65 @@ fn config_differences(sites: &SiteModel, flow: &Flow) -> Vec<ConfigDifference> {
     all
 }
 
-/// Returns the time from the last of these events before `resumed`, or else from `began`, to the first after it.
-fn interruption(
-    times: impl Iterator<Item = Instant> + Clone,
-    began: Instant,
-    resumed: Instant,
-    next: Instant,
+/// Returns the longest of these times, or `None` if one of them never ended.
+fn longest(mut times: impl Iterator<Item = Option<u64>>) -> Option<u64> {
+    times.try_fold(0, |longest, time| Some(time?.max(longest)))
+}
+
+/// Returns for each producer that a failover has started the microseconds until its first acknowledgement, if it got one.
+fn write_interruptions(sites: &SiteModel, index: usize, to: usize) -> Vec<Option<u64>> {
+    let failover = &sites.failovers[index];
+    let Some(started) = failover.producers_started else { return Vec::new() };
+    let next = sites.failovers[index + 1..].iter().find_map(|one| one.producers_started).unwrap_or(NEVER);
+    let times = sites.sites.all[to].standby_producers.iter().map(|producer| {
+        let first =
+            sites.producers[&producer.host].resumptions.iter().find(|at| (started..next).contains(at))?;
+        Some(first.0 - failover.interrupted_at.0)
+    });
+    times.collect()
+}
+
+/// Returns the microseconds until a group resumed in the period on its new cluster. They count from its last delivery,
+/// without the time in which it had nothing to read and nothing had failed.
+fn read_interruption(
+    sites: &SiteModel,
+    failover: &SiteFailover,
+    group: &MovableGroup,
+    period: Range<Instant>,
 ) -> Option<u64> {
-    let first = times.clone().filter(|at| resumed < *at && *at <= next).min()?;
-    Some(first.0 - times.filter(|at| *at <= resumed).max().unwrap_or(began).0)
+    let resumed = group.resumptions.iter().find(|at| period.contains(at))?;
+    let delivered = group.delivered(..=period.start);
+    let unread = durable(sites, |one| {
+        one.flow.is_none() && one.cluster == failover.from && group.topics.contains(&*one.partition.topic)
+    })
+    .filter(|one| !delivered.contains(&one.value()) && group.passed.get(&one.log) <= Some(&one.offset));
+    let waiting = unread.filter_map(|one| one.acked_at).fold(failover.interrupted_at, Instant::min);
+    let deliveries = group.deliveries.iter().map(|one| one.at).filter(|at| *at <= period.start);
+    Some(resumed.0 - deliveries.fold(waiting, Instant::max).0)
 }
 
 fn failover(sites: &SiteModel, index: usize) -> m::SiteFailover {
-    let SiteFailover { action, from, began, producers_started, groups_started } = &sites.failovers[index];
-    let (to, later) = (sites.sites.index_of(&action.to), &sites.failovers[index + 1..]);
+    let SiteFailover { action, from, began, producers_started, groups_started, .. } = &sites.failovers[index];
+    let to = sites.sites.index_of(&action.to);
     let flow = sites.flows.iter().position(|flow| (flow.planned.from, flow.planned.to) == (*from, to));
     let switched = producers_started.or(groups_started.as_ref().map(|(at, _)| *at)).unwrap_or(began.at);
     let is_missing = |one: &&Record| {
         one.acked_at <= Some(switched)
+            && !one.lost_copies.iter().any(|held| held.contains(&switched))
             && (one.copies.is_empty() || one.copied_at > Some(switched) || one.has_expired_by(switched))
     };
     let flow_of =
         |one: &CopiedPartition| sites.flows_of(*from, &one.partition).find(|own| Some(*own) == flow);
     let missing = durable(sites, |one| (one.cluster, one.flow) == (*from, flow_of(one))).filter(is_missing);
-    let acks = sites
-        .logs
-        .iter()
-        .flat_map(|log| &log.acks)
-        .filter(|ack| !ack.is_copy && sites.movable_producers.contains(&ack.value.load()));
-    let next = later.iter().find_map(|one| one.producers_started).unwrap_or(NEVER);
-    let writes_unavailable_us =
-        producers_started.and_then(|at| interruption(acks.map(|ack| ack.at), began.at, at, next));
-    let groups = moved_groups(sites, index, flow);
-    let is_any_stuck = groups.values().any(|group| group.unavailable_us.is_none() && group.skipped > Some(0));
+    let (writes, groups) = (write_interruptions(sites, index, to), moved_groups(sites, index, flow));
     m::SiteFailover {
         t_us: began.at.0,
         from: sites.name(*from).to_owned(),
         to: action.to.clone(),
         is_planned: action.planned,
         recovery_point: lag(missing, sites.lost.get(from).map_or(switched, |loss| loss.at.min(switched))),
-        recovery_time_us: groups
-            .values()
-            .map(|group| group.unavailable_us)
-            .fold(writes_unavailable_us, Option::max)
-            .filter(|_| !is_any_stuck),
-        writes_unavailable_us,
+        recovery_time_us: longest(groups.values().map(|group| group.unavailable_us).chain(writes.clone())),
+        writes_unavailable_us: longest(writes.iter().copied()).filter(|_| !writes.is_empty()),
         groups,
     }
 }
@@ -244,12 +264,7 @@ fn moved_groups(sites: &SiteModel, index: usize, flow: Option<usize>) -> BTreeMa
         let measured = m::MovedGroup {
             read_again: after.intersection(&before).count() as u64,
             skipped: (next == NEVER).then(|| due.filter(is_unread).count() as u64),
-            unavailable_us: interruption(
-                group.deliveries.iter().map(|one| one.at),
-                failover.began.at,
-                started,
-                next,
-            ),
+            unavailable_us: read_interruption(sites, failover, group, started..next),
             offsets: offsets.remove(&**id).unwrap_or_default(),
         };
         (id.to_string(), measured)

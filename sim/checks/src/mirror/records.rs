@@ -1,9 +1,11 @@
 //! The checks that follow each record to the other cluster, and to the groups that have moved there.
 
+use std::sync::Arc;
+
 use super::{SiteCheck, of_records, violation};
 use crate::Findings;
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::model::sites::{CopiedPartition, SiteModel};
+use crate::model::sites::{CopiedPartition, Record, SiteModel};
 
 /// Every record that a source cluster has acknowledged has a copy on the target, and every record of a lost site has
 /// one somewhere.
@@ -64,9 +66,6 @@ impl SiteCheck for CopiesOnce {
         for (index, copied, flow, _) in sites.mirrored() {
             findings.count_comparison(copied.position() as u64);
             let late = copied_late(copied);
-            let is_aborted = |log: usize, offset, value| {
-                sites.logs[log].is_aborted(offset) && sites.logs[log].has_kept(offset, value)
-            };
             for (kind, what, ranges) in [
                 (
                     AnomalyKind::Duplicate,
@@ -76,10 +75,8 @@ impl SiteCheck for CopiesOnce {
                 (AnomalyKind::Reordered, "after records that it read later", copied.select(|n, _| late[n])),
                 (
                     AnomalyKind::AbortedRead,
-                    "although their transaction was aborted",
-                    copied.select(|_, one| {
-                        !one.copies.is_empty() && is_aborted(one.log, one.offset, one.value())
-                    }),
+                    "although their transaction was never committed",
+                    copied.select(|_, one| !one.copies.is_empty() && sites.is_never_committed(one)),
                 ),
             ] {
                 for range in ranges {
@@ -123,39 +120,57 @@ pub struct FailoverReadsAll;
 
 impl SiteCheck for FailoverReadsAll {
     fn check(sites: &SiteModel, findings: &mut Findings) {
+        findings.skip(
+            sites.lost_readers() as u64,
+            "groups were lost with their site, and may have left records unconsumed",
+        );
         if sites.failovers.is_empty() {
             return;
         }
-        if sites.completed_at.is_none() || sites.groups_at.is_some_and(|cluster| sites.is_lost(cluster)) {
-            return findings.skip(
-                sites.groups.len() as u64,
-                "the run ended, or their site was lost, before the groups had caught up",
-            );
+        if sites.completed_at.is_none() {
+            return findings.skip(sites.groups.len() as u64, "the run ended before the groups had caught up");
         }
         for (id, group) in &sites.groups {
             let delivered = group.delivered(..);
             for (index, input) in sites.inputs_of(group) {
-                findings.count_comparison(input.records.len() as u64);
-                for unread in input
-                    .select(|_, one| sites.is_due(group, input, one) && !delivered.contains(&one.value()))
-                {
-                    let (source, target) =
-                        (sites.name(input.cluster), sites.name(sites.groups_at.unwrap_or(0)));
-                    let describe =
-                        |records| format!("group {id} on {target} never received {records} of {source}");
-                    let anomaly = of_records(
-                        AnomalyKind::Unread,
-                        (Subject::MovedReads(index, id.clone()), input),
-                        unread,
-                        describe,
-                    );
-                    findings.anomaly(
-                        anomaly
-                            .in_group(id)
-                            .with_evidence(sites.failovers.last().map(|last| last.began.clone())),
-                    );
-                }
+                let is_unread =
+                    |one: &Record| sites.is_due(group, input, one) && !delivered.contains(&one.value());
+                report_unread(sites, (id, sites.groups_at.unwrap_or(0)), index, is_unread, findings);
             }
         }
+        for (id, index, _) in sites.inputs_left_behind() {
+            report_unread(
+                sites,
+                (id, 0),
+                index,
+                |one| one.is_durable && sites.is_of_moved_producer(one),
+                findings,
+            );
+        }
+    }
+}
+
+/// Reports the records of the partition with this index that a group on a cluster has not received.
+fn report_unread(
+    sites: &SiteModel,
+    (id, cluster): (&Arc<str>, usize),
+    index: usize,
+    is_unread: impl Fn(&Record) -> bool,
+    findings: &mut Findings,
+) {
+    let input = &sites.copied[index];
+    let (source, target) = (sites.name(input.cluster), sites.name(cluster));
+    findings.count_comparison(input.records.len() as u64);
+    for unread in input.select(|_, one| is_unread(one)) {
+        let describe = |records| format!("group {id} on {target} never received {records} of {source}");
+        let anomaly = of_records(
+            AnomalyKind::Unread,
+            (Subject::MovedReads(index, id.clone()), input),
+            unread,
+            describe,
+        );
+        findings.anomaly(
+            anomaly.in_group(id).with_evidence(sites.failovers.last().map(|last| last.began.clone())),
+        );
     }
 }

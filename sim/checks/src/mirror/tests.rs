@@ -177,6 +177,18 @@ fn a_rejection_explains_only_the_order_of_its_batch() {
 }
 
 #[test]
+fn a_deletion_does_not_explain_late_copies_by_the_same_node() {
+    let finding = Trace::new()
+        .read(0..2)
+        .delete_below(2)
+        .restart()
+        .copy(2..10)
+        .write(0..2)
+        .finding("mirror-copies-once");
+    assert_eq!(finding.result, Violated);
+}
+
+#[test]
 fn the_loss_of_the_copies_does_not_explain_a_dropped_record() {
     let losses: [fn(&mut Trace) -> &mut Trace; 2] =
         [Trace::delete_copy, |trace| trace.lose_source().lose_target()];

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use broker::group::OFFSETS_TOPIC;
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use scenarios::model::{Micros, Mirror, PhaseEnd, Ppm, Processing, Scenario, Span};
+use scenarios::model::{FaultAction, Micros, Mirror, PhaseEnd, Ppm, Processing, Scenario, SiteAction, Span};
 use serde::{Deserialize, Serialize};
 
 use super::build::{parse_configs, push_client};
@@ -161,6 +161,18 @@ impl Plan {
         self
     }
 
+    /// Returns the site of this first cluster, if a failover returns to it.
+    pub fn failback_site(&self) -> Option<&Site> {
+        let site = self.sites.as_ref()?.all.first()?;
+        let returns = |action: &FaultAction| matches!(action, FaultAction::Site(SiteAction::Failover(one)) if one.to == site.name);
+        self.faults.iter().any(|fault| returns(&fault.action)).then_some(site)
+    }
+
+    /// Returns whether a failback starts a producer with the `transactional.id` of this one.
+    pub fn has_transactional_successor(&self, producer: &PlannedProducer) -> bool {
+        producer.transactions.is_some() && producer.records.is_none() && self.failback_site().is_some()
+    }
+
     /// Returns whether a host belongs to another cluster, or is a client that a failover starts.
     pub fn is_foreign(&self, host: HostId) -> bool {
         self.foreign_hosts > 0 && (host.0 + self.foreign_hosts) as usize >= self.hosts.len()
@@ -174,6 +186,18 @@ impl Plan {
     /// Returns the members of the groups that a failover moves: those of `[[group]]` tables.
     pub fn movable_members(&self) -> impl Iterator<Item = &PlannedMember> {
         self.members.iter().filter(|member| member.transform.is_none() && member.stream.is_none())
+    }
+
+    /// Returns the input topics of each transform, stream, share group and application, by group id. No failover moves these.
+    pub fn unmovable_readers(&self) -> BTreeSet<(&str, &str)> {
+        let members = self.members.iter().filter(|one| one.transform.is_some() || one.stream.is_some());
+        let shared = self
+            .share_groups
+            .iter()
+            .flat_map(|(id, group)| group.members.iter().map(move |one| (id, &one.topics)));
+        let applications = self.applications.iter().map(|one| (&one.group, &one.reads));
+        let all = members.map(|one| (&one.group, &one.topics)).chain(shared).chain(applications);
+        all.flat_map(|(id, topics)| topics.iter().map(move |topic| (id.as_str(), topic.as_str()))).collect()
     }
 
     /// Adds the scenario's further clusters, flows and standby clients to the plan of its first cluster.

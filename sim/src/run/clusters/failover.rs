@@ -132,7 +132,7 @@ impl ClusterSet {
         }
     }
 
-    /// Begins a failover to a cluster. Fails with the reason if there is nothing to do.
+    /// Begins a failover to a cluster. Fails with the reason if it cannot be done.
     fn begin(&mut self, procedure: &mut Procedure, to: usize, now: Instant) -> Result<(), String> {
         let Procedure { action, fired, .. } = procedure;
         let moves = |(kind, _): &(Kind, Step)| {
@@ -145,6 +145,15 @@ impl ClusterSet {
         let (first, _) = steps.last().ok_or_else(|| format!("the clients already use {}", action.to))?;
         if self.model.is_lost(to) {
             return Err(format!("the site {} is lost", action.to));
+        }
+        let mut members = self.model.sites().all[to].standby_members.iter();
+        if steps.iter().any(|(kind, _)| *kind == Kind::Groups)
+            && let Some(member) = members.find(|member| self.clusters[to].groups.contains(&member.group))
+        {
+            return Err(format!(
+                "{} has its own group {}: give that group another id",
+                action.to, member.group
+            ));
         }
         self.model.begin_failover(action.clone(), self.clients.0[*first as usize].0, fired.clone());
         procedure.progress = Some((steps, now + Duration::from_micros(action.timeout.0)));
@@ -187,10 +196,8 @@ impl ClusterSet {
             }
             Kind::Groups => {
                 self.model.start_groups(to, now);
-                for (index, member) in
-                    site.standby_members.iter().flat_map(|member| [(0, member), (to, member)])
-                {
-                    let (cluster, group) = (self.cluster(index), member.group.clone());
+                for member in &site.standby_members {
+                    let (cluster, group) = (self.cluster(0), member.group.clone());
                     if cluster.groups.remove(&group) {
                         cluster.recorder.event(now, None, EventData::World(WorldEvent::GroupMoved { group }));
                     }

@@ -24,7 +24,7 @@ pub(super) use programs::add_other_hosts;
 
 use super::recorder::Recorder;
 use crate::checks::SiteModel;
-use crate::plan::{HostId, HostIds, Plan, Sites};
+use crate::plan::{HostId, HostIds, Plan, PlannedProducer, Site, Sites};
 use crate::trace::{EventData, HostState};
 use crate::world::{ClusterControl, Control, Observer};
 
@@ -38,6 +38,8 @@ struct Cluster {
     servers: Vec<HostId>,
     /// The groups whose events its checker sees.
     groups: VecSet<String>,
+    /// The producers that a failover may start here, by the world's ids. Its checker sees their events.
+    moved_producers: Vec<PlannedProducer>,
     alarm: Option<Instant>,
     /// Whether it has had an input or an event since its director's last step.
     is_changed: bool,
@@ -61,10 +63,15 @@ pub(super) struct ClusterSet {
 
 impl ClusterSet {
     /// Creates the observer from the recorder of the first cluster. `recorder_of` creates those of the others, by index.
-    pub fn new(first: Recorder, sites: &Sites, recorder_of: impl Fn(usize, Plan) -> Recorder) -> ClusterSet {
+    pub fn new(
+        first: Recorder,
+        sites: &Sites,
+        recorder_of: impl Fn(usize, Plan, &Site) -> Recorder,
+    ) -> ClusterSet {
         let plan = first.plan.clone();
-        let others =
-            (1..).zip(&sites.others).map(|(index, other)| recorder_of(index, plan.with_run_settings(other)));
+        let others = (1..)
+            .zip(&sites.others)
+            .map(|(index, other)| recorder_of(index, plan.with_run_settings(other), &sites.all[index]));
         let mut cluster_of = vec![0; plan.hosts.len()];
         let clusters = std::iter::once(first).chain(others).zip(&sites.all).enumerate().map(
             |(index, (mut recorder, site))| {
@@ -81,7 +88,17 @@ impl ClusterSet {
                     .collect();
                 let groups = own.members.iter().map(|member| &member.group).chain(own.share_groups.keys());
                 let groups = groups.chain(own.applications.iter().map(|one| &one.group)).cloned().collect();
-                Cluster { recorder, ids: site.ids, servers, groups, alarm: None, is_changed: true }
+                let is_target = index > 0 || plan.failback_site().is_some();
+                let moved_producers = if is_target { site.standby_producers.clone() } else { Vec::new() };
+                Cluster {
+                    recorder,
+                    ids: site.ids,
+                    servers,
+                    groups,
+                    moved_producers,
+                    alarm: None,
+                    is_changed: true,
+                }
             },
         );
         ClusterSet {

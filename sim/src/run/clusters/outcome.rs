@@ -26,12 +26,14 @@ impl ClusterSet {
         let (stopped_early, mut disks) =
             (self.clusters[0].recorder.stopped_early, std::mem::take(&mut end.disks).into_iter());
         let (mut finals, mut all) = (Vec::new(), Vec::new());
-        for (Cluster { mut recorder, .. }, site) in self.clusters.into_iter().zip(&self.model.sites().all) {
+        for (Cluster { mut recorder, moved_producers, .. }, site) in
+            self.clusters.into_iter().zip(&self.model.sites().all)
+        {
             recorder.stopped_early = stopped_early;
             recorder.check_pending();
             let own = recorder.plan.hosts.len() - recorder.plan.foreign_hosts as usize;
             let mut data = FinalData::read(&recorder, disks.by_ref().take(own).collect());
-            let own_logs = final_logs::of_own_clients(&recorder.plan, &data.logs);
+            let own_logs = final_logs::of_own_clients(&recorder.plan, &moved_producers, &data.logs);
             let (logs, lacks_broker) =
                 (std::mem::replace(&mut data.logs, own_logs), recorder.view.has_node_out_of_service());
             finals.push(FinalCluster { logs, impairment: impairment(&recorder, &site.name), lacks_broker });

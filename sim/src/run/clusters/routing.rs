@@ -25,6 +25,9 @@ impl ClusterSet {
         let is_lost = self.model.is_lost(index) && !host.is_some_and(is_mirror);
         let (cluster, host) = (&mut self.clusters[index], host.map(|host| ids.to_cluster(host)));
         let is_standby = server.is_none() && host.is_some_and(|host| cluster.recorder.plan.is_foreign(host));
+        if is_standby && cluster.moved_producers.iter().any(|one| Some(one.host) == event.host) {
+            return cluster.recorder.record_for_checker(at, host, event.data);
+        }
         if is_lost || is_standby || cluster.is_about_other_group(&event.data) {
             return cluster.recorder.record_unchecked(at, host, event.data);
         }

@@ -32,6 +32,8 @@ pub enum MirrorCause {
     TransactionFailed { error: String, is_timeout: bool },
     /// A batch failed with this error, and the target accepted later ones. Another task filled the gap.
     CopiedAfterFailure(String),
+    /// A replaced task has written records that the source had deleted before its successor could read them.
+    CopiedByReplacedTask,
     /// The flow or the group cannot make progress, for this reason.
     Blocked(String),
     /// The source deleted the records before they were copied.
@@ -67,6 +69,14 @@ pub enum MirrorCause {
     GoneBeforeRead(Arc<str>),
     /// A failover has moved the producers, but not this group.
     GroupStayed(Arc<str>),
+    /// A failover has moved the producers of this transform, stream, share group or application, which cannot move.
+    Unmovable(Arc<str>),
+    /// The source was lost, and the only copies are on another site than this moved group.
+    OnOtherSite(Arc<str>),
+    /// The translated offset of this group passed records that producers had written between the copies.
+    SharedTopic(Arc<str>),
+    /// This moved group continued at the offset that it had committed in a deleted topic of the same name.
+    StaleOffset(Arc<str>),
     /// A failover has moved the group away from the cluster.
     GroupMoved,
 }
@@ -81,6 +91,7 @@ impl MirrorCause {
             | NoTask
             | TargetStalled { .. }
             | NotMirrored(_)
+            | OnOtherSite(_)
             | TaskFailed(_)
             | TransactionFailed { .. }
             | Blocked(_) => CauseKind::NotMirrored,
@@ -90,13 +101,22 @@ impl MirrorCause {
             | OffsetsReused { .. }
             | TargetLost { .. }
             | CopyExpired(_) => CauseKind::MirrorGap,
-            CopiedAfterFailure(_) | Restarted { .. } | Retried | Reset | RetryOvertaken | Overtaken => {
-                CauseKind::MirroredAgain
-            }
+            CopiedAfterFailure(_)
+            | CopiedByReplacedTask
+            | Restarted { .. }
+            | Retried
+            | Reset
+            | RetryOvertaken
+            | Overtaken => CauseKind::MirroredAgain,
             Override(_) | ReadUncommitted => CauseKind::ClientSetting,
-            NoOffset { .. } | GroupReset { .. } | GroupStayed(_) | GoneBeforeRead(_) | GroupMoved => {
-                CauseKind::GroupMoved
-            }
+            NoOffset { .. }
+            | GroupReset { .. }
+            | GroupStayed(_)
+            | Unmovable(_)
+            | SharedTopic(_)
+            | StaleOffset(_)
+            | GoneBeforeRead(_)
+            | GroupMoved => CauseKind::GroupMoved,
         }
     }
 
@@ -171,6 +191,28 @@ impl MirrorCause {
             GroupStayed(group) => (
                 format!("a failover moved their producers, but not group {group}"),
                 Some("a failover of the groups too"),
+            ),
+            Unmovable(group) => (
+                format!("a failover moved their producers, but not {group}: the simulator moves only [[group]] tables"),
+                Some("a [[group]] in its place"),
+            ),
+            OnOtherSite(group) => (
+                format!("their site was lost, and their only copies are on another site than group {group}"),
+                Some("a failover to the cluster with the smallest lag"),
+            ),
+            SharedTopic(group) => (
+                format!(
+                    "they were written between the copies (IdentityReplicationPolicy), and the translated offset of group {group} passed them"
+                ),
+                Some("a planned failover, or the default replication.policy.class"),
+            ),
+            StaleOffset(group) => (
+                format!("their topic was re-created, and group {group} kept its offset in the old one"),
+                Some("a new topic name, or resetting the group's offsets"),
+            ),
+            CopiedByReplacedTask => (
+                "a replaced task of MirrorMaker wrote them late, and the source had deleted them before its successor could".to_owned(),
+                Some("deleting only what MirrorMaker has copied"),
             ),
             Blocked(reason) => (reason.clone(), None),
             SourceDeleted => (

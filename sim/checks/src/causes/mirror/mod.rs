@@ -76,6 +76,7 @@ pub(super) fn record(sites: &SiteModel, taints: &mut Taints) {
         detector.of_retention(flow);
         detector.of_repetitions(flow, history);
         detector.of_failed_batches(flow, history);
+        detector.of_replaced_tasks(flow, history);
         detector.of_gaps(flow, history);
         detector.of_overrides(flow, history);
         detector.of_lag(flow, history);
@@ -86,6 +87,13 @@ pub(super) fn record(sites: &SiteModel, taints: &mut Taints) {
             Detector { sites, copied, subject: Subject::MovedReads(index, id.clone()), taints }
                 .of_group(id, group);
         }
+    }
+    for (id, index, copied) in sites.inputs_left_behind() {
+        let mut detector =
+            Detector { sites, copied, subject: Subject::MovedReads(index, id.clone()), taints };
+        let failover =
+            sites.failovers.iter().find(|one| one.producers_started.is_some()).map(|one| &one.began);
+        detector.add(MirrorCause::Unmovable(id.clone()), failover, |_, one| sites.is_of_moved_producer(one));
     }
 }
 
@@ -184,6 +192,21 @@ impl Detector<'_> {
         }
     }
 
+    /// Records the copies that a task has written after its successor had started beyond their deleted originals.
+    fn of_replaced_tasks(&mut self, flow: &Flow, history: &FlowPartition) {
+        let logs = &self.sites.logs;
+        let is_late = |one: &Record| {
+            let (removed, copied) = (logs[one.log].removed_at(one.offset)?, one.copied_at?);
+            let (own, later) = history.passes[history.reads[one.first_read?].pass..].split_first()?;
+            Some(removed < copied && later.iter().any(|pass| pass.host != own.host && pass.began.at < copied))
+        };
+        if !flow.config().is_exactly_once {
+            self.add(MirrorCause::CopiedByReplacedTask, None, |_, one| {
+                one.read_again_by.is_none() && is_late(one) == Some(true)
+            });
+        }
+    }
+
     /// Records why the flow has passed records without leaving a copy.
     fn of_gaps(&mut self, flow: &Flow, history: &FlowPartition) {
         let (logs, position) = (&self.sites.logs, self.copied.position());
@@ -195,7 +218,9 @@ impl Detector<'_> {
         let deleted = history.copies.iter().filter(|copy| logs[copy.log].is_deleted);
         let deleted = BTreeSet::from_iter(deleted.map(|copy| copy.record.value));
         self.add(MirrorCause::CopyDeleted, None, |_, one| deleted.contains(&one.value()));
-        self.add(self.target_lost(), None, |_, one| one.has_lost_copy || has_lost_state && is_affected(one));
+        self.add(self.target_lost(), None, |_, one| {
+            !one.lost_copies.is_empty() || has_lost_state && is_affected(one)
+        });
         let reset = history.passes.iter().rfind(|pass| pass.reset_to.is_some());
         // A task has not dropped a record that it had read, unless it stored a position beyond it.
         let was_pending = |one: &Record| {
@@ -377,6 +402,9 @@ impl Detector<'_> {
             let failover = sites.failovers.first().map(|first| &first.began);
             return self.add(MirrorCause::GroupStayed(id.clone()), failover, |_, _| true);
         }
+        self.add(MirrorCause::OnOtherSite(id.clone()), sites.lost.get(&copied.cluster), |_, one| {
+            one.survives_elsewhere
+        });
         if flow.is_none() && sites.groups_at != Some(copied.cluster) {
             return self.add(
                 MirrorCause::NotMirrored(sites.name(copied.cluster).to_owned()),
@@ -407,6 +435,9 @@ impl Detector<'_> {
             let cause = no_offset(policy, flow.filter(|_| Some(jump.log) == copied.target), jump.event.at);
             self.add(cause, Some(&jump.event), |_, one| is_below(one, jump));
         }
+        for jump in &group.stale_positions {
+            self.add(MirrorCause::StaleOffset(id.clone()), Some(&jump.event), |_, one| is_below(one, jump));
+        }
         for jump in &group.requested_resets {
             let cause = |is_rewind| MirrorCause::GroupReset { group: id.clone(), is_rewind };
             self.add(cause(true), Some(&jump.event), |_, one| {
@@ -417,7 +448,22 @@ impl Detector<'_> {
         flow.and_then(|flow| flow.partitions.get(&copied.partition))
             .into_iter()
             .for_each(|history| self.of_translations(history));
+        self.of_shared_topic(id);
         self.of_blocked_group(id, group);
+    }
+
+    /// Records the target's own records below a translated offset, in a topic that also has copies.
+    fn of_shared_topic(&mut self, id: &Arc<str>) {
+        let (sites, copied) = (self.sites, self.copied);
+        let flows = sites.flows.iter().filter(|flow| {
+            flow.planned.to == copied.cluster
+                && flow.config().is_identity_policy
+                && flow.config().syncs_group_offsets
+        });
+        let checkpoints =
+            flows.filter_map(|flow| flow.partitions.get(&copied.partition)?.checkpoints.get(id));
+        let translated = checkpoints.flatten().map(|one| one.downstream).max();
+        self.add(MirrorCause::SharedTopic(id.clone()), None, |_, one| Some(one.offset) < translated);
     }
 
     /// Records why a moved group has not received the records after its position.

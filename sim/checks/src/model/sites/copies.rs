@@ -21,6 +21,8 @@ pub struct Record {
     /// The further offsets at which the flow has read it, because its producer wrote it again.
     pub other_offsets: Vec<Offset>,
     pub acked_at: Option<Instant>,
+    /// The same time, or that of the records directly before it which compaction has removed before they were copied.
+    pub waiting_since: Option<Instant>,
     /// Whether the source has acknowledged and committed it, and neither a leader change nor compaction has removed it.
     pub is_durable: bool,
     /// The index of its first read in the flow.
@@ -31,8 +33,10 @@ pub struct Record {
     pub copied_at: Option<Instant>,
     /// The offsets of the copies that a `read_committed` consumer could get, in ascending order.
     pub copies: Vec<Offset>,
-    /// Whether the target has acknowledged a copy and then lost it.
-    pub has_lost_copy: bool,
+    /// For each copy that the target has acknowledged and then lost, the period in which it had the copy.
+    pub lost_copies: Vec<Range<Instant>>,
+    /// Whether its site was lost before this flow had copied it, and another site has a copy.
+    pub survives_elsewhere: bool,
     /// When a shorter retention on the target deleted its last copy, if the source has kept the record.
     pub expired_at: Option<Instant>,
 }
@@ -117,6 +121,30 @@ impl SiteModel {
         all
     }
 
+    /// Sets [`Record::survives_elsewhere`].
+    pub(super) fn mark_survivors(&mut self) {
+        if self.lost.is_empty() {
+            return;
+        }
+        let survivors = self.survivors();
+        for copied in self.copied.iter_mut().filter(|one| self.lost.contains_key(&one.cluster)) {
+            let position = copied.position();
+            for record in &mut copied.records[position..] {
+                record.survives_elsewhere = survivors.contains(&record.value());
+            }
+        }
+    }
+
+    /// Returns whether a record's transaction was aborted, or was open when its site was lost.
+    pub(crate) fn is_never_committed(&self, record: &Record) -> bool {
+        let (log, offset) = (&self.logs[record.log], record.offset);
+        let is_transactional =
+            || log.producer_at(offset).is_some_and(|id| self.transactions.contains_key(&(log.cluster, id)));
+        (log.is_aborted(offset)
+            || self.is_lost(log.cluster) && is_transactional() && !log.is_committed(offset))
+            && log.has_kept(offset, record.value())
+    }
+
     /// Returns a partition's records with their copies by a flow.
     pub(super) fn join(
         &self,
@@ -130,6 +158,10 @@ impl SiteModel {
             target = self.target_log(flow, partition);
             if let Some(history) = flow.partitions.get(partition) {
                 add_reads(&mut records, history);
+                records
+                    .values_mut()
+                    .filter(|one| one.acked_at.is_none())
+                    .for_each(|one| self.correct_log(one));
                 unknown_copies = self.add_copies(&mut records, flow, history, target);
             }
             if let Some(target) = target.filter(|_| self.shorter_retention(flow, &partition.topic).is_some())
@@ -142,6 +174,12 @@ impl SiteModel {
         }
         let mut records = Vec::from_iter(records.into_values());
         records.sort_by_key(|record| (record.log, record.offset));
+        let mut compacted_since = None;
+        for one in &mut records {
+            one.waiting_since = compacted_since.or(one.acked_at);
+            let is_compacted = one.copies.is_empty() && self.logs[one.log].is_compacted_at(one.offset);
+            compacted_since = one.waiting_since.filter(|_| is_compacted);
+        }
         let label = (cluster > 0).then(|| self.name(cluster).to_owned());
         CopiedPartition {
             cluster,
@@ -152,6 +190,16 @@ impl SiteModel {
             records,
             unknown_copies,
         }
+    }
+
+    /// Assigns a record with `acks=0` to its deleted log, if the fetch response arrived after the topic was re-created.
+    fn correct_log(&self, record: &mut Record) {
+        let (read_from, value) = (&self.logs[record.log], record.value());
+        let sent_to = self.logs.iter().position(|log| {
+            log.is_deleted && log.cluster == read_from.cluster && log.sent_without_acks.contains_key(&value)
+        });
+        record.log =
+            sent_to.filter(|_| read_from.value_at(record.offset) != Some(value)).unwrap_or(record.log);
     }
 
     fn acked_records(&self, cluster: usize, partition: &TopicPartition, with_copies: bool) -> Records {
@@ -186,7 +234,7 @@ impl SiteModel {
             let (log, offset) = (&self.logs[copy.log], copy.record.downstream);
             let Some(record) = records.get_mut(&copy.record.value) else { continue };
             if log.is_deleted || !log.has_kept(offset, copy.record.value) {
-                record.has_lost_copy = true;
+                record.lost_copies.push(copy.at..log.truncated_at(offset, copy.at).unwrap_or(copy.at));
             } else if is_visible(copy.log, offset) {
                 record.copied_at.get_or_insert(copy.at);
                 record.copies.extend(log.value_at(offset).is_none().then_some(offset));

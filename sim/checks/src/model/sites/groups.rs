@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
@@ -19,7 +20,7 @@ pub struct Delivery {
     pub at: Instant,
 }
 
-/// A position that a group has got from `auto.offset.reset` or from an operator.
+/// A position that a group has got from `auto.offset.reset`, an operator or a deleted topic.
 #[derive(Debug, Clone)]
 pub struct Jump {
     pub log: usize,
@@ -44,15 +45,25 @@ pub struct MovableGroup {
     pub caught_up: VecMap<usize, Offset>,
     /// The resets by `auto.offset.reset` since the first failover.
     pub resets: Vec<Jump>,
+    /// The positions, since the first failover, at offsets that it had committed in a deleted topic of the same name.
+    pub stale_positions: Vec<Jump>,
     /// The resets by an operator.
     pub requested_resets: Vec<Jump>,
     /// The delivered records that an operator has told the group to read again.
     pub replays: BTreeSet<Value>,
     /// The error with which one of its current members has exited.
     pub exit: Option<String>,
+    /// The times at which it first received a record after a failover, or found that it had none to read.
+    pub resumptions: Vec<Instant>,
+    /// Whether that has yet to happen after the last failover.
+    pub(super) is_resuming: bool,
 }
 
 impl MovableGroup {
+    pub(super) fn resume(&mut self, now: Instant) {
+        self.resumptions.extend(std::mem::take(&mut self.is_resuming).then_some(now));
+    }
+
     /// Notes that an operator moves the group's offset, so that it must read the records from there on again.
     pub(super) fn reset_by_request(&mut self, jump: Jump) {
         for delivery in self.deliveries.iter_mut().filter(|delivery| delivery.log == jump.log) {
@@ -158,6 +169,39 @@ impl SiteModel {
         })
     }
 
+    /// Returns each reader that cannot move with its partitions on the other surviving clusters, and their indexes.
+    pub(crate) fn inputs_left_behind(&self) -> impl Iterator<Item = (&Arc<str>, usize, &CopiedPartition)> {
+        self.unmovable_readers.iter().flat_map(move |(id, topic)| {
+            let own = self.copied.iter().enumerate().filter(move |(_, one)| {
+                one.flow.is_none()
+                    && one.cluster != 0
+                    && !self.is_lost(one.cluster)
+                    && *one.partition.topic == **topic
+            });
+            own.map(move |(index, one)| (id, index, one))
+        })
+    }
+
+    /// Returns whether a producer has written this record after a failover.
+    pub(crate) fn is_of_moved_producer(&self, record: &Record) -> bool {
+        let site = &self.sites.all[self.logs[record.log].cluster];
+        site.standby_producers.iter().any(|one| one.number == record.value().load())
+    }
+
+    /// Returns the number of groups and other readers that were on a site when it was lost, and have not moved since.
+    pub(crate) fn lost_readers(&self) -> usize {
+        let unmovable = BTreeSet::from_iter(self.unmovable_readers.iter().map(|(id, _)| id)).len();
+        let others = self
+            .sites
+            .others
+            .iter()
+            .map(|plan| BTreeSet::from_iter(plan.members.iter().map(|one| &one.group)).len());
+        let all = [(0, unmovable), (self.groups_at.unwrap_or(0), self.groups.len())]
+            .into_iter()
+            .chain((1..).zip(others));
+        all.filter(|(cluster, _)| self.is_lost(*cluster)).map(|(_, count)| count).sum()
+    }
+
     /// Returns whether a moved group must receive a record of one of [its inputs](SiteModel::inputs_of). A record that
     /// is lost with its site, or that a flow has not copied, is reported as such.
     pub(crate) fn is_due(&self, group: &MovableGroup, input: &CopiedPartition, record: &Record) -> bool {
@@ -166,8 +210,7 @@ impl SiteModel {
             (_, target) => target
                 .is_some_and(|log| record.copies.iter().any(|copy| !self.logs[log].is_compacted_at(*copy))),
         };
-        exists
-            && !self.had_expired_at_loss(record)
+        (exists && !self.had_expired_at_loss(record) || record.survives_elsewhere)
             && record.is_durable
             && group.passed.get(&record.log) <= Some(&record.offset)
     }

@@ -1,5 +1,6 @@
 //! One partition of one cluster, as far as the checks across clusters need it.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use broker::collections::VecMap;
@@ -45,6 +46,12 @@ pub struct SiteLog {
     /// The high watermark of the newest leader.
     pub high_watermark: Offset,
     pub acks: Vec<Ack>,
+    /// The records that were sent with `acks=0`, and when. Those in the final log are added to `acks` at the end.
+    pub(super) sent_without_acks: BTreeMap<Value, Instant>,
+    /// The end of the last batch without a producer id.
+    pub(super) non_idempotent_end: Offset,
+    /// The offset at which each leader began, with its time. The deletion of the log has offset 0.
+    truncations: Vec<(Offset, Instant)>,
     /// The committed records at the end of the run, if the partition had a leader then.
     pub contents: Option<FinalLog>,
     leader: Option<(LeaderEpoch, Option<HostId>)>,
@@ -73,6 +80,9 @@ impl SiteLog {
             starts: Vec::new(),
             high_watermark: 0,
             acks: Vec::new(),
+            sent_without_acks: BTreeMap::new(),
+            non_idempotent_end: 0,
+            truncations: Vec::new(),
             contents: None,
             leader: None,
             leaderless: Vec::new(),
@@ -105,6 +115,7 @@ impl SiteLog {
                 self.epochs.entry(leader_epoch).or_insert(start..start);
                 if self.leader.is_none_or(|(newest, _)| newest < leader_epoch) {
                     self.leader = Some((leader_epoch, host));
+                    self.truncations.push((start, now));
                     self.has_lost_commits |= start < self.high_watermark;
                     self.high_watermark = self.high_watermark.min(start);
                     self.batches.truncate(self.batches.partition_point(|batch| batch.offsets.start < start));
@@ -131,6 +142,37 @@ impl SiteLog {
             Observation::CleaningBegan { .. } => self.is_compacted = true,
             _ => {}
         }
+    }
+
+    pub(super) fn on_deleted(&mut self, now: Instant) {
+        self.is_deleted = true;
+        self.truncations.push((0, now));
+    }
+
+    /// Treats a producer's open transaction as committed, although the log will never get its marker.
+    pub(super) fn commit_without_marker(&mut self, producer: ProducerId) {
+        self.last_markers.insert(producer, self.highest_end());
+    }
+
+    /// Sets the final records, which give the offsets of those that were sent with `acks=0`.
+    pub(super) fn finish(&mut self, contents: Option<FinalLog>) {
+        for record in contents.iter().flat_map(|log| log.iter()) {
+            let (offset, value) = (record.offset, record.value);
+            let sent = self.sent_without_acks.remove(&value);
+            self.acks.extend(sent.map(|at| Ack {
+                offset,
+                value,
+                at,
+                is_transactional: false,
+                is_copy: false,
+            }));
+        }
+        self.contents = contents;
+    }
+
+    /// Returns when a new leader or the deletion of the log first removed this offset after `since`.
+    pub fn truncated_at(&self, offset: Offset, since: Instant) -> Option<Instant> {
+        self.truncations.iter().find(|(to, at)| *to <= offset && *at > since).map(|(_, at)| *at)
     }
 
     /// Notes that a process of the log's cluster has stopped.
@@ -162,6 +204,8 @@ impl SiteLog {
             self.markers.push((batch.producer_id, previous.unwrap_or(0)..offsets.start));
         } else if is_leader && batch.producer_id >= 0 {
             self.batches.push(Batch { offsets, producer: batch.producer_id, is_aborted: false });
+        } else if is_leader {
+            self.non_idempotent_end = offsets.end;
         }
     }
 
@@ -218,6 +262,11 @@ impl SiteLog {
     /// Returns whether the record at this offset is in an aborted transaction.
     pub fn is_aborted(&self, offset: Offset) -> bool {
         self.batch_at(offset).is_some_and(|batch| batch.is_aborted)
+    }
+
+    /// Returns the producer id of the record at this offset, if it has one.
+    pub fn producer_at(&self, offset: Offset) -> Option<ProducerId> {
+        self.batch_at(offset).map(|batch| batch.producer)
     }
 
     /// Returns whether consumers may have seen a marker for the record at this offset that the log has lost since.

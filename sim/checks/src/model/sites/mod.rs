@@ -6,6 +6,7 @@
 //! | `log.rs` | one partition of one cluster |
 //! | `flow.rs` | the history of one MirrorMaker flow |
 //! | `groups.rs` | the groups that a failover can move |
+//! | `producers.rs` | the producers that a failover can move |
 //! | `observe.rs` | updates the model with each event |
 //! | `progress.rs` | whether the flows and the moved groups have caught up |
 //! | `copies.rs` | joins records with their copies at the end |
@@ -15,14 +16,16 @@ mod flow;
 mod groups;
 mod log;
 mod observe;
+mod producers;
 mod progress;
 
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::config::{BrokerConfig, TopicConfig};
-use broker::ids::{Offset, TopicPartition};
+use broker::ids::{Offset, ProducerId, TopicPartition};
 use broker::time::Instant;
+use broker::trace::TransactionState;
 use engine::plan::{GroupProtocol, HostId, OffsetReset, Plan, ShorterRetention, Sites};
 use scenarios::model::{ConfigMap, Failover};
 
@@ -31,6 +34,7 @@ pub use flow::{Flow, FlowPartition, OffsetPair, Read};
 pub use groups::{Jump, MissingOffset, MovableGroup};
 pub use log::{Ack, SiteLog};
 
+use self::producers::MovableProducer;
 use super::ContributingEvent;
 use crate::FinalLogs;
 
@@ -43,6 +47,8 @@ pub struct SiteFailover {
     pub action: Failover,
     pub from: usize,
     pub began: ContributingEvent,
+    /// The earliest of its start, the loss of the old site, and the time since which a producer had been waiting.
+    pub interrupted_at: Instant,
     /// When the producers were started on their new cluster.
     pub producers_started: Option<Instant>,
     /// When the groups were started on their new cluster, and the offsets at that time.
@@ -76,9 +82,14 @@ pub struct SiteModel {
     /// The producers, consumers and members of the first cluster.
     applications: VecSet<HostId>,
     transactional: VecSet<HostId>,
-    /// The numbers of the producers that a failover stops or starts.
-    pub(crate) movable_producers: VecSet<u32>,
+    /// The state of each transactional producer id, by cluster.
+    transactions: VecMap<(usize, ProducerId), TransactionState>,
+    pub(crate) producers: VecMap<HostId, MovableProducer>,
+    /// The group ids and input topics of the first cluster's readers that no failover moves.
+    pub(crate) unmovable_readers: Vec<(Arc<str>, String)>,
     pub(crate) offsets: GroupOffsets,
+    /// The last offsets in deleted topics. A coordinator that is unavailable during the deletion keeps them.
+    deleted_offsets: GroupOffsets,
     /// By cluster and topic, the overrides that the topic was created with, and those that it has now.
     pub(crate) configs: VecMap<(usize, String), TopicConfigs>,
     /// By cluster, the configs that provide the defaults of its topics.
@@ -133,6 +144,8 @@ impl SiteModel {
             group.needs_offsets |= config.auto_offset_reset == OffsetReset::None;
         }
         let members = plan.movable_members().chain(sites.all.iter().flat_map(|site| &site.standby_members));
+        let producers =
+            plan.producers.iter().chain(sites.all.iter().flat_map(|site| &site.standby_producers));
         let streams =
             plan.members.iter().filter(|one| one.config.typed().consumer.protocol == GroupProtocol::Streams);
         SiteModel {
@@ -149,13 +162,18 @@ impl SiteModel {
                 .filter(|host| sites.mirrors.iter().all(|one| !one.nodes.contains(host)))
                 .collect(),
             transactional: VecSet::new(),
-            movable_producers: plan
-                .producers
+            transactions: VecMap::new(),
+            producers: producers
+                .filter(|one| one.records.is_none())
+                .map(|one| (one.host, Default::default()))
+                .collect(),
+            unmovable_readers: plan
+                .unmovable_readers()
                 .iter()
-                .chain(sites.all.iter().flat_map(|site| &site.standby_producers))
-                .map(|one| one.number)
+                .map(|&(id, topic)| (id.into(), topic.into()))
                 .collect(),
             offsets: VecMap::new(),
+            deleted_offsets: VecMap::new(),
             configs: VecMap::new(),
             defaults: plan.clusters().map(|cluster| cluster.first_broker_config().clone()).collect(),
             lost: VecMap::new(),
@@ -187,11 +205,20 @@ impl SiteModel {
     /// Notes the loss of a site by this fault.
     pub fn lose_site(&mut self, cluster: usize, fault: ContributingEvent) {
         self.lost.entry(cluster).or_insert(fault);
+        for (&(own, producer), state) in &self.transactions {
+            if (own, *state) == (cluster, TransactionState::PrepareCommit) {
+                let logs = self.logs.iter_mut().filter(|log| log.cluster == cluster);
+                logs.for_each(|log| log.commit_without_marker(producer));
+            }
+        }
     }
 
     /// Notes the start of a failover from a cluster.
     pub fn begin_failover(&mut self, action: Failover, from: usize, began: ContributingEvent) {
+        let waits = self.producers.values().filter_map(|one| one.waiting_since);
+        let loss = self.lost.get(&from).map(|loss| loss.at);
         self.failovers.push(SiteFailover {
+            interrupted_at: waits.chain(loss).fold(began.at, Instant::min),
             action,
             from,
             began,
@@ -203,6 +230,7 @@ impl SiteModel {
     /// Notes that the current failover starts the producers.
     pub fn start_producers(&mut self, now: Instant) {
         self.failovers.last_mut().into_iter().for_each(|last| last.producers_started = Some(now));
+        self.producers.values_mut().for_each(MovableProducer::on_failover);
     }
 
     /// Notes that the current failover starts the groups on this cluster.
@@ -212,14 +240,16 @@ impl SiteModel {
             .into_iter()
             .for_each(|last| last.groups_started = Some((now, self.offsets.clone())));
         (self.groups_at, self.progress_at) = (Some(cluster), now);
-        self.groups.values_mut().for_each(|group| (group.caught_up, group.exit) = (VecMap::new(), None));
+        self.groups
+            .values_mut()
+            .for_each(|group| (group.caught_up, group.exit, group.is_resuming) = (VecMap::new(), None, true));
     }
 
     /// Completes the model with the final state of each cluster. `completed_at` is the time of the end, unless the run
     /// was stopped before it had settled.
     pub fn finish(&mut self, mut clusters: Vec<FinalCluster>, completed_at: Option<Instant>) {
         for log in self.logs.iter_mut().filter(|log| !log.is_deleted) {
-            log.contents = clusters[log.cluster].logs.remove(&log.id.partition);
+            log.finish(clusters[log.cluster].logs.remove(&log.id.partition));
         }
         (self.clusters, self.completed_at) = (clusters, completed_at);
         let mut copied = Vec::new();
@@ -232,6 +262,7 @@ impl SiteModel {
         }
         copied.retain(|one| !one.records.is_empty());
         self.copied = copied;
+        self.mark_survivors();
     }
 
     /// Returns the indexes of the flows that copy a partition of a cluster.

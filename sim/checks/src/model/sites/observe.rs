@@ -2,7 +2,7 @@
 
 use broker::ids::{LogId, Offset, TopicPartition};
 use broker::trace::{MetadataEvent, Observation};
-use engine::history::{HistoryEvent, MirrorEvent, PositionReason};
+use engine::history::{Acks, HistoryEvent, MirrorEvent, PositionReason};
 use engine::plan::{HostId, MirrorConfig};
 use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
@@ -34,7 +34,13 @@ impl SiteModel {
             (EventData::Node(Observation::OffsetForgotten { group, partition }), _) => {
                 self.offsets.remove(&(cluster, group.clone(), partition.clone()));
             }
-            (EventData::Node(Observation::TransactionChanged { transactional_id, state, .. }), _) => {
+            (
+                EventData::Node(Observation::TransactionChanged {
+                    transactional_id, producer_id, state, ..
+                }),
+                _,
+            ) => {
+                self.transactions.insert((cluster, *producer_id), *state);
                 let Some((source, task)) = MirrorConfig::task_of(transactional_id) else {
                     return;
                 };
@@ -77,10 +83,14 @@ impl SiteModel {
             }
             MetadataEvent::TopicDeleted { topic, topic_id } => {
                 self.configs.remove(&(cluster, topic.clone()));
-                self.offsets.retain(|(own, _, partition), _| *own != cluster || *partition.topic != **topic);
+                let (deleted, kept): (Vec<_>, Vec<_>) = std::mem::take(&mut self.offsets)
+                    .into_iter()
+                    .partition(|((own, _, partition), _)| *own == cluster && *partition.topic == **topic);
+                self.offsets.extend(kept);
+                self.deleted_offsets.extend(deleted);
                 let own =
                     self.logs.iter_mut().filter(|log| (log.cluster, log.id.topic_id) == (cluster, *topic_id));
-                own.for_each(|log| log.is_deleted = true);
+                own.for_each(|log| log.on_deleted(event.at));
             }
             MetadataEvent::ConfigChanged { resource, name, value } => {
                 let Some(topic) = resource.strip_prefix("topic ") else { return };
@@ -190,8 +200,15 @@ impl SiteModel {
     }
 
     fn on_client_event(&mut self, cluster: usize, host: HostId, event: &TraceEvent, data: &HistoryEvent) {
+        if let Some(producer) = self.producers.get_mut(&host) {
+            producer.observe(data, self.transactional.contains(&host), event.at);
+        }
         match data {
             HistoryEvent::TransactionBegun => _ = self.transactional.insert(host),
+            HistoryEvent::Acked { partition, acks: Acks::None, values, .. } => {
+                let Some(log) = self.log_of(cluster, partition) else { return };
+                self.logs[log].sent_without_acks.extend(values.iter().map(|value| (*value, event.at)));
+            }
             HistoryEvent::Acked { partition, base_offset: Some(base), values, .. } => {
                 let Some(log) = self.log_of(cluster, partition) else { return };
                 let (at, is_transactional) = (event.at, self.transactional.contains(&host));
@@ -241,10 +258,14 @@ impl SiteModel {
                     records: records.clone(),
                     at: event.at,
                 });
+                self.groups.get_mut(id)?.resume(event.at);
                 self.progress_at = if self.groups_at.is_some() { event.at } else { self.progress_at };
             }
             HistoryEvent::CaughtUp { offset, .. } => {
-                _ = self.groups.get_mut(id)?.caught_up.insert(log, *offset)
+                self.groups.get_mut(id)?.caught_up.insert(log, *offset);
+                if self.groups[id].is_resuming && self.has_group_caught_up(cluster, id) {
+                    self.groups.get_mut(id)?.resume(event.at);
+                }
             }
             HistoryEvent::Positioned {
                 offset,
@@ -261,6 +282,21 @@ impl SiteModel {
                     Some(_) => self.groups.get_mut(id)?.resets.push(jump),
                     None => _ = self.groups.get_mut(id)?.passed.insert(log, *offset),
                 }
+            }
+            HistoryEvent::Positioned { offset, reason: PositionReason::Committed, .. }
+                if self.groups_at.is_some()
+                    && self
+                        .deleted_offsets
+                        .get(&(cluster, id.clone(), partition.clone()))
+                        .is_some_and(|(old, _)| old == offset) =>
+            {
+                let jump = self.jump(
+                    cluster,
+                    (partition, *offset),
+                    event,
+                    &format!("an old commit moves group {id}"),
+                )?;
+                self.groups.get_mut(id)?.stale_positions.push(jump);
             }
             _ => {}
         }

@@ -28,12 +28,25 @@ impl SiteModel {
         let is_wanted =
             |offset, value| log.has_kept(offset, value) && !log.is_aborted(offset) && !log.is_removed(offset);
         let recent = log.acks.iter().rev().filter(|ack| is_wanted(ack.offset, ack.value)).take(RECENT);
+        let newest = recent.max_by_key(|ack| ack.offset);
+        // The offsets of records with `acks=0` are unknown, but below this one.
+        let unacknowledged_end = log.non_idempotent_end.min(log.high_watermark);
         let last = match self.is_lost(log.cluster) {
             _ if !flow.topics.contains_key(&log.id.partition.topic) => None,
             true => history
                 .and_then(|own| own.reads.last().filter(|read| own.passes[read.pass].is_running()))
                 .map(|read| read.value),
-            false => recent.max_by_key(|ack| ack.offset).map(|ack| ack.value),
+            false
+                if !log.sent_without_acks.is_empty()
+                    && !log.is_removed(unacknowledged_end - 1)
+                    && newest.is_none_or(|ack| ack.offset < unacknowledged_end) =>
+            {
+                match history.and_then(|own| own.reads.last()) {
+                    Some(read) if read.offset + 1 >= unacknowledged_end => Some(read.value),
+                    _ => return history.is_some_and(|own| own.failure().is_some()),
+                }
+            }
+            false => newest.map(|ack| ack.value),
         };
         let Some((last, history)) = last.zip(history) else { return last.is_none() };
         let mut copies = history.copies.iter().rev().take(RECENT).filter(|copy| copy.record.value == last);
@@ -68,21 +81,23 @@ impl SiteModel {
 
     /// Returns whether the movable groups have read their partitions on a cluster to the end, as far as they can.
     pub fn have_groups_caught_up(&self, cluster: usize) -> bool {
-        let mut members = self.sites.all[cluster].standby_members.iter();
         self.is_lost(cluster)
-            || members.all(|member| {
-                let group = &self.groups[member.group.as_str()];
-                let is_read = |topic: &str| match self.groups_at {
-                    Some(_) => member.topics.iter().any(|own| own == topic),
-                    None => group.topics.contains(topic),
-                };
-                let mut logs = self.newest[cluster].iter().filter(|(partition, _)| is_read(&partition.topic));
-                group.exit.is_some()
-                    || logs.all(|(_, log)| {
-                        self.logs[*log].is_deleted
-                            || group.caught_up.get(log).copied().unwrap_or(0)
-                                >= self.logs[*log].high_watermark
-                    })
-            })
+            || self
+                .groups
+                .iter()
+                .all(|(id, group)| group.exit.is_some() || self.has_group_caught_up(cluster, id))
+    }
+
+    pub(super) fn has_group_caught_up(&self, cluster: usize, id: &str) -> bool {
+        let (group, members) = (&self.groups[id], &self.sites.all[cluster].standby_members);
+        let is_read = |topic: &str| match self.groups_at {
+            Some(_) => members.iter().any(|one| one.group == id && one.topics.iter().any(|own| own == topic)),
+            None => group.topics.contains(topic),
+        };
+        let mut logs = self.newest[cluster].iter().filter(|(partition, _)| is_read(&partition.topic));
+        logs.all(|(_, log)| {
+            self.logs[*log].is_deleted
+                || group.caught_up.get(log).copied().unwrap_or(0) >= self.logs[*log].high_watermark
+        })
     }
 }
