@@ -8,7 +8,13 @@ server=$COPROC_PID
 trap 'kill -9 "$server" 2>/dev/null || true' EXIT
 exec {said}<&"${COPROC[0]}"
 read -r servers <&"$said"
-KGO_SEEDS=${servers#*=} KGO_TEST_RECORDS=5000 go -C "$here" test -count=1 -parallel=8 github.com/twmb/franz-go/pkg/kgo "$@"
+go_test() {
+  KGO_SEEDS=${servers#*=} KGO_TEST_RECORDS=5000 go -C "$here" test -count=1 -parallel=8 github.com/twmb/franz-go/pkg/kgo "$@"
+}
+# These tests can read __consumer_offsets with read_uncommitted, so they run before any transaction can abort a commit there.
+first='^(TestConsumeRegex|Test848RegexBrokerResolves)'
+go_test -run "$first"
+go_test -skip "$first" "$@"
 
 # The checks of the cluster must have held too.
 kill -INT "$server"
