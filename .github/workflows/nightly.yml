@@ -27,4 +27,5 @@ jobs:
           name: nightly-out
           path: |
             target/nightly-out/seeds
-            target/nightly-out/soak
+            target/nightly-out/soak*
+            target/nightly-out/skipping
