@@ -296,3 +296,31 @@ fn retention_that_overtakes_a_throttled_group_names_the_quota() {
         .replace("name = 't'", "name = 't', config = { retention.ms = 5000, segment.ms = 1000 }");
     assert_has(&run(&text, 1), &["but consumer_byte_rate=50 still throttles the consumers"]);
 }
+
+#[test]
+fn a_paused_member_explains_a_wait_only_until_its_session_expires() {
+    let text = "format = 1
+        name = 'a'
+        cluster = { brokers = 3, coordination = 'zookeeper' }
+        broker.config.offsets.topic.num.partitions = 1
+        topic = [{ name = 't' }]
+        producer = [{ topic = 't', rate = '2/s' }]
+        fault = [
+            { at = '12s', for = '40s', pause = 'client(g-0)' },
+            { at = '18s', for = '15s', partition.isolate = 'broker(2)' },
+        ]";
+    let members = group("config.session.timeout.ms = 10000").replace("members = 1", "members = 2");
+    let out = run(&format!("{text}\n{members}"), 0);
+    assert_has(&out, &["g-0 was paused", "its partition of __consumer_offsets waited for a follower"]);
+}
+
+#[test]
+fn a_member_keeps_its_partition_of_a_recreated_topic() {
+    let pause = fault("pause = 'client(g-0)'\nfor = '20s'").replace("12s", "25s");
+    let tables =
+        [group("").replace("members = 1", "members = 2"), fault("admin.recreate_topic = 't'"), pause];
+    assert_has(
+        &run(&scenario("", &tables.concat()), 1),
+        &["g-0 was paused and still assigned the partition"],
+    );
+}

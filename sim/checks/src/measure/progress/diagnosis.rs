@@ -59,7 +59,7 @@ impl Diagnosis<'_> {
         match reader.owner(partition) {
             None => no_coordinator.or_else(|| self.without_owner()).or(Some(Reason::Unassigned)),
             Some((owner, _)) if model.cluster().state(owner) == HostState::Paused => {
-                no_coordinator.or(Some(Reason::OwnerPaused(owner)))
+                no_coordinator.or_else(|| self.rebalance_after_expiry()).or(Some(Reason::OwnerPaused(owner)))
             }
             Some((owner, since)) if !model.is_running(owner) || model.client(owner).started > since => {
                 no_coordinator.or_else(|| self.rebalance_after_expiry()).or(Some(Reason::OwnerDown(owner)))
@@ -149,11 +149,18 @@ impl Diagnosis<'_> {
             .or_else(|| self.paused_consumer().map(Reason::Paused))
     }
 
-    /// Returns the member for which a rebalance waits, once a session has expired while the records waited.
+    /// Returns what a rebalance waits for, once a session has expired while the records waited.
     fn rebalance_after_expiry(&self) -> Option<Reason> {
         let since = self.partition.processed.wait.as_ref()?.since;
         self.reader.session_expired_at.filter(|at| *at > since)?;
-        self.reader.awaited_member(self.model).map(Reason::AwaitedMember)
+        self.reader
+            .awaited_member(self.model)
+            .map(Reason::AwaitedMember)
+            .or_else(|| self.unreplicated_offsets())
+    }
+
+    fn unreplicated_offsets(&self) -> Option<Reason> {
+        awaits_follower(self.offsets_log()?, self.model).then_some(Reason::OffsetsNotReplicated)
     }
 
     /// Returns a paused consumer, if none is running.
@@ -171,7 +178,7 @@ impl Diagnosis<'_> {
         (self.fault_at(owner).map(Reason::Network))
             .or_else(|| self.unreachable_coordinator())
             .or(partition.is_repeating().then_some(Reason::Redelivery))
-            .or_else(|| awaits_follower(self.offsets_log()?, model).then_some(Reason::OffsetsNotReplicated))
+            .or_else(|| self.unreplicated_offsets())
             .or(is_in_poll.then_some(Reason::Processing))
             .or(model.client(owner).is_in_round.then_some(Reason::ProcessingRound))
             .or_else(|| self.unavailable_output(owner))

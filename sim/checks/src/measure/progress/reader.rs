@@ -423,7 +423,10 @@ impl Reader {
     }
 
     fn on_delivery(&mut self, host: HostId, log: usize, (from, to): (Offset, Offset), model: &Model) {
+        let assignment = self.assignments.get(&host).map(|event| (host, *event));
         let Some(partition) = self.partition(log, model) else { return };
+        // A member keeps the partitions of a re-created topic without a new assignment.
+        partition.owner = partition.owner.or(assignment);
         (partition.is_redelivered, partition.is_left_paused) = (from < partition.delivered, false);
         (partition.delivered, partition.has_new_record) = (partition.delivered.max(to), false);
         let follower = partition
