@@ -390,6 +390,8 @@ pub struct CheckerConfig {
     /// Whether external clients take part. They may send any request, and the checker sees only their
     /// writes, reads and offset commits.
     pub has_external_clients: bool,
+    /// Whether a failover can move groups to this cluster that are not among `groups`.
+    pub may_have_foreign_groups: bool,
     /// Whether this is the first of several clusters, whose checker also runs the checks across them.
     pub has_mirrors: bool,
     /// The numbers of the producers that a failover can start on this cluster.
@@ -637,10 +639,12 @@ impl CheckerConfig {
         self.groups.values().any(|group| group.feature == Some(STREAMS_VERSION))
     }
 
-    /// Returns whether an application, as opposed to the checker's own verifying consumer, reads this topic.
-    pub fn is_read(&self, topic: &str) -> bool {
+    /// Returns whether an application, as opposed to the checker's own verifying consumer, may read this topic.
+    pub fn may_be_read(&self, topic: &str) -> bool {
         let mut consumers = self.consumers.iter().filter(|consumer| !consumer.is_verifier);
-        self.is_read_by_groups(topic) || consumers.any(|consumer| consumer.topic == topic)
+        self.may_have_foreign_groups
+            || self.is_read_by_groups(topic)
+            || consumers.any(|consumer| consumer.topic == topic)
     }
 
     /// Returns whether any group subscribes to this topic.

@@ -144,6 +144,7 @@ pub fn config() -> CheckerConfig {
         group_operations: BTreeMap::new(),
         quotas: BTreeMap::new(),
         has_external_clients: false,
+        may_have_foreign_groups: false,
         has_mirrors: false,
         moved_producers: Vec::new(),
         has_compaction: false,

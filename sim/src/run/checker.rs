@@ -156,6 +156,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         group_operations: operations(plan, group_operation),
         quotas: operations(plan, quota),
         has_external_clients,
+        may_have_foreign_groups: plan.has_other_clusters() && plan.sites.is_none(),
         has_mirrors: plan.sites.is_some(),
         moved_producers: plan
             .producers

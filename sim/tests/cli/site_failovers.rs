@@ -8,6 +8,8 @@ use crate::summary::{assert_has, run};
 use crate::support::{read, root};
 
 const FAILBACK: &str = "failover.to = 'a'";
+const IDENTITY: &str =
+    "replication.policy.class = 'org.apache.kafka.connect.mirror.IdentityReplicationPolicy'";
 const LOSS: &str = "lose_site = 'a'";
 const LINK_FAILURE: &str = "partition_sites = ['a', 'b']";
 const TIMEOUTS: &str =
@@ -30,6 +32,19 @@ fn the_duplicates_of_a_moved_producer_are_reported() {
         run(&text(""), 0);
         assert_caught(&text(""), "C01", "no-duplicates");
     }
+}
+
+#[test]
+fn added_partitions_move_the_keys_of_a_moved_producer() {
+    let producer = "keys = { dist = 'uniform', n = 10 }\nconfig.metadata.max.age.ms = 3000";
+    let add = "admin.add_partitions = { topic = 't', count = 3 }";
+    let text =
+        |policy, addition: &str| mirrored(producer, &[policy, &group(""), &at(10, FAILOVER), addition]);
+    for text in [text("", &on_b(20, add)), text(IDENTITY, &at(20, add))] {
+        assert_has(&run(&text, 1), &["PERMITTED", "on b, partitions were added to t"]);
+    }
+    // MirrorMaker expands only a.t, to which the producer does not write.
+    run(&text("", &at(20, add)), 0);
 }
 
 #[test]
@@ -87,13 +102,12 @@ fn a_lost_group_is_not_said_to_have_consumed_everything() {
 
 #[test]
 fn a_translation_skips_the_records_between_the_copies() {
-    let policy = "replication.policy.class = 'org.apache.kafka.connect.mirror.IdentityReplicationPolicy'";
     let moves = |time, clients| at(time, &format!("{FAILOVER}\nfailover.clients = '{clients}'"));
     let faults =
         [at(12, LINK_FAILURE) + "for = '6s'\n", moves(15, "producers"), moves(40, "groups")].concat();
     let text = mirrored(
         "",
-        &[SYNC, policy, "offset.flush.interval.ms = 2000", &group("config.max.poll.records = 5"), &faults],
+        &[SYNC, IDENTITY, "offset.flush.interval.ms = 2000", &group("config.max.poll.records = 5"), &faults],
     );
     assert_has(&run(&text, 1), &["PERMITTED", "written between the copies"]);
     assert_caught(&text, "C05", "failover-reads-all");
@@ -189,10 +203,12 @@ fn a_failback_fences_a_checkpointed_transaction() {
 
 #[test]
 fn an_offset_in_a_deleted_topic_explains_only_the_records_below_it() {
-    let text = read(&root(), "scenarios/regressions/325-failback-to-an-offset-in-a-deleted-topic.toml")
-        .replace("metadata.max.age.ms", "max.poll.records = 5, metadata.max.age.ms");
-    assert_has(&run(&text, 0), &["group billing kept its offset in the old one"]);
-    assert_caught(&text, "C05", "failover-reads-all");
+    for name in ["325-failback-to-an-offset", "327-failback-to-an-older-offset"] {
+        let text = read(&root(), &format!("scenarios/regressions/{name}-in-a-deleted-topic.toml"))
+            .replace("metadata.max.age.ms", "max.poll.records = 5, metadata.max.age.ms");
+        assert_has(&run(&text, 0), &["group billing kept its offset in the old one"]);
+        assert_caught(&text, "C05", "failover-reads-all");
+    }
 }
 
 #[test]
@@ -200,4 +216,10 @@ fn a_replaced_task_does_not_explain_a_wrong_translation() {
     let text = read(&root(), "scenarios/regressions/324-replaced-mirror-task-writes-late.toml");
     assert_has(&run(&text, 0), &["a replaced task of MirrorMaker wrote them late"]);
     assert_caught(&text, "M01", "mirror-translation");
+}
+
+#[test]
+fn a_reused_producer_epoch_does_not_explain_a_wrong_offset_of_a_retry() {
+    let text = read(&root(), "scenarios/regressions/328-failback-reuses-a-producer-epoch.toml");
+    assert_caught(&text, "C03", "retry-same-offset");
 }

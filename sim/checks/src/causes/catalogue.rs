@@ -270,7 +270,7 @@ pub const CAUSES: &[CauseRow] = &[
     },
     CauseRow {
         kind: Repartitioned,
-        recorded_when: "An operator adds partitions.",
+        recorded_when: "An operator or MirrorMaker adds partitions.",
         scope: "The records that producers send to that topic afterwards.",
         closes: "Never.",
         explains: "Records of one key in several partitions, and so out of order",

@@ -7,7 +7,7 @@
 use broker::collections::VecMap;
 use broker::ids::{Offset, ProducerId, TopicPartition};
 use broker::trace::{MetadataEvent, Observation, RecordKind};
-use engine::history::HistoryEvent;
+use engine::history::{HistoryEvent, MirrorEvent};
 use engine::plan::HostId;
 use engine::trace::{EventData, WorldEvent};
 
@@ -69,6 +69,10 @@ impl Deletions {
                     let cause = Cause::Repartitioned(topic.as_str().into());
                     repartition(topic, &cause, &responsible(), model, taints);
                 }
+            }
+            EventData::Client(HistoryEvent::Mirror(data @ MirrorEvent::PartitionsRequested { copy, .. })) => {
+                let request = ContributingEvent::event(event, format!("MirrorMaker {data}"));
+                repartition(copy, &Cause::Repartitioned(copy.clone()), &request, model, taints);
             }
             EventData::World(WorldEvent::BatchDamaged { log, batch, is_in_open_segment: false }) => {
                 let Some(log) = model.index_of(log) else { return };

@@ -199,7 +199,9 @@ impl Forks {
         for host in nodes.filter_map(|node| model.host_of(*node)) {
             let common =
                 log.replica(host).map_or(0, |replica| replica.chain.divergence_offset(&log.committed));
-            if let Some(allowance) = self.allowance(index, host, common.max(log.start), model) {
+            let from = common.max(log.start);
+            let own = self.allowance(index, host, from, model);
+            if let Some(allowance) = own.or_else(|| stale_leader_allowance(log, host, from, model)) {
                 taints.add_for_current_event(taint(
                     allowance,
                     Subject::Replica(index, host).over(common..log.max_high_watermark),
@@ -247,6 +249,23 @@ impl Forks {
             }
         }
     }
+}
+
+/// Returns why the leader of an old epoch lacks the committed record at `from`, if the replica on `host` follows it.
+/// A new ZooKeeper controller first sends the state that it has read, so a follower can truncate to a restarted leader
+/// before that leader starts the newest epoch, which is when the log forks.
+fn stale_leader_allowance(
+    log: &LogModel,
+    host: HostId,
+    from: Offset,
+    model: &Model,
+) -> Option<LossAllowance> {
+    log.replica(host)?.fetch_epoch.filter(|epoch| *epoch < log.newest_epoch)?;
+    let mut leaders = log.replicas.iter().filter(|(_, replica)| {
+        replica.led_until == u64::MAX
+            && replica.chain.divergence_offset(&log.committed).max(log.start) == from
+    });
+    leaders.find_map(|(leader, _)| budget::replica_allowance(log, *leader, from, model))
 }
 
 /// Returns whether a replica still has a record of the branch.

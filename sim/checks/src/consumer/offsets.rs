@@ -60,14 +60,20 @@ impl OffsetsConsistent {
             );
             let branch = log.map(|log| Subject::Branch(log).at(offset));
             // A leader that treats a new batch as a retry acknowledges it at the offset of an older batch of
-            // the same producer.
-            let false_duplicate =
-                (old.load() == value.load()).then(|| Subject::Records(None).at(old.max(value).0 as i64));
+            // the same producer id.
+            let false_duplicate = may_share_producer_id(old, value, model)
+                .then(|| Subject::Records(None).at(old.max(value).0 as i64));
             let anomaly =
                 Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(false_duplicate), summary);
             findings.anomaly(anomaly.at(log, offset..offset + 1).since(since.unwrap_or(0)));
         }
     }
+}
+
+/// Returns whether two records are from one producer, or from two with the same `transactional.id`.
+fn may_share_producer_id(one: Value, other: Value, model: &Model) -> bool {
+    let id = |value| model.config().producer_of(value)?.transactional_id.as_deref();
+    one.load() == other.load() || id(one).is_some() && id(one) == id(other)
 }
 
 impl Check for OffsetsConsistent {

@@ -288,6 +288,9 @@ impl HighWatermarkVisible {
         }
         let mut anomaly = rewind((host, log), end..seen, seen, model).since(since);
         anomaly.scopes.extend(known.has_restarted.then(|| Subject::Response(host).whole()));
+        // The last stable offset returns to the start of a transaction whose marker was lost.
+        let is_stable_offset = model.config().reads_transactions(host, &id.partition.topic);
+        anomaly.scopes.extend(is_stable_offset.then(|| Subject::Transactions(log).over(end..seen)));
         Some(anomaly)
     }
 

@@ -221,8 +221,11 @@ impl Check for KeyOrder {
             let sent = keyed(end, topic, model, findings);
             compare_producers(&sent, topic, model, findings);
             let moved = self.moved(&sent, findings);
-            let kind =
-                if model.config().is_read(topic) { AnomalyKind::Reordered } else { AnomalyKind::Conflict };
+            let kind = if model.config().may_be_read(topic) {
+                AnomalyKind::Reordered
+            } else {
+                AnomalyKind::Conflict
+            };
             for (load, records) in &moved.by_workload {
                 let scope = Subject::Keys(topic.into()).at(moved.earliest[load].0 as i64);
                 let summary = format!(
@@ -415,6 +418,8 @@ mod tests {
     use reports::model::Anomaly as Harm;
 
     mod key_order {
+        use engine::history::{HistoryEvent, MirrorEvent};
+
         use super::*;
 
         const NAME: &str = "key-order";
@@ -446,6 +451,22 @@ mod tests {
                     values(3..4),
                 );
                 assert_eq!(trace.outcome(NAME), expected, "{partition}");
+            }
+        }
+
+        #[test]
+        fn a_request_of_mirror_maker_explains_only_later_records_of_its_topic() {
+            use CheckResult::{PermittedLoss, Violated};
+            for (copy, first_moved, expected) in
+                [("orders", 3, PermittedLoss), ("orders", 2, Violated), ("a.orders", 3, Violated)]
+            {
+                let request = MirrorEvent::PartitionsRequested { copy: copy.into(), count: 2 };
+                let mut trace = TraceBuilder::keyed(config());
+                trace.send(values(0..3)).client(CONSUMER, HistoryEvent::Mirror(request));
+                trace.add_partition().send(values(3..5));
+                trace.add_final_records(0, Some(7), values(0..first_moved));
+                trace.add_final_records(1, Some(7), values(first_moved..5));
+                assert_eq!(trace.outcome(NAME), expected, "{copy}, record {first_moved}");
             }
         }
 

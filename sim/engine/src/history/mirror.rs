@@ -56,6 +56,8 @@ pub enum MirrorEvent {
     TopicConfigsSent { topic: Arc<str>, is_creation: bool, set: ConfigMap, deleted: Vec<String> },
     /// The target has refused such a request.
     TopicConfigsRefused { topic: Arc<str>, error: String },
+    /// The node sends CreatePartitions. `copy` is the topic's name on the target, and `count` the new total.
+    PartitionsRequested { copy: Arc<str>, count: i32 },
 }
 
 /// Returns the first and the last of some offsets as text.
@@ -122,6 +124,7 @@ impl fmt::Display for MirrorEvent {
             TopicConfigsRefused { topic, error } => {
                 write!(f, "cannot create or configure the copy of {topic}: {error}")
             }
+            PartitionsRequested { copy, count } => write!(f, "expands the copy {copy} to {count} partitions"),
         }
     }
 }

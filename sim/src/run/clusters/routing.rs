@@ -4,7 +4,7 @@ use broker::time::Instant;
 use broker::trace::Observation;
 
 use super::{Cluster, ClusterSet};
-use crate::history::HistoryEvent;
+use crate::history::{HistoryEvent, MirrorEvent};
 use crate::plan::HostId;
 use crate::trace::{EventData, TraceEvent, WorldEvent};
 use crate::world::Observer;
@@ -15,7 +15,9 @@ impl ClusterSet {
         let is_server =
             |host: &HostId| self.clusters[self.cluster_of[host.0 as usize]].servers.contains(host);
         let server = peers(&mut data).map(|peer| *peer).find(is_server);
-        let index = server.or(host).map_or(0, |host| self.cluster_of[host.0 as usize]);
+        let expanded = self.expanded_cluster(host, &data);
+        let index =
+            expanded.unwrap_or_else(|| server.or(host).map_or(0, |host| self.cluster_of[host.0 as usize]));
         let ids = self.clusters[index].ids;
         peers(&mut data).for_each(|peer| *peer = ids.to_cluster(*peer));
         let event =
@@ -25,7 +27,8 @@ impl ClusterSet {
         let is_lost = self.model.is_lost(index) && !host.is_some_and(is_mirror);
         let (cluster, host) = (&mut self.clusters[index], host.map(|host| ids.to_cluster(host)));
         let is_standby = server.is_none() && host.is_some_and(|host| cluster.recorder.plan.is_foreign(host));
-        if is_standby && cluster.moved_producers.iter().any(|one| Some(one.host) == event.host) {
+        let is_moved_producer = || cluster.moved_producers.iter().any(|one| Some(one.host) == event.host);
+        if is_standby && (expanded.is_some() || is_moved_producer()) {
             return cluster.recorder.record_for_checker(at, host, event.data);
         }
         if is_lost || is_standby || cluster.is_about_other_group(&event.data) {
@@ -37,6 +40,15 @@ impl ClusterSet {
         if let Some(event) = metadata.filter(|_| cluster.recorder.view.is_new_metadata()) {
             self.model.observe_metadata(index, &event);
         }
+    }
+
+    /// Returns the cluster on which MirrorMaker adds partitions in this event. The keys of its producers can move.
+    fn expanded_cluster(&self, host: Option<HostId>, data: &EventData) -> Option<usize> {
+        let EventData::Client(HistoryEvent::Mirror(MirrorEvent::PartitionsRequested { .. })) = data else {
+            return None;
+        };
+        let node = host?;
+        self.model.sites().mirrors.iter().find(|mirror| mirror.nodes.contains(&node)).map(|mirror| mirror.to)
     }
 }
 

@@ -264,3 +264,25 @@ fn a_lost_marker_explains_only_reads_of_its_own_transaction() {
     assert_violated(&aborted_read(true, 0));
     assert_violated(&aborted_read(false, 2));
 }
+
+/// A `read_committed` consumer has read the transaction at offset 2. After offset 3 is lost, it gets this end offset.
+fn earlier_stable_offset(is_marker_lost: bool, offset: Offset) -> Finding {
+    let mut config = transform_config()
+        .with_unclean_elections()
+        .with_group(|group| group.output_topic = Some("orders".to_owned()));
+    config.consumers[0].topic = "orders".to_owned();
+    let transactional =
+        |base, is_control| BatchSummary { producer_id: 9, is_control, ..batch(base, 1, 0, 1) };
+    let mut trace = TraceBuilder::started(config);
+    trace.transaction(0, false).write(0, &[1, 2], transactional(2, false)).elect(Some(0), 0, &[0]);
+    trace.write(0, &[], transactional(3, is_marker_lost)).commit(0, 0, 0, 4).poll(2, values(0..1));
+    trace.elect_unclean(3).client(CONSUMER, HistoryEvent::EndOffset { partition: partition(), offset });
+    trace.verdict("high-watermark-visible")
+}
+
+#[test]
+fn a_lost_marker_moves_the_last_stable_offset_only_to_its_own_transaction() {
+    assert_explained(&earlier_stable_offset(true, 2), CommittedSuffixLost);
+    assert_violated(&earlier_stable_offset(true, 0));
+    assert_violated(&earlier_stable_offset(false, 2));
+}

@@ -2,7 +2,9 @@
 
 use broker::ids::NodeId;
 use broker::time::Instant;
+use broker::trace::Observation;
 use engine::history::HistoryEvent;
+use engine::trace::CrashMode;
 use reports::model::CauseKind;
 
 use super::{assert_explained, assert_violated, under_replicated};
@@ -32,6 +34,28 @@ fn an_unclean_election_that_loses_nothing_explains_nothing() {
         assert_violated(&finding);
         assert_eq!(finding.explained, 0, "{check}");
     }
+}
+
+/// Two replicas lose offsets 2 and 3 with their power. One may lead in its old epoch, and the third truncates.
+fn truncated_in_old_epoch(has_leader: bool, to: i64) -> Finding {
+    let (mut trace, kept) = (TraceBuilder::started(config()), batch(0, 2, 0, 1));
+    trace.write(0, &[1, 2], kept).write(0, &[1, 2], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
+    trace.crash(0, CrashMode::Power).crash(2, CrashMode::Power).open(0, 1, &[kept]).open(2, 1, &[kept]);
+    trace.elect(Some(0), 1, &[0, 1]);
+    if has_leader {
+        trace.lead(0, 0, 2);
+    }
+    trace.node(1, Observation::FetcherChanged { log: log(), leader_epoch: 0, leader: Some(NodeId(0)) });
+    trace.truncate(1, 4, to);
+    trace.verdict("candidates-complete")
+}
+
+#[test]
+fn a_follower_may_truncate_only_what_its_stale_leader_has_lost() {
+    let finding = truncated_in_old_epoch(true, 2);
+    assert!(finding.violations.is_empty() && finding.explained > 0, "{finding:?}");
+    assert_violated(&truncated_in_old_epoch(true, 0));
+    assert_violated(&truncated_in_old_epoch(false, 2));
 }
 
 #[test]

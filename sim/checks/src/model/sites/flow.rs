@@ -103,7 +103,7 @@ pub struct Flow {
     /// The name of the copy of each topic of the source that the flow includes.
     pub topics: VecMap<Arc<str>, Arc<str>>,
     pub partitions: VecMap<TopicPartition, FlowPartition>,
-    /// The events about the offsets of groups and the configs of topics that were sent to the target.
+    /// The events about the offsets of groups and the configs and partitions of topics that were sent to the target.
     pub requests: Vec<TraceEvent>,
     /// The nodes that are running.
     pub running: VecSet<HostId>,
@@ -253,6 +253,7 @@ impl Flow {
                 .or_default()
                 .push(pair(upstream, downstream)),
             MirrorEvent::GroupOffsetSent { .. }
+            | MirrorEvent::PartitionsRequested { .. }
             | MirrorEvent::TopicConfigsSent { .. }
             | MirrorEvent::TopicConfigsRefused { .. } => self.requests.push(event.clone()),
             MirrorEvent::Positioned { .. } | MirrorEvent::Read { .. } | MirrorEvent::Copied { .. } => {}

@@ -59,8 +59,9 @@ pub struct SiteLog {
     leaderless: Vec<Range<Instant>>,
     /// For each change of the partition, its time and whether it left a leader with fewer than `min.insync.replicas`.
     below_min_isr: Vec<(Instant, bool)>,
-    /// The offsets that the leader of each epoch has appended.
-    epochs: VecMap<LeaderEpoch, Range<Offset>>,
+    /// The offsets that the leader of each epoch has appended, by epoch and start time. In ZooKeeper mode, a restarted
+    /// leader can begin its epoch again with a shorter log.
+    epochs: VecMap<(LeaderEpoch, Instant), Range<Offset>>,
     /// The batches that have a producer id, without markers.
     batches: Vec<Batch>,
     last_markers: VecMap<ProducerId, Offset>,
@@ -112,8 +113,8 @@ impl SiteLog {
         match *observation {
             Observation::BecameLeader { leader_epoch, epoch_start: start, .. } => {
                 self.leaderless.iter_mut().for_each(|period| period.end = period.end.min(now));
-                self.epochs.entry(leader_epoch).or_insert(start..start);
-                if self.leader.is_none_or(|(newest, _)| newest < leader_epoch) {
+                self.epochs.insert((leader_epoch, now), start..start);
+                if self.leader.is_none_or(|(newest, _)| newest <= leader_epoch) {
                     self.leader = Some((leader_epoch, host));
                     self.truncations.push((start, now));
                     self.has_lost_commits |= start < self.high_watermark;
@@ -198,7 +199,9 @@ impl SiteLog {
 
     fn append(&mut self, epoch: LeaderEpoch, batch: BatchSummary, is_leader: bool) {
         let offsets = batch.base_offset..batch.last_offset + 1;
-        self.epochs.entry(epoch).or_insert(offsets.clone()).end = offsets.end;
+        let began = self.epochs.keys().rfind(|(own, _)| *own == epoch).copied();
+        self.epochs.entry(began.unwrap_or((epoch, Instant::ZERO))).or_insert(offsets.clone()).end =
+            offsets.end;
         if is_leader && batch.is_control {
             let previous = self.last_markers.insert(batch.producer_id, offsets.start);
             self.markers.push((batch.producer_id, previous.unwrap_or(0)..offsets.start));

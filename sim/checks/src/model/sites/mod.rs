@@ -88,8 +88,8 @@ pub struct SiteModel {
     /// The group ids and input topics of the first cluster's readers that no failover moves.
     pub(crate) unmovable_readers: Vec<(Arc<str>, String)>,
     pub(crate) offsets: GroupOffsets,
-    /// The last offsets in deleted topics. A coordinator that is unavailable during the deletion keeps them.
-    deleted_offsets: GroupOffsets,
+    /// By log and group, the offsets that were committed, oldest first.
+    commits: VecMap<(usize, Arc<str>), Vec<Offset>>,
     /// By cluster and topic, the overrides that the topic was created with, and those that it has now.
     pub(crate) configs: VecMap<(usize, String), TopicConfigs>,
     /// By cluster, the configs that provide the defaults of its topics.
@@ -173,7 +173,7 @@ impl SiteModel {
                 .map(|&(id, topic)| (id.into(), topic.into()))
                 .collect(),
             offsets: VecMap::new(),
-            deleted_offsets: VecMap::new(),
+            commits: VecMap::new(),
             configs: VecMap::new(),
             defaults: plan.clusters().map(|cluster| cluster.first_broker_config().clone()).collect(),
             lost: VecMap::new(),

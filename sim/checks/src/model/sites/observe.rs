@@ -1,5 +1,8 @@
 //! Updates the model of all clusters with each event.
 
+use std::sync::Arc;
+
+use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LogId, Offset, TopicPartition};
 use broker::trace::{MetadataEvent, Observation};
 use engine::history::{Acks, HistoryEvent, MirrorEvent, PositionReason};
@@ -24,7 +27,12 @@ impl SiteModel {
                 if known.0 != *offset {
                     *known = (*offset, event.at);
                 }
-                if let (0, None, Some(log)) = (cluster, self.groups_at, self.log_of(cluster, partition)) {
+                let Some(log) = self.log_of(cluster, partition) else { return };
+                let commits = self.commits.entry((log, group.clone())).or_default();
+                if commits.last() != Some(offset) {
+                    commits.push(*offset);
+                }
+                if cluster == 0 && self.groups_at.is_none() {
                     self.groups
                         .get_mut(group)
                         .into_iter()
@@ -83,11 +91,7 @@ impl SiteModel {
             }
             MetadataEvent::TopicDeleted { topic, topic_id } => {
                 self.configs.remove(&(cluster, topic.clone()));
-                let (deleted, kept): (Vec<_>, Vec<_>) = std::mem::take(&mut self.offsets)
-                    .into_iter()
-                    .partition(|((own, _, partition), _)| *own == cluster && *partition.topic == **topic);
-                self.offsets.extend(kept);
-                self.deleted_offsets.extend(deleted);
+                self.offsets.retain(|(own, _, partition), _| *own != cluster || *partition.topic != **topic);
                 let own =
                     self.logs.iter_mut().filter(|log| (log.cluster, log.id.topic_id) == (cluster, *topic_id));
                 own.for_each(|log| log.on_deleted(event.at));
@@ -243,6 +247,24 @@ impl SiteModel {
         }
     }
 
+    /// Returns whether this is what a coordinator keeps for a group if it is unavailable while the topic is deleted:
+    /// the last committed offset, or an earlier one if `__consumer_offsets` has lost committed records.
+    fn is_offset_in_deleted_topic(
+        &self,
+        cluster: usize,
+        group: &Arc<str>,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> bool {
+        let logs = || self.logs.iter().enumerate().filter(|(_, log)| log.cluster == cluster);
+        let has_lost_offsets =
+            logs().any(|(_, log)| log.has_lost_commits && *log.id.partition.topic == *OFFSETS_TOPIC);
+        let deleted = logs().filter(|(_, log)| log.is_deleted && log.id.partition == *partition);
+        deleted
+            .filter_map(|(index, _)| self.commits.get(&(index, group.clone())))
+            .any(|commits| commits.last() == Some(&offset) || has_lost_offsets && commits.contains(&offset))
+    }
+
     fn on_member_event(
         &mut self,
         cluster: usize,
@@ -285,10 +307,7 @@ impl SiteModel {
             }
             HistoryEvent::Positioned { offset, reason: PositionReason::Committed, .. }
                 if self.groups_at.is_some()
-                    && self
-                        .deleted_offsets
-                        .get(&(cluster, id.clone(), partition.clone()))
-                        .is_some_and(|(old, _)| old == offset) =>
+                    && self.is_offset_in_deleted_topic(cluster, id, partition, *offset) =>
             {
                 let jump = self.jump(
                     cluster,

@@ -139,6 +139,8 @@ impl SourceConnector<'_> {
             match copies.get(&copy) {
                 None => self.create_copy(&topic, count).await?,
                 Some(existing) if *existing < count => {
+                    let event = MirrorEvent::PartitionsRequested { copy: copy.as_str().into(), count };
+                    context.report_about(&topic, event);
                     _ = add_partitions(&mut self.target, &copy, count).await
                 }
                 Some(_) => {}
