@@ -1,6 +1,6 @@
 //! AlterClientQuotas: dynamic changes to client quotas (KIP-546).
 
-use super::placement::ApiError;
+use super::api_error::ApiError;
 use super::{ControllerContext, ControllerResult};
 use crate::collections::VecSet;
 use crate::metadata::{ClientQuotaRecord, Quota, QuotaEntity, QuotaKey, QuotaLimit, QuotaName};

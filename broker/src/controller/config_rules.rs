@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::ControllerContext;
-use super::placement::ApiError;
+use super::api_error::ApiError;
 use crate::config::{
     BrokerConfig, ConfigDef, TopicConfig, check_configs, check_tiering, is_security_config, split_list,
 };

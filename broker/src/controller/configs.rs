@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::placement::ApiError;
+use super::api_error::ApiError;
 use super::{ControllerContext, ControllerResult, config_rules, elr};
 use crate::collections::VecSet;
 use crate::config::{BrokerConfig, ConfigDef, ConfigKind, split_list};

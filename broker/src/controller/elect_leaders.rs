@@ -1,7 +1,7 @@
 //! ElectLeaders: preferred and unclean leader elections requested by an operator.
 
+use super::api_error::ApiError;
 use super::elections::{Election, PartitionChangeBuilder};
-use super::placement::ApiError;
 use super::{ControllerContext, ControllerResult};
 use crate::collections::VecSet;
 use crate::metadata::{MetadataRecord, PartitionRegistration, TopicImage};

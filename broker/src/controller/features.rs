@@ -1,7 +1,7 @@
 //! The cluster's finalized feature levels (KIP-584, KIP-778, KIP-1022).
 
 use super::ControllerResult;
-use super::placement::ApiError;
+use super::api_error::ApiError;
 use crate::collections::{VecMap, VecSet};
 use crate::metadata::{
     FEATURES, Feature, FeatureLevelRecord, METADATA_VERSION, MetadataImage, MetadataRecord, find_feature,

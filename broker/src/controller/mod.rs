@@ -37,6 +37,7 @@
 
 mod acls;
 pub(crate) mod alter_partition;
+mod api_error;
 mod brokers;
 mod client_quotas;
 mod config_rules;
@@ -73,6 +74,7 @@ use crate::config::BrokerConfig;
 use crate::defects::DefectSet;
 use crate::metadata::{MetadataImage, MetadataRecord};
 use crate::wire::{Request, Response};
+pub(crate) use placement::Placer;
 
 /// The inputs for handling a request: the uncommitted metadata image, the static config, and the enabled
 /// defects (deliberately reintroduced Kafka bugs).
@@ -94,14 +96,15 @@ pub(crate) struct ControllerResult {
 /// ZooKeeper mode. Returns `None` for any other request.
 pub(crate) fn evaluate_admin_request(
     context: ControllerContext<'_>,
+    placer: Placer,
     rng: &mut impl rand::Rng,
     version: i16,
     request: &Request,
 ) -> Option<ControllerResult> {
     Some(match request {
-        Request::CreateTopics(r) => topics::create_topics(context.image, context.settings, rng, r),
+        Request::CreateTopics(r) => topics::create_topics(context.image, context.settings, placer, rng, r),
         Request::DeleteTopics(r) => topics::delete_topics(context.image, version, r),
-        Request::CreatePartitions(r) => partitions::create_partitions(context, rng, r),
+        Request::CreatePartitions(r) => partitions::create_partitions(context, placer, rng, r),
         Request::AlterConfigs(r) => legacy_configs::replace_configs(context, r),
         Request::IncrementalAlterConfigs(r) => configs::alter_configs(context, r),
         Request::AlterClientQuotas(r) => client_quotas::alter_client_quotas(context, r),

@@ -2,7 +2,8 @@
 
 use rand::Rng;
 
-use super::placement::{ApiError, place};
+use super::api_error::ApiError;
+use super::placement::Placer;
 use super::topic_rules::check_replicas;
 use super::topics::{check_total, initial_partition_record};
 use super::{ControllerContext, ControllerResult};
@@ -23,6 +24,7 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 /// them.
 pub(super) fn create_partitions(
     context: ControllerContext<'_>,
+    placer: Placer,
     rng: &mut impl Rng,
     request: &CreatePartitionsRequest,
 ) -> ControllerResult {
@@ -38,7 +40,7 @@ pub(super) fn create_partitions(
         let created = if repeated.contains(requested.name.as_str()) {
             Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
         } else {
-            total.clone().and_then(|()| new_partition_records(context, rng, requested))
+            total.clone().and_then(|()| new_partition_records(context, placer, rng, requested))
         };
         let result = CreatePartitionsTopicResult::default().with_name(requested.name.clone());
         results.push(match created {
@@ -68,6 +70,7 @@ fn added(context: ControllerContext<'_>, requested: &CreatePartitionsTopic) -> i
 
 fn new_partition_records(
     context: ControllerContext<'_>,
+    placer: Placer,
     rng: &mut impl Rng,
     requested: &CreatePartitionsTopic,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
@@ -93,7 +96,7 @@ fn new_partition_records(
         Some(assignments) => check_assignments(context, topic, assignments, added, replication_factor)?,
         None => {
             let replication_factor = i16::try_from(replication_factor).unwrap_or(i16::MAX);
-            place(context.image, added, replication_factor, rng)?
+            placer.place(context.image, Some(topic), added, replication_factor, rng)?
         }
     };
     let numbered = (current..).zip(replicas);

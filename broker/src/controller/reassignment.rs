@@ -5,8 +5,8 @@
 //! the last of them is the second record: it leaves only target replicas in the replica list and the ISR
 //! (CTL-7). If the target is already in sync, only the second record is written.
 
+use super::api_error::ApiError;
 use super::elections::{Election, PartitionChangeBuilder, effective_topic_config};
-use super::placement::ApiError;
 use super::topic_rules::check_replicas;
 use super::{ControllerContext, ControllerResult, elr};
 use crate::collections::VecSet;

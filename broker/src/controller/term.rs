@@ -237,7 +237,13 @@ impl Term {
                     settings: &self.settings,
                     defects: &self.defects,
                 };
-                match evaluate_admin_request(context, &mut self.rng, to.api_version, &request) {
+                match evaluate_admin_request(
+                    context,
+                    super::Placer::KRaft,
+                    &mut self.rng,
+                    to.api_version,
+                    &request,
+                ) {
                     Some(result) => result,
                     None => return out.reply(to, error_response),
                 }

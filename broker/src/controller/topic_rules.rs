@@ -1,6 +1,6 @@
 //! Validation of topic names and manual replica assignments.
 
-use super::placement::ApiError;
+use super::api_error::ApiError;
 use crate::collections::{VecSet, sort_by_key};
 use crate::ids::{METADATA_TOPIC, NodeId, topic_name_error};
 use crate::metadata::MetadataImage;

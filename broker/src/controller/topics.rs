@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use rand::Rng;
 
 use super::ControllerResult;
-use super::placement::{ApiError, place};
+use super::api_error::ApiError;
+use super::placement::Placer;
 use super::topic_rules::{check_assignments, check_name};
 use crate::collections::VecSet;
 use crate::config::{self, BrokerConfig, ConfigDef};
@@ -57,12 +58,13 @@ fn requested_partitions(settings: &BrokerConfig, requested: &CreatableTopic) -> 
 
 /// Handles a CreateTopics request. All valid topics are written as one atomic batch. Errors per topic:
 /// INVALID_CONFIG, INVALID_PARTITIONS, INVALID_REQUEST, and those of [`check_total`], [`check_name`],
-/// [`check_assignments`] and [`place`]. Source: KIP-4.
+/// [`check_assignments`] and [`Placer::place`]. Source: KIP-4.
 ///
 /// Differs from Kafka: only partitions count towards the per-request limit, not topics and configs.
 pub(super) fn create_topics(
     image: &MetadataImage,
     settings: &BrokerConfig,
+    placer: Placer,
     rng: &mut impl Rng,
     request: &CreateTopicsRequest,
 ) -> ControllerResult {
@@ -81,7 +83,7 @@ pub(super) fn create_topics(
         let topic = if repeated.contains(name) {
             Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
         } else {
-            total.clone().and_then(|()| new_topic(image, settings, rng, requested))
+            total.clone().and_then(|()| new_topic(image, settings, placer, rng, requested))
         };
         let result = CreatableTopicResult::default().with_name(requested.name.clone());
         results.push(match topic {
@@ -105,6 +107,7 @@ fn with_error(result: CreatableTopicResult, error: ApiError) -> CreatableTopicRe
 fn new_topic(
     image: &MetadataImage,
     settings: &BrokerConfig,
+    placer: Placer,
     rng: &mut impl Rng,
     requested: &CreatableTopic,
 ) -> Result<NewTopic, ApiError> {
@@ -113,7 +116,7 @@ fn new_topic(
     super::config_rules::check_topic_tiering(image, settings, &requested.name, &configs)?;
     let replicas = if requested.assignments.is_empty() {
         let (partitions, replication_factor) = check_numbers(settings, requested)?;
-        place(image, partitions, replication_factor, rng)?
+        placer.place(image, None, partitions, replication_factor, rng)?
     } else {
         if requested.replication_factor != -1 || requested.num_partitions != -1 {
             let message = "With a manual partition assignment, the number of partitions and the replication \

@@ -249,7 +249,9 @@ impl BaseScenario {
 
     /// Returns the line that assigns each broker to one of two racks.
     fn racks(&self) -> String {
-        let ids = |rest: u32| -> Vec<u32> { (0..self.brokers).filter(|id| id % 2 == rest).collect() };
+        // Only KRaft places replicas beside a broker without a rack.
+        let count = if self.is_zookeeper { self.brokers + self.standby } else { self.brokers };
+        let ids = |rest: u32| -> Vec<u32> { (0..count).filter(|id| id % 2 == rest).collect() };
         format!("racks = {{ a = {:?}, b = {:?} }}\n", ids(0), ids(1))
     }
 

@@ -14,7 +14,7 @@ use rand_chacha::ChaCha8Rng;
 use super::{ConfigWatcher, Task, Zk};
 use crate::config::NodeConfig;
 use crate::controller::not_controller::not_controller;
-use crate::controller::{ControllerContext, ControllerResult, evaluate_admin_request};
+use crate::controller::{ControllerContext, ControllerResult, Placer, evaluate_admin_request};
 use crate::metadata::MetadataImage;
 use crate::rpc::{Outbox, ReplyTo};
 use crate::time::{Duration, Instant};
@@ -106,7 +106,8 @@ impl AdminManager {
         now: Instant,
     ) {
         let context = ControllerContext { image, settings: &config.broker, defects: &config.defects };
-        let result = evaluate_admin_request(context, &mut self.rng, to.api_version, &request);
+        let result =
+            evaluate_admin_request(context, Placer::ZooKeeper, &mut self.rng, to.api_version, &request);
         let Some(ControllerResult { records, response }) = result else { return };
         let writes = Write::of(&records, context.image);
         let task = Task::new(writes::apply(self.zk.clone(), writes.clone(), config.is_migrating()));

@@ -23,6 +23,11 @@ pub enum PlanError {
         "topic {topic} has replication factor {wanted}, but cordoned.log.dirs leaves only {open} brokers a usable log directory: lower the factor or cordon less"
     )]
     Cordoned { topic: String, wanted: u32, open: usize },
+    /// In ZooKeeper mode, only some brokers have a rack (`AdminUtils.assignReplicasToBrokers`).
+    #[error(
+        "{broker} has no rack, and in ZooKeeper mode Kafka places no replicas while only some brokers have one: add it to [cluster] racks"
+    )]
+    MissingRack { broker: String },
     /// An assignment names a broker that the cluster does not have.
     #[error("topic {topic} is assigned to broker {broker}, which this seed's cluster does not have")]
     Assignment { topic: String, broker: u32 },

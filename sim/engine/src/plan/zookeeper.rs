@@ -23,6 +23,11 @@ pub(super) fn nodes(scenario: &Scenario, brokers: u32, servers: u32, seed: Seed)
     config.extend(scenario.controller_config.clone());
     let hosts = (0..brokers + standby).map(|index| broker_host(scenario, index, false, config.clone()));
     let mut hosts = hosts.collect::<Result<Vec<_>, _>>()?;
+    if let Some(broker) = hosts.iter().find(|host| host.rack.is_none())
+        && hosts.iter().any(|host| host.rack.is_some())
+    {
+        return Err(PlanError::MissingRack { broker: broker.name.clone() });
+    }
     hosts.extend((0..servers).map(|id| PlannedHost {
         name: format!("zookeeper-{id}"),
         kind: HostKind::ZooKeeper { id },

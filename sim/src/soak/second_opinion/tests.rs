@@ -47,9 +47,22 @@ fn soak_plan(kind: Kind, seed: u64) -> Plan {
     Plan::build(&LANGUAGE.parse("plan.toml", &file(kind, seed)).unwrap(), Seed(seed)).unwrap()
 }
 
+/// Returns a soak plan whose situation needs these assignments of its two topics. The racks decide those of the internal ones.
+fn placed_plan(seed: u64, assignments: [&str; 2], racks: &str) -> Plan {
+    let mut parsed = LANGUAGE.parse("plan.toml", &file(Kind::Any, seed)).unwrap();
+    for (index, assignment) in assignments.iter().enumerate() {
+        parsed = parsed.apply_set(&format!("topic.{index}.assignment"), assignment).unwrap();
+    }
+    Plan::build(&parsed.apply_set("cluster.racks", racks).unwrap(), Seed(seed)).unwrap()
+}
+
 /// Asserts that the two checkers agree on a soak plan, and that a check has this result.
 fn assert_agreement(seed: u64, check: &str, result: CheckResult) {
-    let (outcome, find) = run(&soak_plan(Kind::Any, seed));
+    assert_agreement_on(&soak_plan(Kind::Any, seed), check, result);
+}
+
+fn assert_agreement_on(plan: &Plan, check: &str, result: CheckResult) {
+    let ((outcome, find), seed) = (run(plan), plan.seed);
     assert_eq!(find, None, "plan {seed}");
     let finding = outcome.check_results.findings.iter().find(|finding| finding.check == check).unwrap();
     assert_eq!(finding.result, result, "plan {seed}");
@@ -57,7 +70,8 @@ fn assert_agreement(seed: u64, check: &str, result: CheckResult) {
 
 #[test]
 fn a_duplicate_that_was_read_is_reported_although_an_election_removes_it() {
-    assert_agreement(10002, "no-duplicates", CheckResult::PermittedLoss);
+    let plan = placed_plan(10002, ["[[0], [1], [2], [0], [1]]", "[[2], [0]]"], "{}");
+    assert_agreement_on(&plan, "no-duplicates", CheckResult::PermittedLoss);
 }
 
 #[test]
@@ -118,7 +132,8 @@ fn a_table_whose_input_topic_was_deleted_is_not_compared() {
 
 #[test]
 fn records_behind_an_open_transaction_are_reported_as_unread() {
-    assert_agreement(300_659, "liveness", CheckResult::PermittedLoss);
+    let plan = placed_plan(300_659, ["[[4, 1]]", "[[2, 1, 4]]"], "{ a = [2, 3, 4], b = [0, 1] }");
+    assert_agreement_on(&plan, "liveness", CheckResult::PermittedLoss);
 }
 
 #[test]
@@ -211,7 +226,7 @@ fn a_partition_with_unread_records_does_not_explain_the_loss_of_others() {
 
 #[test]
 fn a_record_may_be_delivered_again_at_its_offset_only_if_its_loss_is_reported() {
-    let mut plan = soak_plan(Kind::Any, 713_194);
+    let mut plan = placed_plan(713_194, ["[[3, 2, 1, 4]]", "[[0], [1]]"], "{ a = [1, 3], b = [0, 2, 4] }");
     assert_eq!(run(&plan).1, None);
     plan.checks.extend([LOST, TRUNCATED].map(|check| (check.to_owned(), Level::Off)));
     assert!(run(&plan).1.is_some());
