@@ -81,13 +81,17 @@ impl Groups {
         }
     }
 
-    /// Restores the classic groups of a newly loaded partition and starts their members' session timers.
+    /// Restores the classic groups of a newly loaded partition and starts their members' session timers. A group
+    /// that has only offsets is an empty classic group (`OffsetMetadataManager.replay`).
     pub fn load(&mut self, partition: i32, context: &mut CoordinatorContext<'_>) {
         let Ok(shard) = self.runtime.shard(partition) else { return };
         let mut group_context = group_context(&self.config, &self.defects, &mut self.timers, context);
         for (id, stored) in &shard.written.groups {
             let group = ClassicGroup::from_stored(id.clone(), stored, &mut group_context);
             self.classic.insert(id.clone(), LoadedGroup { partition, group });
+        }
+        for id in shard.written.groups_with_only_offsets() {
+            self.classic.insert(id.clone(), LoadedGroup { partition, group: ClassicGroup::new(id.clone()) });
         }
     }
 

@@ -49,6 +49,16 @@ impl GroupShard {
         self.consumers.keys().chain(self.streams.keys())
     }
 
+    /// Returns the ids, possibly repeated, that have committed or pending offsets but no record of a group.
+    pub fn groups_with_only_offsets(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.offsets.keys().chain(self.pending.groups()).filter(|id| {
+            !self.groups.contains_key(*id)
+                && !self.consumers.contains_key(*id)
+                && !self.streams.contains_key(*id)
+                && !self.shares.contains_key(*id)
+        })
+    }
+
     /// Returns a group's committed offset for a partition.
     pub fn offset(&self, group: &str, topic: &str, partition: i32) -> Option<&CommittedOffset> {
         self.offsets.get(group)?.get(&(Arc::from(topic), partition))

@@ -226,6 +226,20 @@ fn offsets_survive_a_coordinator_change() {
 }
 
 #[test]
+fn a_group_with_only_offsets_is_empty_after_a_coordinator_change_and_expires() {
+    let mut harness = Harness::new();
+    harness.commit("g", 0, 5, -1);
+    harness.set_leadership(None);
+    harness.set_leadership(Some(2));
+    let listed = super::admin::list_groups(&harness.coordinator.groups, &ListGroupsRequest::default());
+    assert_eq!(Vec::from_iter(listed.groups.iter().map(|group| group.group_state.as_str())), ["Empty"]);
+    harness.now += Duration::from_secs(8 * 86_400);
+    harness.call(GroupCoordinator::handle_timer);
+    harness.set_leadership(Some(2));
+    assert_eq!(harness.offsets("g"), Ok(vec![]));
+}
+
+#[test]
 fn rejected_commits_return_the_right_error_codes() {
     let mut harness = Harness::new();
     harness.commit("g", 7, 5, -1);

@@ -69,7 +69,12 @@ impl PendingOffsets {
 
     /// Returns whether an open transaction has any pending offset for this group.
     pub(super) fn has_any(&self, group: &str) -> bool {
-        self.by_producer.values().flat_map(|offsets| offsets.keys()).any(|(of, ..)| **of == *group)
+        self.groups().any(|id| **id == *group)
+    }
+
+    /// Returns the group of each pending offset.
+    pub(super) fn groups(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.by_producer.values().flat_map(|offsets| offsets.keys()).map(|(group, ..)| group)
     }
 }
 
