@@ -72,7 +72,7 @@ impl NewTopic {
 /// The `ConfigResource.Type` of a group.
 const GROUP_RESOURCE: i8 = 32;
 
-/// How long after cluster start topic creation waits for missing brokers. Source: ours.
+/// How long topic creation waits for missing brokers. Source: ours.
 const BROKER_REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An admin client that creates the scenario's topics.
@@ -80,6 +80,8 @@ pub struct Admin {
     cluster: Cluster<()>,
     /// The number of brokers in the complete cluster.
     expected_brokers: usize,
+    /// When the client started to wait for them, by its own clock.
+    waiting_since: Option<Instant>,
     to_create: VecMap<Arc<str>, NewTopic>,
     /// The group configs that are not set yet, by group id.
     group_configs: BTreeMap<String, ConfigMap>,
@@ -123,6 +125,7 @@ impl Admin {
         Admin {
             cluster,
             expected_brokers: brokers,
+            waiting_since: None,
             expected: topics.iter().map(|topic| (topic.name.clone(), topic.partition_count())).collect(),
             to_create: topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect(),
             timeout_ms: i32::try_from(config.request_timeout.as_millis()).unwrap_or(i32::MAX),
@@ -169,8 +172,9 @@ impl Admin {
     /// Sends any requests that are due.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
+        let waiting_since = *self.waiting_since.get_or_insert(now);
         let has_all_brokers = self.cluster.metadata().broker_count() >= self.expected_brokers
-            || now >= Instant::ZERO + BROKER_REGISTRATION_TIMEOUT;
+            || now >= waiting_since + BROKER_REGISTRATION_TIMEOUT;
         if !self.to_create.is_empty() && !has_all_brokers {
             self.cluster.request_update();
         } else if !self.to_create.is_empty() && !self.is_in_flight && self.retry_at <= now {
@@ -341,7 +345,7 @@ mod tests {
             if comes {
                 cluster.down.clear();
             } else {
-                cluster.advance_ms(6_000);
+                cluster.advance_ms(7_000);
             }
             assert!(cluster.received.is_empty(), "{:?}", cluster.received);
             cluster.advance_ms(1_100);
