@@ -392,6 +392,17 @@ impl Check for AckedDurable {
                 );
                 continue;
             };
+            if let Some(stopped) =
+                model.leader_of(log).filter(|leader| *leader != host).and_then(|leader| log.replica(leader))
+            {
+                // Until the election, the leader may return with the uncommitted `acks=1` records that only it has.
+                let undecided = self.take(index, log.committed.end(), |_, range| {
+                    !range.is_acks_all
+                        && range.is_in(&stopped.chain, log)
+                        && !range.is_in(&replica.chain, log)
+                });
+                findings.skip(undecided.len() as u64, "the run ended before a stopped leader was replaced");
+            }
             // Two leaders, or one that took a batch for a retry, may have acknowledged different records at
             // one offset.
             let is_ambiguous = log.appends_by_epoch.len() > 1
@@ -501,6 +512,29 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).ack(2, values(3..5));
             assert_eq!(trace.verdict(NAME).count, 2);
+        }
+
+        #[test]
+        fn only_uncommitted_acks_1_records_of_a_stopped_leader_are_undecided_before_the_election() {
+            for (acks, is_committed, is_truncated, is_violated) in [
+                (Acks::Leader, false, false, false),
+                (Acks::Leader, true, false, true),
+                (Acks::Leader, false, true, true),
+                (Acks::All, false, false, true),
+            ] {
+                let mut trace =
+                    TraceBuilder::started(config().with_producer(|producer| producer.acks = acks));
+                trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(acks, 0, values(1..3));
+                if is_committed {
+                    trace.commit(0, 0, 0, 2);
+                }
+                if is_truncated {
+                    trace.truncate(0, 2, 0);
+                }
+                trace.crash(0, CrashMode::Process);
+                let case = format!("{acks:?}, committed: {is_committed}, truncated: {is_truncated}");
+                assert_eq!(trace.outcome(NAME) == CheckResult::Violated, is_violated, "{case}");
+            }
         }
 
         #[test]
