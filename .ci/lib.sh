@@ -28,10 +28,10 @@ require_package() { # PACKAGE COMMAND...
 }
 
 # Runs the steps named in the arguments, or all of the array `steps`, by calling `run_step NAME`.
-# A failed step does not stop the others. Prints the result and the duration of each.
+# A failed step does not stop the others. Prints the result and the wall and CPU time of each.
 # Returns 0 if all passed, 1 if any failed, and otherwise SKIPPED if any was skipped.
 run_steps() {
-  local step start status failed=() skipped=() summary=""
+  local step start cpu_start status failed=() skipped=() summary=""
   if [ "${1:-}" = --list ]; then printf '%s\n' "${steps[@]}" && return; fi
   [ $# -gt 0 ] || set -- "${steps[@]}"
   for step in "$@"; do
@@ -39,7 +39,8 @@ run_steps() {
   done
   for step in "$@"; do
     printf '\n== %s\n' "$step"
-    start=$SECONDS
+    measure_cpu
+    start=$SECONDS cpu_start=$cpu
     # Not `( ... ) || status=$?`: Bash ignores `set -e` anywhere to the left of `||`.
     set +e
     (set -e; run_step "$step")
@@ -50,13 +51,21 @@ run_steps() {
       "$SKIPPED") status=SKIPPED skipped+=("$step") ;;
       *) status=FAILED failed+=("$step") ;;
     esac
-    summary+=$(printf '%-21s %-8s %s' "$step" "$status" "$(minutes $((SECONDS - start)))")$'\n'
+    measure_cpu
+    summary+=$(printf '%-21s %-8s %s' "$step" "$status" "$(durations $((SECONDS - start)) $((cpu - cpu_start)))")$'\n'
   done
-  printf '\n== summary\n%s%-30s %s\n\n' "$summary" total "$(minutes $SECONDS)"
+  printf '\n== summary\n%s%-30s %s\n\n' "$summary" total "$(durations $SECONDS $cpu)"
   [ ${#skipped[@]} = 0 ] || echo "skipped: ${skipped[*]}"
   [ ${#failed[@]} = 0 ] || { echo "failed: ${failed[*]}" && return 1; }
   [ ${#skipped[@]} = 0 ] || return $SKIPPED
   if [ "$*" = "${steps[*]}" ]; then echo "all steps passed"; else echo "passed: $*"; fi
 }
 
-minutes() { printf '%3d:%02d' $(($1 / 60)) $(($1 % 60)); }
+# Sets `cpu` to the CPU-seconds of all commands that have ended. In a subshell, `times` would start from zero.
+measure_cpu() {
+  times >"$target/times-$$"
+  cpu=$(awk -F '[ms ]+' 'NR == 2 { printf "%d", ($1 + $3) * 60 + $2 + $4 }' "$target/times-$$")
+  rm "$target/times-$$"
+}
+
+durations() { printf '%3d:%02d  %3d:%02d CPU' $(($1 / 60)) $(($1 % 60)) $(($2 / 60)) $(($2 % 60)); } # SECONDS CPU-SECONDS

@@ -1,17 +1,17 @@
-//! Embeds the shipped scenarios in the binary, computes the digest of its sources, and orders its functions.
+//! Embeds the shipped scenarios in the binary, and computes the digest of its sources.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-/// Packages at the top level of the workspace. The others are subdirectories of `sim`.
-const PACKAGES: [&str; 4] = ["broker", "reports", "scenarios", "sim"];
+/// The directories at or below which the packages of the workspace are.
+const PACKAGE_ROOTS: [&str; 4] = ["broker", "reports", "scenarios", "sim"];
 
 /// Files and directories outside of the packages' `src` that are compiled into the binary.
 const OTHER_SOURCES: [&str; 4] =
     ["Cargo.lock", "Cargo.toml", "docs/reference/differences.tsv", "reports/schema"];
 
-/// Entries of `scenarios/` that belong to the Rust package and are not scenarios.
-const NOT_SCENARIOS: [&str; 4] = ["Cargo.toml", "schema", "src", "tests"];
+/// Entries of `scenarios/` that are not embedded: the Rust package, and the tests of kafkasim itself.
+const NOT_EMBEDDED: [&str; 5] = ["Cargo.toml", "schema", "src", "tests", "regressions"];
 
 fn main() -> io::Result<()> {
     let directory = |name| PathBuf::from(env::var_os(name).expect("Cargo sets this variable"));
@@ -19,43 +19,23 @@ fn main() -> io::Result<()> {
     env::set_current_dir(directory("CARGO_MANIFEST_DIR").join(".."))?;
     fs::write(directory("OUT_DIR").join("scenarios.rs"), scenario_table()?)?;
     println!("cargo::rustc-env=KAFKASIM_SOURCE_DIGEST=b3:{}", source_digest()?);
-    if can_order_functions() {
-        let script = directory("OUT_DIR").join("function-order.ld");
-        fs::write(&script, linker_script()?)?;
-        println!("cargo::rustc-link-arg-bins=-T{}", script.display());
-    }
     Ok(())
-}
-
-/// Returns whether this is a release build that is linked by Rust's own LLD. Some other linkers reject the script.
-fn can_order_functions() -> bool {
-    let variable = |name| env::var(name).unwrap_or_default();
-    variable("PROFILE") == "release"
-        && variable("TARGET") == "x86_64-unknown-linux-gnu"
-        && variable("RUSTC_LINKER").is_empty()
-        && !variable("CARGO_ENCODED_RUSTFLAGS").contains("link")
-}
-
-/// Returns a linker script that places the most used functions next to each other, so that they occupy fewer pages.
-fn linker_script() -> io::Result<String> {
-    println!("cargo::rerun-if-changed=function-order.txt");
-    let list = fs::read_to_string("sim/function-order.txt")?;
-    let names = list.lines().filter(|line| !line.starts_with('#'));
-    let sections: String = names.map(|name| format!("*(.text.{name})\n")).collect();
-    Ok(format!("SECTIONS {{ .text.hot : {{\n{sections}}} }} INSERT BEFORE .text;\n"))
 }
 
 /// Returns a Rust slice expression with the path and the text of every shipped scenario.
 fn scenario_table() -> io::Result<String> {
-    let directory = Path::new("scenarios");
-    let is_scenario = |path: &PathBuf| {
-        path.extension().is_some_and(|extension| extension == "toml" || extension == "json")
-            && !NOT_SCENARIOS.iter().any(|name| path.starts_with(directory.join(name)))
-    };
     let mut rows = String::new();
-    for path in watched_files(directory)?.into_iter().filter(is_scenario) {
-        rows += &format!("({path:?}, {:?}),\n", fs::read_to_string(&path)?);
+    for entry in entries(Path::new("scenarios"))? {
+        if NOT_EMBEDDED.iter().any(|name| entry.ends_with(name)) {
+            continue;
+        }
+        for path in files(&entry)? {
+            if path.extension().is_some_and(|extension| extension == "toml" || extension == "json") {
+                rows += &format!("({path:?}, {:?}),\n", fs::read_to_string(&path)?);
+            }
+        }
     }
+    println!("cargo::rerun-if-changed=../scenarios");
     Ok(format!("&[\n{rows}]"))
 }
 
@@ -63,17 +43,30 @@ fn scenario_table() -> io::Result<String> {
 ///
 /// Scenarios are left out: a report has a separate digest of its scenario.
 fn source_digest() -> io::Result<String> {
-    let nested = entries(Path::new("sim"))?.into_iter().filter(|path| path.join("Cargo.toml").is_file());
-    let packages = PACKAGES.map(PathBuf::from).into_iter().chain(nested);
-    let sources = packages.flat_map(|package| [package.join("Cargo.toml"), package.join("src")]);
+    let mut sources = Vec::from(OTHER_SOURCES.map(PathBuf::from));
+    for root in PACKAGE_ROOTS {
+        add_packages(Path::new(root), &mut sources)?;
+    }
     let mut hasher = blake3::Hasher::new();
-    for source in sources.chain(OTHER_SOURCES.map(PathBuf::from)) {
+    for source in sources {
         for path in watched_files(&source)? {
             let bytes = fs::read(&path)?;
             hasher.update(format!("{} {}\n", path.display(), bytes.len()).as_bytes()).update(&bytes);
         }
     }
     Ok(hasher.finalize().to_string())
+}
+
+/// Adds the manifest and the sources of the package in `directory`, if there is one, and of the packages in it.
+fn add_packages(directory: &Path, sources: &mut Vec<PathBuf>) -> io::Result<()> {
+    let own = ["Cargo.toml", "src"].map(|name| directory.join(name));
+    if own.iter().all(|path| path.exists()) {
+        sources.extend(own);
+        for entry in entries(directory)? {
+            add_packages(&entry, sources)?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the files at or below `path`, and makes Cargo run this script again when they change.

@@ -3,6 +3,8 @@ name: Nightly
 on:
   schedule: [{ cron: "43 1 * * *" }]
   workflow_dispatch:
+    inputs:
+      part: { description: "The part to run, from 1 to 7 (default: the day of the week)", type: string }
 
 permissions: { contents: read }
 
@@ -11,6 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     env:
+      NIGHTLY_PART: ${{ inputs.part }}
       CHROMIUM: /usr/bin/google-chrome
     steps:
       - uses: actions/checkout@v4

@@ -3,7 +3,7 @@
 //!
 //! Each switch is read in exactly one place: the guard that it disables. A scenario enables it with a
 //! top-level `defects = ["..."]` (by name or museum id), and the report records it. To add one, add a row to
-//! the table below and the same row to `scenarios/src/names.rs`.
+//! the table below and a scenario to `scenarios/museum/`.
 
 use crate::collections::sort;
 

@@ -90,8 +90,7 @@ pub fn to_canonical_json<T: Serialize>(value: &T) -> String {
     text
 }
 
-/// Reads a document and verifies its schema name. A version 1 document is upgraded to version 2. Unknown
-/// fields are ignored.
+/// Reads a document and verifies its schema name. Unknown fields are ignored.
 ///
 /// # Errors
 ///
@@ -104,13 +103,8 @@ pub fn read<T: Document>(text: &str) -> Result<T, ReadError> {
     }
     let malformed = |source| ReadError::Malformed { expected: T::SCHEMA, source };
     let head: Head = serde_json::from_str(text).map_err(malformed)?;
-    if head.schema == T::SCHEMA {
-        return T::from_json(text).map_err(malformed);
-    }
-    if head.schema != T::SCHEMA.replace("/2", "/1") {
+    if head.schema != T::SCHEMA {
         return Err(ReadError::OtherSchema { expected: T::SCHEMA, found: head.schema });
     }
-    let mut document = serde_json::from_str(text).map_err(malformed)?;
-    crate::upgrade::from_version_1(&mut document, T::SCHEMA);
-    T::from_json(&document.to_string()).map_err(malformed)
+    T::from_json(text).map_err(malformed)
 }

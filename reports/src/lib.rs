@@ -6,8 +6,7 @@
 //! this crate or the committed JSON Schemas.
 //!
 //! A document always serializes to the same bytes, so two runs can be compared by digest. Values that depend
-//! on the machine, such as wall-clock time, are kept apart in [`RunMeta`]. [`json::read`] upgrades documents
-//! of schema version 1, so all other code sees only the current version.
+//! on the machine, such as wall-clock time, are kept apart in [`RunMeta`].
 //!
 //! | module | contents |
 //! |---|---|
@@ -46,7 +45,6 @@ pub mod render;
 pub mod schema;
 pub mod stats;
 pub mod time;
-mod upgrade;
 pub mod write;
 
 pub use model::{BenchReport, Report, RunMeta, SuiteReport};

@@ -61,18 +61,6 @@ pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) ->
         .map(|(_, _, candidate)| candidate)
 }
 
-/// The former names of anomalies and counters that `[expect]` still accepts, each with its current name.
-pub(crate) const FORMER_NAMES: [(&str, &str); 3] = [
-    ("doubled", "duplicated"),
-    ("partitions", "network_partitions"),
-    ("referrals", "read_replica_redirects"),
-];
-
-/// Returns the current name of an anomaly or a counter in `[expect]`.
-pub(crate) fn current_name(name: &str) -> &str {
-    FORMER_NAMES.iter().find(|(former, _)| *former == name).map_or(name, |(_, current)| current)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

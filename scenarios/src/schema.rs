@@ -199,9 +199,7 @@ impl Writer<'_> {
             Kind::Checks => self.language.checks_schema(),
             Kind::Reach => {
                 let one = json!({ "anyOf": [{ "type": "string" }, { "type": "array", "items": { "type": "string" } }] });
-                let current = &self.language.goals;
-                let former = crate::names::FORMER_NAMES.iter().filter(|(_, name)| current.contains(name));
-                let names = current.iter().chain(former.map(|(name, _)| name));
+                let names = self.language.goals.iter();
                 let goals: Map<String, Json> = names.map(|goal| ((*goal).to_owned(), one.clone())).collect();
                 json!({ "type": "object", "properties": goals, "additionalProperties": false })
             }

@@ -47,7 +47,6 @@ fn language(has_external_clients: bool) -> Language {
         anomalies: Anomaly::ALL
             .map(Anomaly::name)
             .into_iter()
-            .chain(["doubled"])
             .chain(CauseKind::ALL.iter().map(|cause| cause.name()))
             .collect(),
         goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
@@ -368,17 +367,6 @@ mod tests {
                 parsed.map(|parsed| crate::plan::Plan::build(&parsed, crate::seed::Seed(1)).expect(line));
             assert_eq!(plan.is_ok(), cells[2] == "starts", "{line}");
         }
-    }
-
-    #[test]
-    fn duplicated_and_doubled_name_the_same_anomaly() {
-        let accepted = |word: &str| {
-            let head = "format = 1\nname = 'a'\n[cluster]\nbrokers = 1\n[[topic]]\nname = 't'\n";
-            let parsed = LANGUAGE.parse("a.toml", &format!("{head}[expect]\naccept = ['{word}']\n"));
-            parsed.unwrap_or_else(|report| panic!("{report}")).scenario.expect.accept
-        };
-        assert!(accepted("duplicated").contains(Anomaly::Duplicated.name()));
-        assert_eq!(accepted("duplicated"), accepted("doubled"));
     }
 
     #[test]

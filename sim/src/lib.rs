@@ -2,19 +2,19 @@
 //! runs.
 //!
 //! The simulation itself is in the crate `engine` (`sim/engine/`), its checkers are in `checks`
-//! (`sim/checks/`), and the checker for histories of real clusters is in `anomaly`. All three are re-exported
-//! here. Most CPU time is spent in them, so they are compiled with optimisation, and this crate is not.
+//! (`sim/checks/`), and [`run`] (`sim/run/`) joins them to run a plan. The checker for histories of real clusters
+//! is in `anomaly`. All four are re-exported here.
 //!
-//! Each module may use only the modules to its left; `tests/architecture.rs` enforces the order.
+//! Each module may use only the modules to its left; `tests/suite/repository/architecture.rs` enforces the order.
 //!
 //! ```text
-//! language < run < promises < remedies < soak < explore < report < triage < page < suite < sweep < serve < remote < init < drive < bench < cli
+//! console < language < promises < remedies < soak < explore < report < triage < page < suite < sweep < serve < remote < init < drive < cli
 //! ```
 //!
 //! | module | purpose |
 //! |---|---|
+//! | [`console`] | standard output and standard error |
 //! | [`language`] | the scenario language, with the names that the simulator implements |
-//! | [`run`] | runs a plan to its outcome; worker pool; determinism check |
 //! | [`promises`] | the guarantees of a configuration, derived without running it |
 //! | [`remedies`] | tests the remedies that a run prints |
 //! | [`soak`] | generates random plans and records their notable results |
@@ -28,7 +28,6 @@
 //! | [`remote`] | talks to a real cluster over TCP |
 //! | [`init`] | generates a scenario from a real cluster |
 //! | [`drive`] | runs a scenario's clients against a real cluster |
-//! | [`bench`](mod@bench) | benchmarks, measured per CPU-second |
 //! | [`cli`] | the command line |
 //!
 //! # Example
@@ -53,25 +52,24 @@
 /// macro would panic. The exit code still reports the result.
 macro_rules! eprint {
     ($($words:tt)*) => {{
-        use std::io::Write as _;
-        let _ = write!(std::io::stderr(), $($words)*);
+        let _ = $crate::console::Stream::Err.write(&format!($($words)*));
     }};
 }
 
 /// Like [`eprint`], with a trailing newline.
 macro_rules! eprintln {
     ($($words:tt)*) => {{
-        use std::io::Write as _;
-        let _ = writeln!(std::io::stderr(), $($words)*);
+        let _ = $crate::console::Stream::Err.write(&(format!($($words)*) + "\n"));
     }};
 }
 
 pub use anomaly;
 pub use checks;
 pub use engine::{client, config, history, host, nemesis, plan, seed, trace, workload, world};
+pub use run;
 
-pub mod bench;
 pub mod cli;
+pub mod console;
 pub mod drive;
 pub mod explore;
 pub mod init;
@@ -81,7 +79,6 @@ pub mod promises;
 pub mod remedies;
 pub mod remote;
 pub mod report;
-pub mod run;
 pub mod serve;
 pub mod soak;
 pub mod suite;

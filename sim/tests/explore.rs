@@ -158,6 +158,7 @@ fn a_violation_before_the_last_step_is_in_its_file() {
 }
 
 #[test]
+#[ignore = "a campaign"]
 fn records_deleted_by_a_step_do_not_count_against_the_configuration() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let path = format!("{}/../scenarios/quickstart.toml", env!("CARGO_MANIFEST_DIR"));
@@ -187,6 +188,7 @@ fn an_easy_defect_is_found_by_the_first_runs() {
 
 /// Steps on voters, groups and internal topics can also be expressed in a scenario file.
 #[test]
+#[ignore = "a campaign"]
 fn steps_are_valid_on_the_museum_base_scenarios() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for name in ["quorum", "groups", "storage", "streams"] {

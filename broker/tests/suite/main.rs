@@ -15,13 +15,13 @@
 //! | `tiered/` | tiered storage, compared with measurements of Kafka 4.4.0 |
 //! | `log_model.rs` | a partition log compared with a list of batches |
 //! | `record_bytes/` | the encoding of the nodes' internal records |
-//!
-//! `hostile_bytes` is a separate binary, because its counting allocator would slow down the other tests.
+//! | `hostile_bytes/` | fuzz tests of frames, batches and log files |
 
 mod cluster;
 mod conformance;
 mod controller;
 mod harness;
+mod hostile_bytes;
 mod log_model;
 mod raft_model;
 mod record_bytes;

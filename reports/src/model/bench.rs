@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The simulator's own performance, as measured by `kafkasim dev bench`.
+/// The simulator's own performance, as measured by `cargo dev bench`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct BenchReport {

@@ -228,7 +228,7 @@ pub struct PermittedAnomaly {
     /// The kind of anomaly.
     #[serde(default)]
     pub anomaly: Anomaly,
-    /// The documented behaviour of Kafka that explains the anomaly; null in early version 1 reports.
+    /// The documented behaviour of Kafka that explains the anomaly.
     #[serde(default)]
     pub cause: Option<CauseKind>,
     /// The partition, as `topic/index`. An anomaly of something else has a topic, `group ID`,
@@ -272,9 +272,8 @@ pub struct ResponsibleEvent {
     /// The node or partition with which `description` begins, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subject: Option<String>,
-    /// The description without `subject`; absent in older reports.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub action: Option<String>,
+    /// The description without `subject`.
+    pub action: String,
 }
 
 impl ResponsibleEvent {
@@ -282,15 +281,7 @@ impl ResponsibleEvent {
     pub fn new(fault: Option<String>, event: u64, t_us: u64, subject: Option<String>, action: &str) -> Self {
         let description =
             subject.as_ref().map_or_else(|| action.to_owned(), |subject| format!("{subject}: {action}"));
-        ResponsibleEvent { fault, event, t_us, description, subject, action: Some(action.to_owned()) }
-    }
-
-    /// Returns the subject and the action, which are reconstructed for an older report.
-    pub(crate) fn subject_and_action(&self) -> (Option<&str>, &str) {
-        match &self.action {
-            Some(action) => (self.subject.as_deref(), action),
-            None => crate::upgrade::subject_and_action(self),
-        }
+        ResponsibleEvent { fault, event, t_us, description, subject, action: action.to_owned() }
     }
 }
 

@@ -32,19 +32,13 @@ pub struct Guarantee {
     /// The source for this behaviour, e.g. `KIP-966`; null if the guarantee holds.
     #[serde(default)]
     pub source: Option<String>,
-    /// The facts in `subject`, `risk` and `reason`, as separate fields; absent in older reports.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub details: Option<GuaranteeDetails>,
+    /// The facts in `subject`, `risk` and `reason`, as separate fields.
+    pub details: GuaranteeDetails,
 }
 
 impl Guarantee {
     /// The value of `reason` for Kafka's default of not syncing each write to disk.
     pub const UNSYNCED: &str = "flush.messages above 1";
-
-    /// Returns the details, which are reconstructed for an older report.
-    pub(crate) fn details(&self) -> GuaranteeDetails {
-        self.details.clone().unwrap_or_else(|| crate::upgrade::guarantee_details(self))
-    }
 }
 
 /// The machine-readable facts about a guarantee.

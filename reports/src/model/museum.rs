@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The result of `kafkasim dev museum`, which tests the checks by enabling each known bug (defect) in turn.
+/// The result of `cargo dev museum`, which tests the checks by enabling each known bug (defect) in turn.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct MuseumReport {

@@ -131,7 +131,7 @@ fn permitted(report: &Report) -> impl Iterator<Item = Finding> {
 }
 
 fn of_cause(cause: &ResponsibleEvent) -> FindingEvent {
-    let (node, description) = cause.subject_and_action();
+    let (node, description) = (cause.subject.as_deref(), cause.action.as_str());
     FindingEvent {
         event: cause.event,
         t_us: cause.t_us,

@@ -45,8 +45,8 @@ fn breaks_cluster(guarantees: &[Guarantee], of: &Guarantee, mode: FailureMode) -
     guarantees.iter().any(|one| {
         one.failure_mode == mode
             && !one.holds
-            && one.details().subject == GuaranteeSubject::Cluster
-            && one.details().cluster == of.details().cluster
+            && one.details.subject == GuaranteeSubject::Cluster
+            && one.details.cluster == of.details.cluster
     })
 }
 
@@ -106,19 +106,19 @@ fn risk(guarantee: &Guarantee) -> String {
 
 /// Returns whether this is the risk that every cluster has because Kafka does not sync each write by default.
 fn is_default_flush_risk(guarantee: &Guarantee) -> bool {
-    guarantee.failure_mode == FailureMode::ClusterPowerLoss && guarantee.details().initially_unsynced
+    guarantee.failure_mode == FailureMode::ClusterPowerLoss && guarantee.details.initially_unsynced
 }
 
 /// Returns whether the subject is a topic of the scenario, and not a group or the cluster.
 pub(super) fn is_about_topic(guarantee: &Guarantee) -> bool {
-    matches!(guarantee.details().subject, GuaranteeSubject::Topic { .. })
+    matches!(guarantee.details.subject, GuaranteeSubject::Topic { .. })
 }
 
 /// Returns the subject with its kind: `topic orders`, `topic orders (producer p-0)`, `group billing` or
 /// `cluster`.
 pub(super) fn subject(guarantee: &Guarantee) -> String {
     let suffix = cluster_suffix(guarantee);
-    match guarantee.details().subject {
+    match &guarantee.details.subject {
         GuaranteeSubject::Topic { name, producers: Some(producers) } => {
             format!("topic {name}{suffix} (producer {producers})")
         }
@@ -128,12 +128,12 @@ pub(super) fn subject(guarantee: &Guarantee) -> String {
 }
 
 fn cluster_suffix(guarantee: &Guarantee) -> String {
-    guarantee.details().cluster.map(|name| format!("@{name}")).unwrap_or_default()
+    guarantee.details.cluster.as_ref().map(|name| format!("@{name}")).unwrap_or_default()
 }
 
 /// Returns the subject and the internal topics that are at risk: `group billing (__consumer_offsets)`.
 fn subject_at_risk(guarantee: &Guarantee) -> String {
-    let topics = guarantee.details().internal_topics;
+    let topics = &guarantee.details.internal_topics;
     if topics.is_empty() {
         subject(guarantee)
     } else {

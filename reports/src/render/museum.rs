@@ -1,4 +1,4 @@
-//! Renders the result of `kafkasim dev museum`: one row for each known defect.
+//! Renders the result of `cargo dev museum`: one row for each known defect.
 
 use super::style::{Style, Tone, columns, left, printable, right};
 use crate::model::{DefectResult, MuseumReport};

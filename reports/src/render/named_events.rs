@@ -75,7 +75,7 @@ fn dropped(report: &Report) -> impl Iterator<Item = Entry> {
 /// election and event, and the truncation that removed the records.
 fn of_anomaly(loss: &PermittedAnomaly, report: &Report) -> Vec<Entry> {
     let responsible = |one: &ResponsibleEvent| {
-        let (node, description) = one.subject_and_action();
+        let (node, description) = (one.subject.as_deref(), one.action.as_str());
         entry(one.t_us, Some(one.event), node.unwrap_or(&loss.partition), description.to_owned())
     };
     let is_injection = |one: &&ResponsibleEvent| report.faults.iter().any(|fault| fault.event == one.event);

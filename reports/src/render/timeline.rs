@@ -207,11 +207,7 @@ fn end_of(fault: &Fault) -> &'static str {
 /// Returns an entry for the start of a fault, and one for its end if it ended.
 fn of_fault(fault: &Fault) -> Vec<Entry> {
     let node = if OPERATORS.contains(&fault.kind.as_str()) { "operator" } else { "fault" };
-    // Reports of earlier versions have no description.
-    let description = match fault.description.as_str() {
-        "" => format!("{} of {}", fault.kind, fault.targets.join(", ")),
-        description => description.to_owned(),
-    };
+    let description = fault.description.clone();
     let mut entries = vec![Entry {
         t_us: fault.fired_at_us,
         event: Some(fault.event),

@@ -140,6 +140,12 @@ fn shrink() -> IsrChange {
     }
 }
 
+/// The details of a guarantee about all producers of a topic.
+pub fn details_of_topic(name: &str) -> GuaranteeDetails {
+    let subject = GuaranteeSubject::Topic { name: name.into(), producers: None };
+    GuaranteeDetails { subject, cluster: None, internal_topics: Vec::new(), initially_unsynced: false }
+}
+
 /// The guarantees for a producer with `acks=1`.
 pub fn guarantees() -> Vec<Guarantee> {
     let guarantee =
@@ -155,7 +161,10 @@ pub fn guarantees() -> Vec<Guarantee> {
                 .into_iter()
                 .collect(),
             source: otherwise.map(|_| "KIP-966".into()),
-            details: None,
+            details: GuaranteeDetails {
+                initially_unsynced: reason == Some(Guarantee::UNSYNCED),
+                ..details_of_topic("orders")
+            },
         };
     let lost = Some("records may be lost");
     vec![
@@ -302,12 +311,8 @@ pub fn permitted_loss() -> Report {
         check("offsets-consistent", CheckResult::Held, 2_810, 2_810),
         Check { count: 61, ..check(check_name, CheckResult::PermittedLoss, 2_810, 2_810) },
     ];
-    let cause = |fault: Option<&str>, event, t_us, description: &str| ResponsibleEvent {
-        fault: fault.map(Into::into),
-        event,
-        t_us,
-        description: description.into(),
-        ..Default::default()
+    let cause = |fault: Option<&str>, event, t_us, action: &str| {
+        ResponsibleEvent::new(fault.map(Into::into), event, t_us, None, action)
     };
     report.permitted_anomalies = vec![PermittedAnomaly {
         anomaly: Anomaly::Lost,

@@ -2,8 +2,8 @@
 
 use super::support;
 use kafkasim_reports::model::{
-    Anomaly, Availability, Failover, FailureMode, Fault, Guarantee, IsrChange, Outcome, Panic, Report, Seed,
-    SuiteItem, SuiteReport, Verdict, Window,
+    Anomaly, Availability, Failover, FailureMode, Fault, Guarantee, GuaranteeSubject, IsrChange, Outcome,
+    Panic, Report, Seed, SuiteItem, SuiteReport, Verdict, Window,
 };
 use kafkasim_reports::render::{self, Style};
 
@@ -358,7 +358,7 @@ fn disk_loss(subject: &str, risk: Option<(&str, &str)>) -> Guarantee {
         remedy: None,
         causes: Vec::new(),
         source: None,
-        details: None,
+        details: support::details_of_topic(subject),
     }
 }
 
@@ -367,6 +367,8 @@ fn a_risk_to_consumer_offsets_is_not_attributed_to_the_topic() {
     let mut report = support::pass();
     let risk = ("committed offsets in __consumer_offsets may be lost", "offsets.topic.replication.factor=1");
     report.guarantees = vec![disk_loss("orders", None), disk_loss("group billing", Some(risk))];
+    report.guarantees[1].details.subject = GuaranteeSubject::Group { id: "billing".into() };
+    report.guarantees[1].details.internal_topics = vec!["__consumer_offsets".into()];
     let text = unwrapped(&report, false);
     assert!(text.contains("topic orders survives: a disk loss\n"), "{text}");
     let line =
@@ -379,6 +381,7 @@ fn a_topic_does_not_survive_the_loss_of_the_cluster_metadata() {
     let mut report = support::pass();
     report.guarantees =
         vec![disk_loss("orders", None), disk_loss("cluster", Some(("metadata is lost", "1 controller")))];
+    report.guarantees[1].details.subject = GuaranteeSubject::Cluster;
     let text = unwrapped(&report, true);
     assert!(text.contains("cluster at risk: a disk loss (1 controller)"), "{text}");
     assert!(!text.contains("survives"), "{text}");
@@ -405,6 +408,7 @@ fn the_default_flush_risk_is_shown_only_by_promises_and_verbose() {
 
     // An operator who turns syncing off is not Kafka's default.
     report.guarantees[2].reason = Some(format!("{} after fault later", Guarantee::UNSYNCED));
+    report.guarantees[2].details.initially_unsynced = false;
     assert!(unwrapped(&report, false).contains("flush.messages above 1 after fault later"));
 }
 

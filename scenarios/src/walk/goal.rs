@@ -7,7 +7,7 @@ use crate::CheckName;
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{EXPECT, LEVELS, UNFIRED};
 use crate::model::{Bound, CheckConfig, ChecksConfig, Comparison, Expect, Level};
-use crate::names::{CHECKS_NOT_YET, current_name};
+use crate::names::CHECKS_NOT_YET;
 use crate::syntax::tree::{Entry, Node, Val};
 use crate::syntax::{print, toml};
 
@@ -113,8 +113,7 @@ impl Walk<'_> {
     pub(crate) fn anomalies(&mut self, node: &Node) -> Option<BTreeSet<String>> {
         let items = self.list(node, "`accept` is a list of anomalies")?;
         let known = &self.language.anomalies;
-        let stored = |word: &str| current_name(word).to_owned();
-        Some(items.iter().filter_map(|item| self.word(item, known).map(stored)).collect())
+        Some(items.iter().filter_map(|item| self.word(item, known).map(str::to_owned)).collect())
     }
 
     pub(crate) fn reach(&mut self, node: &Node) -> Option<BTreeMap<String, Vec<Comparison>>> {
@@ -124,7 +123,7 @@ impl Walk<'_> {
         };
         let mut goals = BTreeMap::new();
         for entry in &table.entries {
-            let name = current_name(&entry.key);
+            let name = entry.key.as_str();
             if self.language.goals.contains(&name) {
                 goals.insert(name.to_owned(), self.comparisons(&entry.node).unwrap_or_default());
             } else {

@@ -344,8 +344,7 @@ fn reach_unreachable(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
         let wants_some = wanted.iter().any(|comparison| !comparison.holds(0));
         if wants_some
             && !is_reachable(walk, scenario, goal)
-            && let Some(entry) =
-                expect.entries.iter().find(|entry| crate::names::current_name(&entry.key) == goal)
+            && let Some(entry) = expect.entries.iter().find(|entry| entry.key.as_str() == goal)
         {
             let message = format!("nothing in this scenario can reach the goal `{goal}`");
             walk.report(Diagnostic::warning("scn::reach_unreachable", message).at(entry.key_span, ""));

@@ -23,11 +23,11 @@ pub struct Modifiers {
     /// Override a value of the scenario, e.g. `topic.orders.config.min.insync.replicas=1` (repeatable).
     #[arg(long = "set", value_name = "PATH=VALUE")]
     pub set: Vec<String>,
-    /// Former spelling of `@VARIANT`.
-    #[arg(long, hide = true)]
+    /// The variant, instead of `@VARIANT`.
+    #[arg(long)]
     pub variant: Option<String>,
-    /// Former spelling of `:SEED`.
-    #[arg(long, hide = true, value_name = "N")]
+    /// The seed, instead of `:SEED`.
+    #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
 }
 
@@ -134,7 +134,7 @@ mod tests {
             let own = own.inspect(|argument| assert!(argument.get_default_values().is_empty(), "{command}"));
             own.count() + command.get_subcommands().map(check).sum::<usize>()
         }
-        assert!(check(&crate::cli::command::definition()) >= 10);
+        assert!(check(&crate::cli::command::definition()) >= 6);
         assert_eq!(Jobs { jobs: None }.count(), std::thread::available_parallelism().unwrap().get());
         assert_eq!(Jobs { jobs: job_count("7").ok() }.count(), 7);
         assert!(job_count("0").is_err());

@@ -8,10 +8,10 @@ use reports::model::{EndReason, Host, Report, RunMeta};
 use reports::page::Recording;
 use reports::write;
 
+use super::Stopwatch;
 use super::impact::Impact;
 use super::progress::Progress;
 use super::{Exit, Failure, page, select};
-use crate::bench::Stopwatch;
 use crate::plan::Plan;
 use crate::remedies::{self, AdvisedSettings};
 use crate::report::{ScenarioSource, report};

@@ -1,4 +1,4 @@
-//! The shipped scenarios, embedded in the binary by `build.rs`.
+//! The shipped scenarios without the regressions, embedded in the binary by `build.rs`.
 //!
 //! Each has the path that it has in the repository, such as `scenarios/quickstart.toml`. A report
 //! and its replay commands are therefore the same inside and outside of a checkout. A path that
@@ -38,8 +38,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_shipped_scenario_is_embedded_unchanged() {
-        let on_disk = scenarios::shipped::files(Path::new("../scenarios")).unwrap();
+    fn every_shipped_scenario_but_the_regressions_is_embedded_unchanged() {
+        let mut on_disk = scenarios::shipped::files(Path::new("../scenarios")).unwrap();
+        on_disk.retain(|file| !file.name.starts_with("regressions/"));
         let embedded = files(Path::new("scenarios"));
         assert_eq!(embedded.len(), on_disk.len());
         for (embedded, on_disk) in embedded.iter().zip(&on_disk) {

@@ -1,11 +1,12 @@
 //! Aggregates the runs of one fault type into a line of a certificate.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use broker::collections::VecMap;
 use reports::model::{Anomaly, FaultTypeResult};
 
-use super::{Failure, findings};
+use super::Failure;
+use super::findings::Reproduction;
 use crate::explore::{EnumerationQuery, InjectionPoints, Leaf, SearchSpace};
 use crate::seed::Seed;
 
@@ -120,8 +121,8 @@ impl LineBuilder {
         let write = |(word, leaf): (String, Leaf)| {
             let name = slug(&format!("{} {word}", self.line.fault_type));
             let about = leaf.problem.as_ref().map(|find| find.summary.as_str()).unwrap_or_default();
-            let path: PathBuf =
-                findings::write(out, &name, about, &search_space.file(&name, seed, &leaf.steps))?;
+            let text = search_space.file(&name, seed, &leaf.steps);
+            let path = Reproduction { name: &name, text, verdict: leaf.verdict }.save(out, about)?;
             Ok(path.display().to_string())
         };
         let files = violated

@@ -15,8 +15,7 @@ use super::screen::Screen;
 use super::sharding::{Conflict, RecordedScenario, Sharding};
 use super::{Exit, Failure, findings, interrupt};
 use crate::explore::{
-    BranchMode, EnumerationQuery, FaultTypeInfo, InjectionPoints, Merging, RENAMED_LABELS, SearchSpace, With,
-    WorkerPool,
+    BranchMode, EnumerationQuery, FaultTypeInfo, InjectionPoints, Merging, SearchSpace, With, WorkerPool,
 };
 use crate::report::ScenarioSource;
 use crate::seed::Seed;
@@ -43,7 +42,7 @@ pub struct CertifyArgs {
     #[command(flatten)]
     coverage: Coverage,
     /// Stop after about this much CPU time per job, e.g. `5m`. Incomplete results are marked.
-    #[arg(long, alias = "budget", value_name = "T")]
+    #[arg(long, value_name = "T")]
     time: Option<String>,
     /// Compare with this earlier certificate, and exit with 1 if any result is worse.
     #[arg(long, value_name = "FILE")]
@@ -300,7 +299,6 @@ fn run_tasks(
 fn expected_certificate(path: &Path, coverage: &Coverage, out: &Path) -> Result<Certificate, Failure> {
     let failed = |exit, error: &str| Failure::new(exit, format!("--expect {}: {error}", path.display()));
     let text = std::fs::read_to_string(path).map_err(|error| failed(Exit::Io, &error.to_string()))?;
-    let text = RENAMED_LABELS.iter().fold(text, |text, (former, current)| text.replace(former, current));
     let mut expected: Certificate =
         reports::json::read(&text).map_err(|error| failed(Exit::Io, &error.to_string()))?;
     if path.canonicalize().ok() == out.join(Certificate::FILE_NAME).canonicalize().ok() {
@@ -314,14 +312,8 @@ fn expected_certificate(path: &Path, coverage: &Coverage, out: &Path) -> Result<
 }
 
 fn is_wanted(coverage: &Coverage, line_name: &str) -> bool {
-    let is_named = |name: &str| coverage.only.iter().any(|only| label_contains(name, only));
+    let is_named = |name: &str| coverage.only.iter().any(|only| name.contains(only));
     coverage.only.is_empty() || line_name.split(PAIR_SEPARATOR).all(is_named)
-}
-
-/// Returns whether a fault type's label, or its former label, contains `text`.
-fn label_contains(label: &str, text: &str) -> bool {
-    label.contains(text)
-        || RENAMED_LABELS.iter().any(|(former, current)| *current == label && former.contains(text))
 }
 
 /// The fault type, or pair of fault types, of one certificate line.
@@ -355,8 +347,7 @@ fn kinds(
         is_own: true,
         with,
     }));
-    if let Some(only) =
-        coverage.only.iter().find(|only| kinds.iter().all(|kind| !label_contains(&kind.name, only)))
+    if let Some(only) = coverage.only.iter().find(|only| kinds.iter().all(|kind| !kind.name.contains(*only)))
     {
         let names: Vec<&str> = kinds.iter().map(|kind| kind.name.as_str()).collect();
         let message =

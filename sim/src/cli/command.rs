@@ -8,8 +8,8 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use super::screen::{Colour, Screen};
 use super::{
-    Exit, Failure, bench, certify, check, completions, ctl, diff, drive, explain, explore, init, list, merge,
-    museum, promises, regress, replay, run, schema, serve, show, shrink, skipping, sql, suite, sweep,
+    Exit, Failure, certify, check, completions, ctl, diff, drive, explain, explore, init, list, merge,
+    promises, replay, run, schema, serve, show, shrink, sql, suite, sweep,
 };
 use crate::report::tool;
 
@@ -25,16 +25,15 @@ pub const START: &str = "\
 Get started:
   kafkasim run replaced-disk     Run an example in which a disk replacement loses data
   kafkasim promises FILE.toml    Show which faults a configuration survives
-  kafkasim list scenarios        List the built-in scenarios";
+  kafkasim list scenarios        List scenarios to start from";
 
 /// The title and the commands of each group, in the order of the help.
-pub const GROUPS: [(&str, &[&str]); 6] = [
+pub const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["run", "suite", "merge", "sweep"]),
     ("Find failures", &["promises", "certify", "explore"]),
     ("Debug", &["replay", "explain", "shrink", "diff"]),
     ("Real systems", &["serve", "ctl", "init", "drive", "check"]),
     ("Reference", &["list", "show", "schema", "completions", "sql"]),
-    ("Development", &["dev museum", "dev bench", "dev skipping"]),
 ];
 
 /// The parsed command line.
@@ -67,7 +66,6 @@ pub enum Command {
     /// Inject each fault type at every distinct state of a run.
     Certify(certify::CertifyArgs),
     /// Search for failures in a scenario, or in random clusters.
-    #[command(alias = "soak")]
     Explore(explore::ExploreArgs),
     /// Repeat a run and print its trace or the cluster's state.
     Replay(replay::ReplayArgs),
@@ -97,29 +95,6 @@ pub enum Command {
     Completions(completions::CompletionsArgs),
     /// Run a ksqlDB query on records in files, without a cluster.
     Sql(sql::SqlArgs),
-    /// Test and measure kafkasim itself.
-    #[command(subcommand)]
-    Dev(DevCommand),
-    /// Former spelling of `dev museum`.
-    #[command(hide = true)]
-    Museum(museum::MuseumArgs),
-    /// Former spelling of `dev bench`.
-    #[command(hide = true)]
-    Bench(bench::BenchArgs),
-    /// Former spelling of `shrink --save` and `suite --regressions`.
-    #[command(hide = true)]
-    Regress(regress::RegressArgs),
-}
-
-/// A command for developers of kafkasim.
-#[derive(Debug, Subcommand)]
-pub enum DevCommand {
-    /// Verify that the checks detect each built-in bug.
-    Museum(museum::MuseumArgs),
-    /// Measure the speed and memory use of the simulator.
-    Bench(bench::BenchArgs),
-    /// Verify that skipping steady state changes no result.
-    Skipping(skipping::SkippingArgs),
 }
 
 impl Cli {
@@ -156,10 +131,6 @@ impl Command {
             Command::Schema(args) => schema::schema(args, screen),
             Command::Completions(args) => completions::completions(args, screen),
             Command::Sql(args) => sql::sql(args, screen),
-            Command::Dev(DevCommand::Museum(args)) | Command::Museum(args) => museum::museum(args, screen),
-            Command::Dev(DevCommand::Skipping(args)) => skipping::skipping(args, screen),
-            Command::Dev(DevCommand::Bench(args)) | Command::Bench(args) => bench::bench(args, screen),
-            Command::Regress(args) => regress::regress(args, screen),
         }
     }
 }
@@ -182,10 +153,9 @@ pub fn definition() -> clap::Command {
     root.help_template(template)
 }
 
-/// Returns the command that has this name in [`GROUPS`], such as `run` or `dev bench`.
+/// Returns the command that has this name in [`GROUPS`].
 pub fn find<'a>(root: &'a clap::Command, name: &str) -> &'a clap::Command {
-    let found = name.split(' ').try_fold(root, |parent, word| parent.find_subcommand(word));
-    found.expect("the groups list only commands that exist")
+    root.find_subcommand(name).expect("the groups list only commands that exist")
 }
 
 #[cfg(test)]
@@ -198,17 +168,12 @@ mod tests {
     }
 
     #[test]
-    fn every_visible_command_is_in_one_group() {
-        /// Only the subcommands of `dev` are listed one by one.
-        fn leaves(command: &clap::Command) -> Vec<String> {
-            let visible = command.get_subcommands().filter(|child| !child.is_hide_set());
-            let names = |child: &clap::Command| match child.get_name() == "dev" {
-                true => leaves(child).iter().map(|leaf| format!("{} {leaf}", child.get_name())).collect(),
-                false => vec![child.get_name().to_owned()],
-            };
-            visible.flat_map(names).collect()
-        }
-        assert_eq!(leaves(&definition()), GROUPS.map(|(_, names)| names).concat());
+    fn every_command_is_in_one_group() {
+        let root = definition();
+        assert_eq!(
+            Vec::from_iter(root.get_subcommands().map(clap::Command::get_name)),
+            GROUPS.map(|(_, names)| names).concat()
+        );
     }
 
     #[test]

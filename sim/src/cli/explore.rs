@@ -10,15 +10,15 @@ use clap::Args;
 use reports::render::counted;
 use serde::{Deserialize, Serialize};
 
+use super::Stopwatch;
 use super::args::{Jobs, Modifiers, RUN_NAME};
-use super::findings::{self, Findings};
+use super::findings::{self, Findings, Reproduction};
 use super::progress::LINE_EVERY_US;
 use super::screen::Screen;
 use super::select::RunSelector;
 use super::sharding::{Conflict, RecordedScenario, Sharding};
 use super::soak::{self, PlanKind};
 use super::{Exit, Failure, interrupt};
-use crate::bench::Stopwatch;
 use crate::explore::{BranchMode, Branching, Leaf, SearchSpace, WorkerPool};
 use crate::seed::Seed;
 use crate::suite::{ShardedCommand, Shards};
@@ -50,7 +50,7 @@ pub struct ExploreArgs {
     modifiers: Modifiers,
     /// Stop after this many runs; with a scenario there may be a few more [default: no limit with --time,
     /// else 1000 with a scenario and 500 without].
-    #[arg(long, alias = "plans", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     runs: Option<u64>,
     /// Start no run after this much wall-clock time, e.g. `10m`.
     #[arg(long, value_name = "T")]
@@ -246,7 +246,7 @@ impl Search {
 
     /// Returns a progress line. The argument is the time and the number of states at the previous line.
     fn progress(&self, (then_us, known): (u64, usize)) -> String {
-        let (runs, states, failures) = (self.found.runs, self.states.len(), self.found.len());
+        let (runs, states, failures) = (self.found.runs, self.states.len(), self.found.failures());
         let rate = (states - known) as u64 * 1_000_000 / (self.spent_us - then_us).max(1);
         let nearest = self
             .nearest
@@ -277,11 +277,15 @@ impl Search {
             let find = leaf.problem.as_ref().filter(|find| find.check != "permitted");
             let path = || out.join(format!("{name}.toml")).display().to_string();
             let novelty = self.found.add(find, &leaf.permitted, path);
-            let text = || search_space.file(&name, Seed(seed), &leaf.steps);
+            let reproduction = || Reproduction {
+                name: &name,
+                text: search_space.file(&name, Seed(seed), &leaf.steps),
+                verdict: leaf.verdict,
+            };
             match find.filter(|_| novelty.has_new_failure) {
-                Some(find) => findings::save_failure(out, &name, find, &text(), screen)?,
+                Some(find) => reproduction().save_failure(out, find, screen)?,
                 None if novelty.has_new_anomaly => {
-                    _ = findings::write(out, &name, &leaf.permitted.join("; "), &text())?
+                    _ = reproduction().save(out, &leaf.permitted.join("; "))?
                 }
                 None => {}
             }

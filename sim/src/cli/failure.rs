@@ -9,7 +9,6 @@ use scenarios::{LoadError, Report};
 use super::Exit;
 use super::command::START;
 use super::screen::Screen;
-use crate::bench::BenchError;
 use crate::explore::{BaseScenarioError, ExploreError};
 use crate::plan::PlanError;
 use crate::serve::ServeError;
@@ -140,17 +139,6 @@ impl From<ServeError> for Failure {
             ServeError::InvalidAddress(_) | ServeError::Security(_) => Exit::Usage,
             ServeError::Socket(_) | ServeError::DataDir { .. } => Exit::Io,
             ServeError::Plan(_) | ServeError::Config(_) => Exit::ScenarioInvalid,
-        };
-        Failure::new(exit, error.to_string())
-    }
-}
-
-impl From<BenchError> for Failure {
-    fn from(error: BenchError) -> Failure {
-        let exit = match error {
-            BenchError::BenchScenario { .. } => Exit::Internal,
-            BenchError::Unknown(_) => Exit::Usage,
-            BenchError::Memory(_) => Exit::Io,
         };
         Failure::new(exit, error.to_string())
     }

@@ -5,16 +5,17 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use broker::collections::sort_by_key;
-use reports::model::scenario_key;
+use reports::model::{Verdict, scenario_key};
 use reports::render::counted;
 use reports::write::WriteError;
+use scenarios::Overrides;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::screen::Screen;
-use super::{Exit, Failure, until};
+use super::{Exit, Failure, select, until};
 use crate::report::ScenarioSource;
-use crate::run::Until;
+use crate::run::{RunOptions, RunSetup, Until, simulate};
 use crate::soak::Problem;
 
 /// The maximum number of reasons for permitted anomalies in the summary. A long search finds thousands
@@ -67,7 +68,7 @@ impl Findings {
 
     /// Returns the exit code of the search.
     pub fn exit(&self) -> Exit {
-        match (self.runs, self.len()) {
+        match (self.runs, self.failures()) {
             (0, _) => Exit::Inconclusive,
             (_, 0) => Exit::AsExpected,
             _ => Exit::Unexpected,
@@ -75,7 +76,7 @@ impl Findings {
     }
 
     /// Returns the number of distinct failures.
-    pub fn len(&self) -> usize {
+    pub fn failures(&self) -> usize {
         self.causes.len()
     }
 }
@@ -163,26 +164,53 @@ pub fn save_checkpoint<T: Serialize>(checkpoint: &Path, progress: Option<&T>) ->
     Ok(())
 }
 
-/// Writes the scenario that reproduces a failure, and prints the command that runs it.
-pub fn save_failure(
-    out: &Path,
-    name: &str,
-    find: &Problem,
-    text: &str,
-    screen: &Screen,
-) -> Result<(), Failure> {
-    let about = format!("{}: {}", find.check, find.summary);
-    let path = write(out, name, &about, text)?;
-    screen.print(&format!("{about}\n    kafkasim run {}\n", path.display()))?;
-    Ok(())
+/// A scenario that reproduces a run of a search.
+pub struct Reproduction<'a> {
+    /// The name of its file, without the extension.
+    pub name: &'a str,
+    /// The scenario, as TOML.
+    pub text: String,
+    /// The verdict of the run in the search.
+    pub verdict: Verdict,
 }
 
-/// Writes a scenario file, with `about` as a comment in its first line.
-pub fn write(out: &Path, name: &str, about: &str, text: &str) -> Result<PathBuf, Failure> {
-    let path = out.join(format!("{name}.toml"));
-    let text = format!("# {}\n{text}", about.replace('\n', " "));
-    std::fs::write(&path, text).map_err(|source| failed(&path, source))?;
-    Ok(path)
+impl Reproduction<'_> {
+    /// Saves the scenario of a failure, and prints the command that runs it.
+    pub fn save_failure(&self, out: &Path, problem: &Problem, screen: &Screen) -> Result<(), Failure> {
+        let about = format!("{}: {}", problem.check, problem.summary);
+        let path = self.save(out, &about)?;
+        screen.print(&format!("{about}\n    kafkasim run {}\n", path.display()))?;
+        Ok(())
+    }
+
+    /// Writes the file, with `about` as a comment in its first line, and runs it as `kafkasim run` would.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be written. It is an internal error if the file gives another verdict.
+    pub fn save(&self, out: &Path, about: &str) -> Result<PathBuf, Failure> {
+        let path = out.join(format!("{}.toml", self.name));
+        let text = format!("# {}\n{}", about.replace('\n', " "), self.text);
+        std::fs::write(&path, text).map_err(|source| failed(&path, source))?;
+        let seen = match verdict_of(&path) {
+            Ok(verdict) if verdict == self.verdict => return Ok(path),
+            Ok(verdict) => verdict.to_string(),
+            Err(failure) => format!("an error: {failure}"),
+        };
+        let message = format!(
+            "internal error: expected {} to repeat the search's verdict, {}, but it gives {seen}. This is a bug in \
+             kafkasim; please report it with that file",
+            path.display(),
+            self.verdict
+        );
+        Err(Failure::new(Exit::Internal, message))
+    }
+}
+
+fn verdict_of(path: &Path) -> Result<Verdict, Failure> {
+    let origin = select::load(path, &Overrides::default())?;
+    let plan = select::plan(&origin, select::default_seed(&origin))?;
+    Ok(simulate(&plan, &RunSetup::kafka(), RunOptions::default()).conclusion.verdict)
 }
 
 fn failed(dir: &Path, source: std::io::Error) -> Failure {
@@ -192,6 +220,19 @@ fn failed(dir: &Path, source: std::io::Error) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_saved_file_that_gives_another_verdict_is_an_internal_error() {
+        let out = tempfile::tempdir().unwrap();
+        let save = |text: &str, verdict| {
+            Reproduction { name: "a", text: text.to_owned(), verdict }.save(out.path(), "")
+        };
+        let passing =
+            "format = 1\nname = 'a'\ntopic = [{ name = 't' }]\nproducer = [{ topic = 't', records = 1 }]";
+        assert!(save(passing, Verdict::Pass).unwrap().is_file());
+        assert_eq!(save(passing, Verdict::Violation).unwrap_err().exit, Exit::Internal);
+        assert_eq!(save("format = 0", Verdict::Pass).unwrap_err().exit, Exit::Internal);
+    }
 
     #[test]
     fn only_the_most_frequent_reasons_are_listed() {

@@ -15,11 +15,7 @@ pub fn listen() -> &'static AtomicBool {
         }
         eprintln!("kafkasim: interrupted; waiting for the runs in progress (press Ctrl-C again to exit now)");
     };
-    if let Err(error) = ctrlc::set_handler(handler) {
-        eprintln!(
-            "kafkasim: failed to install the Ctrl-C handler, so Ctrl-C will discard partial results: {error}"
-        );
-    }
+    install(handler);
     &INTERRUPTED
 }
 
@@ -30,8 +26,16 @@ pub fn stop_at_once(flag: &AtomicBool) -> &AtomicBool {
         eprintln!("kafkasim: interrupted; no report is written for an incomplete run");
         std::process::exit(i32::from(Exit::Interrupted.code()));
     };
-    if let Err(error) = ctrlc::set_handler(handler) {
-        eprintln!("kafkasim: failed to install the Ctrl-C handler: {error}");
-    }
+    install(handler);
     flag
+}
+
+fn install(handler: fn()) {
+    if !crate::console::is_captured()
+        && let Err(error) = ctrlc::set_handler(handler)
+    {
+        eprintln!(
+            "kafkasim: failed to install the Ctrl-C handler, so Ctrl-C will discard partial results: {error}"
+        );
+    }
 }

@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::args::Format;
 use super::screen::Screen;
-use super::{Exit, Failure, select};
+use super::{Exit, Failure, built_in, regress, select};
 use crate::checks::{CAUSES, CHECKS, CheckKind};
 use crate::client::StreamsConfig;
 use crate::language::LANGUAGE;
@@ -20,6 +20,7 @@ use crate::nemesis::POINTS;
 const HELP: &str = "\
 Examples:
   kafkasim list scenarios
+  kafkasim list scenarios --all
   kafkasim list configs --format json";
 
 /// The arguments of `list`.
@@ -29,6 +30,9 @@ pub struct ListArgs {
     /// The table to print.
     #[arg(value_enum)]
     table: Listable,
+    /// List every scenario, with its expected verdict and its variants. The other tables are always complete.
+    #[arg(long)]
+    all: bool,
     /// The output format.
     #[arg(long, value_enum, default_value_t = Format::Human)]
     format: Format,
@@ -37,7 +41,7 @@ pub struct ListArgs {
 /// A table that `list` prints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Listable {
-    /// Built-in and local scenarios, with their variants.
+    /// The built-in scenarios to start from, and your own in `scenarios/`.
     Scenarios,
     /// The properties that are checked, with their sources.
     Checks,
@@ -58,7 +62,10 @@ enum Listable {
 /// Prints the selected table.
 pub fn list(args: &ListArgs, screen: &Screen) -> Result<Exit, Failure> {
     match args.table {
-        Listable::Scenarios => show("scenarios", &scenario_rows()?, args.format, screen),
+        Listable::Scenarios if args.all => {
+            show("scenarios", &scenario_rows(select::all_scenarios()?)?, args.format, screen)
+        }
+        Listable::Scenarios => starting_scenarios(args.format, screen),
         Listable::Checks => show("checks", &check_rows(), args.format, screen),
         Listable::Causes => show("causes", &cause_rows(), args.format, screen),
         Listable::Faults => show("faults", &fault_rows(), args.format, screen),
@@ -171,7 +178,79 @@ fn verdict_name(verdict: ExpectedVerdict) -> &'static str {
     }
 }
 
-fn scenario_rows() -> Result<Vec<ScenarioRow>, Failure> {
+/// The built-in scenarios that a user would start from, by subject.
+const STARTING_POINTS: [(&str, &[&str]); 7] = [
+    ("First runs", &["quickstart", "replaced-disk"]),
+    (
+        "Failovers",
+        &[
+            "failover/leader-crash",
+            "failover/controller-crash",
+            "failover/rolling-restart",
+            "failover/reassignment",
+        ],
+    ),
+    (
+        "Settings that lose data",
+        &["recipes/P01-acks-one", "recipes/P05-unclean-election", "recipes/P07-power-loss-everywhere"],
+    ),
+    (
+        "Consumers and applications",
+        &[
+            "groups/coordinator-crash",
+            "deployments/rolling-update",
+            "deployments/poison-pill",
+            "recipes/P39-share-poison-batch",
+            "transactions/copy",
+            "streams/killed-in-commit",
+        ],
+    ),
+    (
+        "Sites and storage",
+        &["deployments/stretch-two-and-a-half", "mirror/site-loss", "durability/object-store-outage"],
+    ),
+    ("ZooKeeper", &["zookeeper/ensemble-outage", "migration/under-load"]),
+    ("Random faults and comparisons", &["chaos/random-faults", "sweeps/durability", "sweeps/failover-time"]),
+];
+
+/// Prints the starting points, and the local scenarios that are neither built in nor regressions.
+fn starting_scenarios(format: Format, screen: &Screen) -> Result<Exit, Failure> {
+    let mut rest = select::all_scenarios()?;
+    let mut groups = Vec::new();
+    for (title, names) in STARTING_POINTS {
+        let mut files = Vec::new();
+        for name in names {
+            files.extend(rest.extract_if(.., |file| file.name == *name));
+        }
+        groups.push((title, scenario_rows(files)?));
+    }
+    let own = rest
+        .extract_if(.., |file| built_in::text(&file.path).is_none() && !file.path.starts_with(regress::DIR));
+    groups.push(("Your scenarios", scenario_rows(own.collect())?));
+    if format == Format::Json {
+        return show(
+            "scenarios",
+            &Vec::from_iter(groups.into_iter().flat_map(|(_, rows)| rows)),
+            format,
+            screen,
+        );
+    }
+    let width = groups.iter().flat_map(|(_, rows)| rows).map(|row| row.name.len()).max().unwrap_or(0);
+    let mut text = String::new();
+    for (title, rows) in groups.iter().filter(|(_, rows)| !rows.is_empty()) {
+        text += &format!("{title}:\n");
+        for row in rows {
+            text += &format!("  {:<width$}  {}\n", row.name, row.about());
+        }
+        text.push('\n');
+    }
+    screen.print(&format!(
+        "{text}{} more, with the museum of known bugs: kafkasim list scenarios --all\n",
+        rest.len()
+    ))
+}
+
+fn scenario_rows(files: Vec<ScenarioFile>) -> Result<Vec<ScenarioRow>, Failure> {
     let row = |file: ScenarioFile| {
         let parsed = select::parse(&file.path, &Overrides::default())?;
         let scenario = parsed.scenario;
@@ -184,7 +263,7 @@ fn scenario_rows() -> Result<Vec<ScenarioRow>, Failure> {
             tags: scenario.tags,
         })
     };
-    select::all_scenarios()?.into_iter().map(row).collect()
+    files.into_iter().map(row).collect()
 }
 
 impl Row for ScenarioRow {

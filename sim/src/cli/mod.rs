@@ -23,7 +23,7 @@
 //! | `impact.rs` | `run --seeds`: the summary of anomalies and unavailability |
 //! | `publish.rs` | outputs a suite's report: terminal, HTML, JUnit, GitHub |
 //! | `regress.rs` | `shrink --save` and `suite --regressions` |
-//! | `skipping.rs` | `dev skipping` |
+//! | `stopwatch.rs` | [`Stopwatch`]: wall and CPU time |
 //! | `soak.rs` | `explore` without a scenario |
 //! | `findings.rs` | counts and saves the distinct failures of a search |
 //! | `certificate_line.rs` | aggregates the runs of one line of a certificate |
@@ -34,9 +34,8 @@
 //! | `interrupt.rs` | Ctrl-C handling |
 //! | `reference.rs` | the test that generates `docs/reference/` |
 
-mod args;
+pub mod args;
 mod batch;
-mod bench;
 mod built_in;
 mod certificate_line;
 mod certify;
@@ -51,15 +50,14 @@ pub mod exit;
 mod explain;
 mod explore;
 mod failure;
-mod findings;
+pub mod findings;
 mod impact;
 mod init;
-mod interrupt;
+pub mod interrupt;
 mod list;
 mod merge;
-mod museum;
 mod page;
-mod progress;
+pub mod progress;
 mod promises;
 mod publish;
 #[cfg(test)]
@@ -69,17 +67,17 @@ mod replay;
 mod reruns;
 mod run;
 mod schema;
-mod screen;
+pub mod screen;
 mod security;
-mod select;
+pub mod select;
 mod serve;
 mod sharding;
 mod show;
 mod shrink;
-mod skipping;
 mod soak;
 mod source;
 mod sql;
+mod stopwatch;
 mod suite;
 mod sweep;
 mod until;
@@ -90,10 +88,12 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 
+use crate::console::Stream;
 pub use command::Cli;
 pub use exit::Exit;
-use failure::Failure;
+pub use failure::Failure;
 use screen::Screen;
+pub use stopwatch::Stopwatch;
 
 /// Parses the command line, executes the command and returns the exit code.
 pub fn main() -> ExitCode {
@@ -114,8 +114,9 @@ pub fn execute(words: impl IntoIterator<Item: Into<OsString> + Clone>) -> Exit {
     let cli = match Cli::from_words(words) {
         Ok(cli) => cli,
         Err(error) => {
+            let stream = if error.use_stderr() { Stream::Err } else { Stream::Out };
             // The exit code still reports the error if the message cannot be printed.
-            let _ = error.print();
+            let _ = if stream.is_terminal() { error.print() } else { stream.write(&error.to_string()) };
             if error.kind() == ErrorKind::InvalidSubcommand {
                 eprintln!("\n{}", command::START);
             }

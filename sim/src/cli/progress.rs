@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use crate::bench::Stopwatch;
+use super::Stopwatch;
+use crate::console::progress_bar;
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// The interval between progress lines if standard error is not a terminal.
@@ -27,7 +28,9 @@ pub struct Status {
 impl Status {
     /// Creates an empty status line.
     pub fn start() -> Status {
-        let line = ProgressBar::new_spinner().with_finish(indicatif::ProgressFinish::AndClear);
+        let line = progress_bar(None)
+            .with_style(ProgressStyle::default_spinner())
+            .with_finish(indicatif::ProgressFinish::AndClear);
         Status { line, clock: Stopwatch::start(), last_line_us: Mutex::new(0) }
     }
 
@@ -75,7 +78,7 @@ impl Progress {
         let (clock, state) = (Stopwatch::start(), Arc::new(Mutex::new(State { total, ..State::default() })));
         let display_thread = (total > 1).then(|| {
             let ((stop, stopped), state) = (mpsc::channel(), state.clone());
-            let bar = ProgressBar::new(total as u64);
+            let bar = progress_bar(Some(total as u64));
             if bar.is_hidden() {
                 eprintln!("kafkasim: 0/{total} runs");
             }

@@ -74,7 +74,7 @@ fn cli() -> String {
     let mut page = format!("# Command line\n\n{}\n\n", root.get_long_about().unwrap());
     let summary = |name: &str| command::find(&root, name).get_about().unwrap().to_string();
     let index = GROUPS.iter().flat_map(|(group, names)| names.iter().map(move |name| (group, name)));
-    let link = |name: &str| format!("[`{name}`](#kafkasim-{})", name.replace(' ', "-"));
+    let link = |name: &str| format!("[`{name}`](#kafkasim-{name})");
     page += &table(
         ["group", "command", "summary"],
         index.map(|(group, name)| [group.to_string(), link(name), summary(name)]),

@@ -1,8 +1,7 @@
-//! Regression scenarios: `shrink --save`, `suite --regressions`, and their former spelling `regress`.
+//! Regression scenarios: `shrink --save` and `suite --regressions`.
 
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Subcommand};
 use reports::render::counted;
 use scenarios::{Overrides, shipped};
 
@@ -19,61 +18,10 @@ use crate::triage::{RegressionStatus, regression};
 /// The default directory of regression scenarios.
 pub const DIR: &str = "scenarios/regressions";
 
-/// The arguments of the hidden `regress` command.
-#[derive(Debug, Args)]
-#[command(arg_required_else_help = true)]
-pub struct RegressArgs {
-    #[command(subcommand)]
-    command: RegressCommand,
-    /// The directory of regression scenarios.
-    #[arg(long, global = true, value_name = "DIR", default_value = DIR)]
-    dir: PathBuf,
-}
-
-/// A subcommand of `regress`.
-#[derive(Debug, Subcommand)]
-enum RegressCommand {
-    /// Former spelling of `shrink --save NAME`.
-    #[command(arg_required_else_help = true)]
-    Add {
-        #[command(flatten)]
-        symptom: SymptomArgs,
-        /// The file name, after its number [default: the name of the failing check].
-        #[arg(long, value_parser = file_stem)]
-        name: Option<String>,
-        #[command(flatten)]
-        budget: ShrinkBudget,
-    },
-    /// Former spelling of `suite --regressions`.
-    Run {
-        #[command(flatten)]
-        jobs: Jobs,
-    },
-    /// Former spelling of `suite --regressions --prune`.
-    Prune {
-        #[command(flatten)]
-        jobs: Jobs,
-        /// Move the pruned files to this directory.
-        #[arg(long, value_name = "DIR", default_value = "kafkasim-out/pruned")]
-        out: PathBuf,
-    },
-}
-
 /// Parses the name of a regression scenario.
 pub fn file_stem(text: &str) -> Result<String, &'static str> {
     let is_plain = !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
     is_plain.then(|| text.to_owned()).ok_or("expected letters, digits, - and _, such as lost-after-restart")
-}
-
-/// Executes a subcommand of `regress`.
-pub fn regress(args: &RegressArgs, screen: &Screen) -> Result<Exit, Failure> {
-    match &args.command {
-        RegressCommand::Add { symptom, name, budget } => {
-            save(&args.dir, symptom, name.as_deref(), budget, screen)
-        }
-        RegressCommand::Run { jobs } => run(&args.dir, *jobs, screen),
-        RegressCommand::Prune { jobs, out } => prune(&args.dir, *jobs, out, screen),
-    }
 }
 
 /// Shrinks a failing run and saves it in `dir` as a scenario that expects the failure.

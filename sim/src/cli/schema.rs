@@ -28,9 +28,9 @@ enum SchemaKind {
     Sweep,
     /// `run-meta.json`.
     RunMeta,
-    /// The output of `dev bench --format json`.
+    /// The output of `cargo dev bench --format json`.
     Bench,
-    /// The output of `dev museum --format json`.
+    /// The output of `cargo dev museum --format json`.
     Museum,
     /// The output of `check --format json`.
     HistoryReport,

@@ -1,12 +1,13 @@
 //! Standard output, colors and line width.
 
-use std::io::{ErrorKind, IsTerminal, Write};
+use std::io::ErrorKind;
 
 use clap::ValueEnum;
 use reports::json::Document;
 use reports::render::Style;
 
 use super::{Exit, Failure};
+use crate::console::{self, Stream};
 
 /// The values of `--color`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -33,11 +34,12 @@ impl Screen {
             Colour::Never => false,
             Colour::Auto => is_terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()),
         };
-        let width = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
-        let style = Style { colour: uses_colour(std::io::stdout().is_terminal()), ..Style::default() };
+        let columns = if console::is_captured() { None } else { std::env::var("COLUMNS").ok() };
+        let width = columns.and_then(|columns| columns.parse().ok());
+        let style = Style { colour: uses_colour(Stream::Out.is_terminal()), ..Style::default() };
         Screen {
             style: Style { width: width.unwrap_or(style.width).clamp(60, 160), ..style },
-            has_colour_on_errors: uses_colour(std::io::stderr().is_terminal()),
+            has_colour_on_errors: uses_colour(Stream::Err.is_terminal()),
         }
     }
 
@@ -48,8 +50,7 @@ impl Screen {
 
     /// Writes text to standard output. A closed pipe (`| head`) is not an error.
     pub fn print(&self, text: &str) -> Result<Exit, Failure> {
-        let mut out = std::io::stdout().lock();
-        match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+        match Stream::Out.write(text) {
             Err(error) if error.kind() != ErrorKind::BrokenPipe => {
                 Err(Failure::new(Exit::Io, format!("failed to write to standard output: {error}")))
             }

@@ -80,7 +80,7 @@ pub struct ServeArgs {
     #[arg(long, value_enum, value_name = "LIMIT", default_value_t = SpeedLimit::Scenario)]
     speed_limit: SpeedLimit,
     /// Also write report.json to this directory.
-    #[arg(long, alias = "report", value_name = "DIR")]
+    #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     #[command(flatten)]
     security: SecurityArgs,

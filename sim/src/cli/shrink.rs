@@ -6,12 +6,12 @@ use std::sync::atomic::Ordering;
 use clap::Args;
 use reports::render::{counted, headline};
 
+use super::Stopwatch;
 use super::args::SymptomArgs;
 use super::progress::Status;
 use super::screen::Screen;
 use super::source::FailingRun;
 use super::{Exit, Failure, findings, interrupt, page, regress};
-use crate::bench::Stopwatch;
 use crate::triage::{Shrinker, Size};
 
 const HELP: &str = "\

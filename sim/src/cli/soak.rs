@@ -7,12 +7,12 @@ use clap::ValueEnum;
 use reports::render::counted;
 use serde::{Deserialize, Serialize};
 
+use super::Stopwatch;
 use super::explore::Limits;
-use super::findings::{self, Findings};
+use super::findings::{self, Findings, Reproduction};
 use super::screen::Screen;
 use super::sharding::ShardRunner;
 use super::{Exit, Failure, interrupt};
-use crate::bench::Stopwatch;
 use crate::run::suite;
 use crate::soak::{self, Kind, Trial};
 use crate::suite::{ShardedCommand, Shards};
@@ -107,7 +107,7 @@ pub fn soak(
         eprintln!(
             "kafkasim: {}, {}",
             counted(summary.found.runs, "run"),
-            counted(summary.found.len() as u64, "distinct failure")
+            counted(summary.found.failures() as u64, "distinct failure")
         );
     }
     let exit = summary.publish()?;
@@ -144,7 +144,8 @@ impl<'a> Summary<'a> {
         let name = format!("{}-{}", trial.kind, trial.seed);
         let novelty = self.found.add(trial.problem.as_ref(), &trial.permitted, || name.clone());
         let Some(find) = trial.problem.filter(|_| novelty.has_new_failure) else { return Ok(()) };
-        findings::save_failure(self.out, &name, &find, &soak::file(trial.kind, trial.seed), self.screen)
+        let text = soak::file(trial.kind, trial.seed);
+        Reproduction { name: &name, text, verdict: trial.verdict }.save_failure(self.out, &find, self.screen)
     }
 
     /// Prints the summary and returns the exit code.

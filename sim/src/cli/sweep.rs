@@ -7,13 +7,13 @@ use clap::{Args, ValueEnum};
 use reports::{render, write};
 use serde::{Deserialize, Serialize};
 
+use super::Stopwatch;
 use super::args::{Jobs, Modifiers, PageArgs, SeedRange};
 use super::progress::Progress;
 use super::screen::Screen;
 use super::select::RunSelector;
 use super::sharding::{Conflict, RecordedScenario, Sharding};
 use super::{Exit, Failure, batch, findings, interrupt, page, select};
-use crate::bench::Stopwatch;
 use crate::report::ScenarioSource;
 use crate::run::suite::parallel_map;
 use crate::suite::{ShardedCommand, Shards};
@@ -42,8 +42,8 @@ pub struct SweepArgs {
     /// A scenario file, or a name from `kafkasim list scenarios` such as `sweeps/durability`.
     #[arg(value_name = "SCENARIO[@VARIANT]")]
     scenario: String,
-    /// Former spelling of `@VARIANT`.
-    #[arg(long, hide = true)]
+    /// The variant, instead of `@VARIANT`.
+    #[arg(long)]
     variant: Option<String>,
     /// Try each of these values, in addition to the scenario's `[sweep.matrix]` (repeatable).
     #[arg(long = "set", value_name = "PATH=A,B,C")]
@@ -54,7 +54,7 @@ pub struct SweepArgs {
     seeds: Option<SeedRange>,
     /// Start no run after this much wall-clock time, e.g. `10m`. The sweep then covers fewer seeds or,
     /// if necessary, a random sample of the combinations.
-    #[arg(long, alias = "budget", value_name = "T")]
+    #[arg(long, value_name = "T")]
     time: Option<String>,
     #[command(flatten)]
     jobs: Jobs,

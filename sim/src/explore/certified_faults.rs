@@ -17,14 +17,6 @@ use crate::seed::Seed;
 /// to be equivalent.
 const MAX_TARGETS: usize = 5;
 
-/// The former and current labels of renamed fault types. Options and saved certificates may use either.
-pub const RENAMED_LABELS: [(&str, &str); 4] = [
-    ("any 1 machine cut off", "any 1 machine isolated"),
-    ("any 1 answer to a producer lost", "any 1 Produce response lost"),
-    ("any 1 answer to a group's member lost", "any 1 response to a group member lost"),
-    ("any 1 broker without news", "any 1 broker with stale metadata"),
-];
-
 /// A fault type, with one fault for each possible target.
 #[derive(Debug, Clone)]
 pub(super) struct FaultType {

@@ -30,7 +30,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::time::Duration;
-use reports::model::{Anomaly, CauseKind};
+use reports::model::{Anomaly, CauseKind, Verdict};
 use reports::render::is_about_records;
 use scenarios::Parsed;
 use scenarios::model::Micros;
@@ -42,7 +42,6 @@ use crate::seed::Seed;
 use crate::soak::{Problem, permitted};
 pub use base::BaseScenarioError;
 use base::{BaseScenario, OPERATOR_ID, operator_fault};
-pub use certified_faults::RENAMED_LABELS;
 use certified_faults::{FaultType, Leaders};
 use enumeration::Enumeration;
 pub use enumeration::{InjectionPoints, Merging};
@@ -59,6 +58,8 @@ pub use workers::WorkerPool;
 pub struct Leaf {
     /// The faults that were injected in this branch.
     pub steps: Steps,
+    /// The verdict of this branch.
+    pub verdict: Verdict,
     /// The violation or other notable result of this branch, if any.
     pub problem: Option<Problem>,
     /// Each permitted anomaly that occurred, with its cause.
@@ -367,6 +368,7 @@ impl Leaf {
             // A run that was stopped on purpose is notable only if it has a violation.
             problem: Problem::of(&outcome).filter(|problem| !steps.is_pruned || problem.is_violation()),
             steps,
+            verdict: outcome.conclusion.verdict,
             // Records deleted on request say nothing about a configuration.
             permitted: permitted(&outcome, |cause| cause != CauseKind::DeletedByRequest),
             affected_records: harm,

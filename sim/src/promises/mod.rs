@@ -51,7 +51,7 @@ pub fn promises(plan: &Plan) -> Vec<Guarantee> {
     for (other, site) in plan.sites.iter().flat_map(|sites| sites.others.iter().zip(&sites.all[1..])) {
         for mut promise in of_cluster(&other.clone().with_standby_producers(site)) {
             promise.subject += &format!("@{}", site.name);
-            promise.details.iter_mut().for_each(|details| details.cluster = Some(site.name.clone()));
+            promise.details.cluster = Some(site.name.clone());
             all.push(promise);
         }
     }
@@ -76,8 +76,7 @@ fn of_cluster(plan: &Plan) -> Vec<Guarantee> {
             };
             if let Some(kept) = all.iter_mut().find(same).filter(|known| known.holds) {
                 let because = later.reason.map(|because| format!("{because} after fault {}", fault.id));
-                let details =
-                    later.details.map(|details| GuaranteeDetails { initially_unsynced: false, ..details });
+                let details = GuaranteeDetails { initially_unsynced: false, ..later.details };
                 *kept = Guarantee { reason: because, details, ..later };
             }
         }
@@ -162,7 +161,7 @@ fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Guarantee> {
         let subject = GuaranteeSubject::Topic { name: topic.name.clone(), producers };
         promises.into_iter().map(move |promise| Guarantee {
             subject: subject.to_string(),
-            details: promise.details.map(|details| GuaranteeDetails { subject: subject.clone(), ..details }),
+            details: GuaranteeDetails { subject: subject.clone(), ..promise.details },
             ..promise
         })
     };
@@ -205,7 +204,7 @@ fn promise(subject: &GuaranteeSubject, failure_mode: FailureMode, broken: Vec<Br
     };
     Guarantee {
         subject: subject.to_string(),
-        details: Some(details),
+        details,
         failure_mode,
         holds: broken.is_empty(),
         risk: join_distinct(broken.iter().map(|rule| &rule.effect), "; "),

@@ -22,8 +22,6 @@
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
-//! | `quiet.rs` | plans with long quiet periods |
-//! | `skipping.rs` | compares a plan with and without skipping steady state |
 //! | `second_opinion.rs` | compares the checks with the independent history checker |
 
 mod actions;
@@ -35,12 +33,10 @@ mod errors;
 mod migration;
 mod mirrors;
 mod queries;
-pub mod quiet;
 mod rng;
 mod script;
 mod second_opinion;
 mod shares;
-pub mod skipping;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -56,7 +52,7 @@ use serde::{Deserialize, Serialize};
 use crate::seed::Seed;
 pub(crate) use actions::messages;
 use base::BaseScenario;
-pub(crate) use rng::SimRng;
+pub use rng::SimRng;
 pub use trial::{Problem, Trial, permitted};
 
 /// The class of random plans to generate.
@@ -160,6 +156,6 @@ fn with_cluster_faults(kind: Kind, seed: u64) -> RandomScenario {
 }
 
 /// Lint warnings that point out probable mistakes in hand-written files. They mean nothing for random ones.
-const ALLOWED: &str = "[\"acks_all_min_isr_1\", \"config_without_reader\", \"crash_shorter_than_session\", \
+pub const ALLOWED: &str = "[\"acks_all_min_isr_1\", \"config_without_reader\", \"crash_shorter_than_session\", \
                        \"internal_topic_rf_above_brokers\", \"min_isr_above_rf\", \"min_isr_in_brokers_files\", \
                        \"partition_shorter_than_lag\", \"refused_by_brokers\", \"when_before_lag\"]";

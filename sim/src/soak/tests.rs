@@ -14,8 +14,18 @@ const KINDS: [Kind; 6] =
 
 #[test]
 fn every_file_reproduces_its_plan_without_a_warning() {
+    assert_files_reproduce(20);
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn many_files_reproduce_their_plans_without_a_warning() {
+    assert_files_reproduce(200);
+}
+
+fn assert_files_reproduce(seeds: u64) {
     for kind in KINDS.into_iter().chain([Kind::Deployments, Kind::Queries, Kind::Shares]) {
-        for seed in 0..200 {
+        for seed in 0..seeds {
             let text = file(kind, seed);
             let parsed =
                 LANGUAGE.parse("plan.toml", &text).unwrap_or_else(|report| panic!("{report}\n{text}"));

@@ -19,6 +19,8 @@ pub struct Trial {
     pub kind: Kind,
     /// The plan's seed.
     pub seed: u64,
+    /// The verdict of the run.
+    pub verdict: Verdict,
     /// The exit code that running the plan's scenario file gives, or 0 if it is inconclusive only because
     /// its checks stopped, or its migration broke down unavoidably.
     pub exit_code: u8,
@@ -122,7 +124,8 @@ impl Trial {
         let problem = problem.clone().filter(Problem::is_violation).or(disagreement).or(problem);
         let problem = if problem.is_none() { failed_remedy(kind, seed, &outcome)? } else { problem };
         let permitted = permitted(&outcome, |_| true);
-        Ok(Trial { kind, seed, exit_code, problem, permitted, fingerprint: outcome.fingerprint })
+        let verdict = outcome.conclusion.verdict;
+        Ok(Trial { kind, seed, verdict, exit_code, problem, permitted, fingerprint: outcome.fingerprint })
     }
 }
 

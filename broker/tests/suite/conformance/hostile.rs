@@ -10,9 +10,9 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 
-use super::mutations::{mutated, mutation};
 use super::samples::*;
 use crate::harness::net::metadata;
+use crate::hostile_bytes::mutations::{mutated, mutation};
 
 /// How long to wait for a response: longer than any node timeout, shorter than a parked request may wait.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(35);
@@ -198,6 +198,7 @@ fn extremes(listener: Listener, api_key: ApiKey) {
 }
 
 #[test]
+#[ignore = "a campaign"]
 fn extreme_numbers_are_harmless() {
     for listener in LISTENERS {
         offered(listener).into_iter().for_each(|key| extremes(listener, key));

@@ -23,8 +23,6 @@ mod groups;
 mod hostile;
 mod idempotence;
 mod invalid_requests;
-#[path = "../../hostile_bytes/mutations.rs"]
-mod mutations;
 mod quotas;
 mod records_deleted;
 pub mod samples;

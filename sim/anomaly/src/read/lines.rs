@@ -141,9 +141,6 @@ impl Reader {
             key.permits = permits
                 .filter_map(|(what, cause)| Some((what.text()?.into(), cause.text()?.into())))
                 .collect();
-            if let Some(setting) = key.permits.remove("doubled") {
-                key.permits.insert("duplicated".to_owned(), setting);
-            }
         }
         Ok(())
     }

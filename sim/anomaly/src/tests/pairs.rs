@@ -161,7 +161,7 @@ fn without_offsets_nothing_passes() {
 
 #[test]
 fn a_setting_permits_a_consumer_anomaly_only_where_records_were_affected() {
-    let header = r#"{"kind":"header","keys":{"x":{"permits":{"lost":"acks=1","doubled":"retries"}}}}"#;
+    let header = r#"{"kind":"header","keys":{"x":{"permits":{"lost":"acks=1","duplicated":"retries"}}}}"#;
     let with = |short| checked(&format!("{header}; 0 ok +x0=a; 0 ok +x1=b; 0 ok +x2=c; {short}")).verdict;
     assert_eq!(with("1 ok x0=a; 1 ok x2=c"), Verdict::PermittedLoss);
     assert_eq!(with("1 ok x0=a; 1 ok x2=c; 2 ok x1=b"), Verdict::Violation);
@@ -169,12 +169,9 @@ fn a_setting_permits_a_consumer_anomaly_only_where_records_were_affected() {
 }
 
 #[test]
-fn a_header_permits_duplicates_under_either_name() {
-    for name in ["duplicated", "doubled"] {
-        let header = format!(r#"{{"kind":"header","keys":{{"x":{{"permits":{{"{name}":"retries"}}}}}}}}"#);
-        let report = checked(&format!("{header}; 0 ok +x1=a; 1 ok x0=a x1=a"));
-        assert_eq!(report.verdict, Verdict::PermittedLoss, "{name}");
-    }
+fn a_header_permits_duplicates() {
+    let header = r#"{"kind":"header","keys":{"x":{"permits":{"duplicated":"retries"}}}}"#;
+    assert_eq!(checked(&format!("{header}; 0 ok +x1=a; 1 ok x0=a x1=a")).verdict, Verdict::PermittedLoss);
 }
 
 #[test]

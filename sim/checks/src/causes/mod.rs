@@ -6,7 +6,7 @@
 //!
 //! A false alarm is fixed by correcting a scope or a derivation, never by widening a scope beyond what the
 //! cause can affect. A new cause needs a source in Kafka, its three traces in `tests/scopes.rs`, and a
-//! prelude in `sim/tests/masking.rs`.
+//! prelude in `sim/tests/suite/simulator/masking.rs`.
 //!
 //! | file | contents |
 //! |---|---|

@@ -105,10 +105,20 @@ fn differences(topology: &Topology, logs: &Logs) -> Vec<Difference> {
 
 #[test]
 fn results_agree_within_grace_and_every_difference_beyond_it_has_a_cause() {
+    assert_results_agree(2);
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn results_agree_on_many_seeds() {
+    assert_results_agree(12);
+}
+
+fn assert_results_agree(seeds: u64) {
     let mut causes = Vec::new();
     for query in QUERIES {
         let topology = topology(query);
-        for seed in 0..12 {
+        for seed in 0..seeds {
             assert_eq!(differences(&topology, &run(&topology, seed, 4)), [], "{query}, seed {seed}");
             for difference in differences(&topology, &run(&topology, seed, 20)) {
                 causes

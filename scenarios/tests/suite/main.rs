@@ -1,0 +1,5 @@
+//! The integration tests of the scenario language.
+
+mod language;
+mod rejects;
+mod shipped;

@@ -1,0 +1,49 @@
+//! `cargo dev`: the commands that test and measure kafkasim itself. They are not installed.
+
+mod bench;
+mod museum;
+mod skipping;
+
+use std::process::ExitCode;
+
+use clap::Parser;
+use kafkasim::cli::Exit;
+use kafkasim::cli::screen::{Colour, Screen};
+
+/// The allocator of the installed binary, which the benchmarks must measure.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Test and measure kafkasim itself.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo dev")]
+enum Command {
+    /// Verify that the checks detect each built-in bug.
+    Museum(museum::MuseumArgs),
+    /// Measure the speed and memory use of the simulator.
+    Bench(bench::BenchArgs),
+    /// Verify that skipping steady state changes no result.
+    Skipping(skipping::SkippingArgs),
+}
+
+impl Command {
+    fn execute(&self) -> Exit {
+        let screen = Screen::new(Colour::Auto);
+        let result = match self {
+            Command::Museum(args) => museum::museum(args, &screen),
+            Command::Bench(args) => bench::bench(args, &screen),
+            Command::Skipping(args) => skipping::skipping(args, &screen),
+        };
+        result.unwrap_or_else(|failure| {
+            failure.print(&screen);
+            failure.exit
+        })
+    }
+}
+
+fn main() -> ExitCode {
+    ExitCode::from(Command::parse().execute().code())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,474 @@
+//! Connects the checker of the `checks` crate to a run, and derives its configuration from the plan.
+
+use std::collections::BTreeMap;
+
+use broker::collections::{VecMap, btree_map};
+use broker::config::{BrokerConfig, TopicConfig};
+use broker::group::OFFSETS_TOPIC;
+use broker::metadata::SHARE_VERSION;
+use broker::share::SHARE_STATE_TOPIC;
+use broker::tiered::{REMOTE_METADATA_TOPIC, metadata_topic_configs};
+use broker::time::Duration;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use reports::model::WITHIN_LIMITS;
+use scenarios::model::{
+    Bound, ConfigMap, FaultAction, Links, OnFailure, Operation, PartitionIndex, PartitionShape, Ppm,
+    Processing, ResetTo,
+};
+
+use super::checking::{FinalState, RunChecker};
+use super::factory::transaction_version;
+use super::network_limits;
+use super::producers::producers;
+use checks::{
+    CheckResults, Checker, CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, Impairment,
+    PlannedSettings, PoisonSpec, RecordsDeletion, StreamSpec, TopicSpec,
+};
+use engine::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
+use engine::history::Value;
+use engine::plan::{HostId, Plan, PlannedTopic, clock_errors, clock_errors_of};
+use engine::trace::Blocked;
+use engine::trace::TraceEvent;
+use engine::workload::{
+    consumer_misconfiguration, group_misconfiguration, possible_refusals, quorum_misconfiguration, slow_poll,
+    slow_transaction,
+};
+
+/// [`CheckerConfig::recent_records`]. It bounds the checker's memory at a few megabytes for each busy
+/// partition.
+const RECENT_RECORDS: i64 = 10_000;
+
+/// The standard checker of a run, which evaluates every check.
+pub struct KafkaChecker {
+    checker: Option<Checker>,
+    /// A hook that changes the configuration derived from a plan.
+    adjust: fn(CheckerConfig) -> CheckerConfig,
+    last_event: u64,
+}
+
+impl KafkaChecker {
+    /// Creates a checker for one run of this plan.
+    pub fn new(plan: &Plan) -> KafkaChecker {
+        KafkaChecker::adjusted(plan, |config| config)
+    }
+
+    /// Creates a checker whose configuration is derived from the plan and then changed by `adjust`.
+    pub fn adjusted(plan: &Plan, adjust: fn(CheckerConfig) -> CheckerConfig) -> KafkaChecker {
+        KafkaChecker { checker: Some(Checker::new(adjust(checker_config(plan)))), adjust, last_event: 0 }
+    }
+
+    /// Like [`KafkaChecker::new`], but boxed for [`super::RunSetup`].
+    pub fn boxed(plan: &Plan) -> Box<dyn RunChecker> {
+        Box::new(KafkaChecker::new(plan))
+    }
+}
+
+impl RunChecker for KafkaChecker {
+    fn observe(&mut self, event: &TraceEvent) {
+        self.last_event = event.event;
+        if let Some(checker) = &mut self.checker {
+            checker.observe(event);
+        }
+    }
+
+    fn update_plan(&mut self, plan: &Plan) {
+        if let Some(checker) = &mut self.checker {
+            checker.reconfigure((self.adjust)(checker_config(plan)));
+        }
+    }
+
+    fn has_violation(&self) -> bool {
+        self.checker.as_ref().is_some_and(Checker::has_violation)
+    }
+
+    fn blocked(&self) -> [Blocked; 2] {
+        self.checker.as_ref().map(Checker::blocked).unwrap_or_default()
+    }
+
+    fn finish(&mut self, ending: &FinalState) -> CheckResults {
+        let Some(checker) = self.checker.take() else { return CheckResults::default() };
+        checker.finish(&EndOfRun {
+            event: ending.sites.as_ref().map_or(self.last_event, |(_, event)| *event),
+            sites: ending.sites.as_ref().map(|(model, _)| model.clone()),
+            at: ending.at,
+            settle_started: ending.settle_started,
+            settled: ending.is_settled,
+            is_unsettled_by_cause: ending.is_unsettled_by_cause,
+            is_drained: ending.is_drained,
+            is_site_lost: ending.is_site_lost,
+            reason: ending.reason.clone(),
+            logs: ending.logs.clone(),
+            contents: ending.contents.clone(),
+        })
+    }
+}
+
+/// Derives the checker's configuration from a plan.
+fn checker_config(plan: &Plan) -> CheckerConfig {
+    let after_failback = plan.failback_site().map(|site| plan.clone().with_standby_producers(site));
+    let plan = after_failback.as_ref().unwrap_or(plan);
+    let consumers = plan.consumers.iter().map(|consumer| {
+        let config = consumer.config.typed();
+        ConsumerSpec {
+            is_verifier: consumer.is_verifier,
+            host: consumer.host,
+            topic: consumer.topic.clone(),
+            partitions: consumer.partitions.clone(),
+            is_read_committed: config.is_read_committed,
+            resets_to_latest: config.skipping_reset_policy().is_some(),
+            blocking_setting: consumer_misconfiguration(plan, consumer.host, config),
+        }
+    });
+    let controller = plan.first_controller_config();
+    let (clocks, has_external_clients) = (clock_errors(plan), !plan.external_hosts.is_empty());
+    CheckerConfig {
+        hosts: plan.hosts.iter().map(|host| host.kind.clone()).collect(),
+        names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
+        levels: plan.checks.clone(),
+        outline: checks::PlanOutline::of(plan),
+        topics: btree_map(plan.topics.iter().map(|topic| (topic.name.clone(), topic_spec(plan, topic)))),
+        producers: producers(plan),
+        consumers: consumers.collect(),
+        groups: groups(plan),
+        streams: streams(plan),
+        tiered_storage: plan.has_tiered_storage().then(|| plan.tiered_storage.clone()),
+        // External clients can join any group of a served cluster.
+        share_groups: btree_map(
+            plan.share_groups
+                .iter()
+                .filter(|_| plan.served.is_none())
+                .map(|(id, group)| (id.as_str().into(), group.clone())),
+        ),
+        threads: plan.threads.clone(),
+        pull_clients: btree_map(plan.pull_clients.iter().map(|one| (one.host, one.application.clone()))),
+        application_inputs: btree_map(
+            plan.applications.iter().map(|one| (one.name.clone(), one.reads.clone())),
+        ),
+        topic_deletions: operations(plan, |operation| operation.deleted_topic().map(str::to_owned)),
+        deletions_before_auto_creation: operations(plan, |operation| {
+            matches!(operation, Operation::DeleteTopic { topic } if plan.is_recreated_by_clients(topic))
+                .then_some(())
+        })
+        .into_keys()
+        .collect(),
+        partition_additions: operations(plan, |operation| operation.expanded_topic().map(str::to_owned)),
+        records_deletions: operations(plan, deleted_records),
+        group_operations: operations(plan, group_operation),
+        quotas: operations(plan, quota),
+        has_external_clients,
+        may_have_foreign_groups: plan.has_other_clusters() && plan.sites.is_none(),
+        has_mirrors: plan.sites.is_some(),
+        moved_producers: plan
+            .producers
+            .iter()
+            .filter(|one| plan.is_foreign(one.host))
+            .map(|one| one.number)
+            .collect(),
+        settings: settings(plan),
+        max_clock_skew: clocks.max_skew,
+        max_clock_gain: clocks.gain,
+        max_clock_loss: clocks.loss,
+        permanent_faults: permanent_faults(plan),
+        clock_faults: clock_faults(plan),
+        first_fetch_delays: btree_map(plan.first_fetch_delays()),
+        client_ids: btree_map(plan.client_ids()),
+        bootstrap_lists: btree_map(plan.partial_bootstrap_lists()),
+        has_compaction: has_external_clients || plan.has_other_clusters() || has_compaction(plan),
+        has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
+            || plan.members.iter().any(|member| member.stream.is_some()),
+        unclean_by_default: TopicConfig::resolve(controller, &ConfigMap::new())
+            .is_ok_and(|config| config.unclean_leader_election),
+        unclean_requests: operations(plan, |operation| operation.unclean_election_topic().map(str::to_owned)),
+        quorum_fetch_timeout: controller.quorum_fetch_timeout,
+        quorum_blocking_setting: quorum_misconfiguration(plan),
+        replica_lag_time: plan.first_broker_config().replica_lag_time_max,
+        has_steady_network: network_limits::is_network_steady(plan),
+        round_trip: network_limits::round_trip(plan),
+        has_lossy_network: network_limits::is_lossy(plan),
+        producer_id_expiration: plan.first_broker_config().producer_id_expiration,
+        broker_session_timeout: plan.broker_session_timeout(),
+        data: plan.data.clone(),
+        recovery_threads: recovery_threads(plan),
+        offsets_retention: plan.first_broker_config().offsets_retention,
+        time_limit: Duration::from_micros(plan.time_limit_us),
+        recent_records: (!has_external_clients).then_some(RECENT_RECORDS),
+        bounds: bounds(plan),
+    }
+}
+
+/// Returns the smallest number of log recovery threads of any broker, over all its log directories.
+fn recovery_threads(plan: &Plan) -> u64 {
+    let threads = plan.brokers().into_iter().map(|host| {
+        let config = plan.hosts[host.0 as usize].config.typed();
+        config.effective_log_dirs().len() as u64 * u64::from(config.recovery_threads.unsigned_abs())
+    });
+    threads.min().unwrap_or(1).max(1)
+}
+
+/// Returns whether any topic is compacted, from the start or after a config change. The coordinators'
+/// internal topics are.
+fn has_compaction(plan: &Plan) -> bool {
+    let broker = plan.first_broker_config();
+    let compacts = |own: &ConfigMap| {
+        TopicConfig::resolve(broker, own).is_ok_and(|config| config.cleanup_policy.compacts)
+    };
+    let is_altered = |action: &FaultAction| matches!(action, FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } if compacts(config));
+    plan.has_group_members()
+        || plan.has_transactions()
+        || plan.topics.iter().any(|topic| compacts(&topic.config))
+        || plan.faults.iter().any(|fault| is_altered(&fault.action))
+}
+
+/// Returns what the member on this host always fails to process.
+fn poison(host: HostId, processing: &Processing) -> Option<PoisonSpec> {
+    if processing.failures == Ppm::ONE {
+        return Some(PoisonSpec { host, record: None, reaction: OnFailure::Retry });
+    }
+    let (producer, n, reaction) = processing.poison?;
+    Some(PoisonSpec { host, record: Some(Value::new(producer * Value::INCARNATIONS, n)), reaction })
+}
+
+fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
+    let broker = plan.first_broker_config();
+    let mut groups: BTreeMap<String, GroupSpec> = BTreeMap::new();
+    for member in &plan.members {
+        let group = groups.entry(member.group.clone()).or_default();
+        group.add_member(member.host, &member.topics);
+        group.is_static |= member.is_static;
+        group.refusals.extend(possible_refusals(plan, member).into_iter().map(|error| (member.host, error)));
+        // A transform has processed a record only once its transaction commits.
+        group.has_processing_time = member.processing.is_some() && member.transform.is_none();
+        group.poison.extend(member.processing.as_ref().and_then(|work| poison(member.host, work)));
+        group.output_topic = member.transform.as_ref().map(|transform| transform.to.clone());
+        group.exits_when_fenced = !member.client.is_java();
+        if member.processing.as_ref().is_some_and(|work| !work.on_commit_failure.continues()) {
+            group.exit_on_failed_commit.push(member.host);
+        }
+        if member.processing.as_ref().is_some_and(|work| work.out_of_order) {
+            group.out_of_order_members.push(member.host);
+        }
+        group.may_commit_early |= member.may_commit_early();
+        // An invalid config was already rejected when the member's program was created.
+        let config = &member.config.typed().consumer;
+        group.feature = group.feature.or(config.protocol.feature());
+        group.has_classic_members |= config.protocol == GroupProtocol::Classic;
+        let assignor = config.remote_assignor.as_ref().or(broker.group_consumer_assignors.first());
+        group.is_uniform = (group.is_uniform || group.members.len() == 1 || group.has_classic_members)
+            && config.protocol == GroupProtocol::Consumer
+            && member.pattern.is_none()
+            && assignor.is_some_and(|name| name == "uniform");
+        group.has_standby_members |= plan.standby.contains(&member.host);
+        group.keeps_producer_epoch = transaction_version(plan, member) < 2;
+        group.auto_commits = config.enable_auto_commit;
+        if !config.auto_offset_store && member.processing.as_ref().is_some_and(|work| work.in_background) {
+            group.background_storing_members.push(member.host);
+        }
+        if config.enable_auto_commit {
+            group.commit_interval = group.commit_interval.max(config.auto_commit_interval);
+        }
+        group.stream_commit_interval =
+            member.stream.as_ref().map(|_| member.config.typed().streams.commit_interval);
+        group
+            .processing_members
+            .extend((member.processing.is_some() && member.stream.is_none()).then_some(member.host));
+        if group.has_processing_time
+            && member.processing.as_ref().is_some_and(|work| work.per_record.is_some())
+        {
+            group.per_record_members.push(member.host);
+        }
+        group.skipping_reset_policy = config.skipping_reset_policy();
+        if let OffsetReset::ByDuration(age) = config.auto_offset_reset {
+            group.reset_duration = Some(age);
+        }
+        group.is_read_committed = config.is_read_committed;
+        let session = session(broker, config);
+        let shortest = session.1.saturating_sub(heartbeat_interval(broker, config) * 2);
+        let longest = group.sessions.entry(session.0.clone()).or_default();
+        *longest = (longest.0.max(session.1), longest.1.max(heartbeat_interval(broker, config)));
+        if session.0 != group.session_timeout.0 || session.1 > group.session_timeout.1 {
+            group.session_timeout = session;
+        }
+        group.min_session_duration =
+            if group.members.len() == 1 { shortest } else { shortest.min(group.min_session_duration) };
+        group.rebalance_timeout = config.max_poll_interval.max(group.rebalance_timeout);
+        group.partition_discovery_time =
+            if config.is_assigned_by_broker() { Duration::ZERO } else { config.metadata_max_age };
+        group.slow_polls.extend(slow_poll(member));
+        group.slow_transactions.extend(slow_transaction(member, broker));
+        let work = member.max_processing_us();
+        group.max_processing_time = Duration::from_micros(work).max(group.max_processing_time);
+    }
+    groups.iter_mut().for_each(|(id, group)| group.blocking_setting = group_misconfiguration(plan, id));
+    groups
+}
+
+fn streams(plan: &Plan) -> BTreeMap<String, StreamSpec> {
+    let members: VecMap<_, _> = plan.members.iter().map(|member| (&member.group, member)).collect();
+    let streams = members.into_iter().filter_map(|(name, member)| {
+        let (topology, _) = member.stream.as_ref()?.deploy(name, &plan.topics).ok()?;
+        let StreamsConfig { is_exactly_once, probing_interval, cache_bytes, .. } =
+            member.config.typed().streams;
+        let has_cache = cache_bytes >= streams::task::CACHED_ROW_BYTES;
+        Some((name.clone(), StreamSpec { topology, is_exactly_once, probing_interval, has_cache }))
+    });
+    btree_map(streams)
+}
+
+/// Returns the name and value of a member's session timeout. With the consumer and streams protocols it is a
+/// broker config.
+fn session(broker: &BrokerConfig, member: &ConsumerConfig) -> (String, Duration) {
+    let (name, time) = match member.protocol {
+        GroupProtocol::Consumer => {
+            ("group.consumer.session.timeout.ms", broker.group_consumer_session_timeout)
+        }
+        GroupProtocol::Streams => ("group.streams.session.timeout.ms", broker.group_streams_session_timeout),
+        GroupProtocol::Classic => ("session.timeout.ms", member.session_timeout),
+    };
+    (name.to_owned(), time)
+}
+
+fn heartbeat_interval(broker: &BrokerConfig, member: &ConsumerConfig) -> Duration {
+    match member.protocol {
+        GroupProtocol::Consumer => broker.group_consumer_heartbeat_interval,
+        GroupProtocol::Streams => broker.group_streams_heartbeat_interval,
+        GroupProtocol::Classic => member.heartbeat_interval,
+    }
+}
+
+fn bounds(plan: &Plan) -> BTreeMap<String, BTreeMap<String, u64>> {
+    let number = |bound: &Bound| match bound {
+        Bound::Count(count) => *count,
+        Bound::Duration(time) => time.0,
+    };
+    let of_one = |bounds: &BTreeMap<String, Bound>| {
+        btree_map(bounds.iter().map(|(name, bound)| (name.clone(), number(bound))))
+    };
+    let mut all = btree_map(plan.bounds.iter().map(|(check, bounds)| (check.clone(), of_one(bounds))));
+    for (name, limit) in plan.expect.limits() {
+        all.entry(WITHIN_LIMITS.to_owned()).or_default().insert(name.to_owned(), number(&limit));
+    }
+    all
+}
+
+/// Maps the id of each admin fault to the value that `about` extracts from its operation, if any.
+fn operations<T>(plan: &Plan, about: impl Fn(&Operation) -> Option<T>) -> BTreeMap<String, T> {
+    let faults = plan.faults.iter().filter_map(|fault| match &fault.action {
+        FaultAction::Operate { operation, .. } => Some((fault.id.clone(), about(operation)?)),
+        _ => None,
+    });
+    btree_map(faults)
+}
+
+/// Returns the client (`None` for the default quota) and the rates that a quota operation sets.
+fn quota(operation: &Operation) -> Option<(Option<String>, BTreeMap<String, u64>)> {
+    let Operation::Quota { client, rates } = operation else { return None };
+    Some((client.clone(), rates.clone()))
+}
+
+/// Returns the group that an operation changes, and where its offsets move unless it is deleted.
+fn group_operation(operation: &Operation) -> Option<(String, Option<ResetTo>)> {
+    let to = if let Operation::ResetOffsets { to, .. } = operation { Some(*to) } else { None };
+    Some((operation.group()?.to_owned(), to))
+}
+
+/// Returns the records that a DeleteRecords operation deletes.
+fn deleted_records(operation: &Operation) -> Option<RecordsDeletion> {
+    let Operation::DeleteRecords { partition, before } = operation else { return None };
+    let number = match partition.partition {
+        PartitionIndex::One(number) => i32::try_from(number).ok(),
+        PartitionIndex::All => None,
+    };
+    let (topic, before) = (partition.topic.clone(), (*before >= 0).then_some(*before));
+    Some(RecordsDeletion { topic, partition: number, before })
+}
+
+/// Returns a topic's effective settings: its own configs over the defaults of the first controller.
+pub fn topic_spec(plan: &Plan, topic: &PlannedTopic) -> TopicSpec {
+    let config = TopicConfig::resolve(plan.first_controller_config(), &topic.config).unwrap_or_default();
+    TopicSpec {
+        unclean_elections: config.unclean_leader_election,
+        min_isr: config.min_insync_replicas,
+        replication_factor: topic.replication_factor,
+        partitions: topic.partitions,
+    }
+}
+
+/// Returns what each clock fault can do to its targets, by fault id.
+fn clock_faults(plan: &Plan) -> BTreeMap<String, ClockFault> {
+    btree_map(plan.faults.iter().filter_map(|fault| {
+        let scenarios::model::FaultAction::Clock(clock) = &fault.action else { return None };
+        let errors = clock_errors_of(plan, std::slice::from_ref(fault));
+        let is_gradual = clock.speed().is_some_and(|speed| speed.0 != 1_000);
+        Some((fault.id.clone(), ClockFault { gain: errors.gain, loss: errors.loss, is_gradual }))
+    }))
+}
+
+fn permanent_faults(plan: &Plan) -> BTreeMap<String, Impairment> {
+    let effect = |action: &FaultAction| match action {
+        FaultAction::Partition {
+            shape: PartitionShape::Isolate { from: None, .. },
+            one_way: None,
+            links: Links::All,
+            ..
+        } => Impairment::Isolated,
+        FaultAction::Partition { shape: PartitionShape::Bridge { .. }, .. } => Impairment::AnyHost,
+        _ => Impairment::Degraded,
+    };
+    let permanent = plan.faults.iter().filter(|fault| fault.is_permanent);
+    permanent.map(|fault| (fault.id.clone(), effect(&fault.action))).collect()
+}
+
+/// Returns the settings from which the checker derives each topic's guarantees.
+fn settings(plan: &Plan) -> PlannedSettings {
+    let mut files: Vec<_> = plan
+        .hosts()
+        .filter(|(host, _)| plan.node_id(*host).is_some())
+        .map(|(_, host)| &host.config)
+        .collect();
+    files.dedup();
+    let nodes: Vec<BrokerConfig> = files.into_iter().map(|file| file.typed().clone()).collect();
+    let compacted = || ConfigMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
+    let mut transactions = compacted();
+    transactions.insert("unclean.leader.election.enable".to_owned(), "false".to_owned());
+    let internal =
+        [(OFFSETS_TOPIC.to_owned(), compacted()), (TRANSACTION_STATE_TOPIC.to_owned(), transactions)];
+    let shares = [("cleanup.policy", "delete"), ("retention.ms", "-1")];
+    let shares = btree_map(shares.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    let shares = plan.features.contains_key(SHARE_VERSION).then(|| (SHARE_STATE_TOPIC.to_owned(), shares));
+    let remote = plan.has_tiered_storage().then(|| {
+        let configs =
+            metadata_topic_configs(plan.first_broker_config()).map(|(name, value)| (name.to_owned(), value));
+        (REMOTE_METADATA_TOPIC.to_owned(), btree_map(configs))
+    });
+    let planned = plan.topics.iter().map(|topic| (topic.name.clone(), topic.config.clone()));
+    let changes = operations(plan, |operation| match operation {
+        Operation::Alter { whose, config } => Some((whose.clone(), config.clone())),
+        _ => None,
+    });
+    let throttled_reassignments = operations(plan, |operation| match operation {
+        Operation::Reassign { partition, throttle, .. } => Some((partition.topic.clone(), (*throttle)?)),
+        _ => None,
+    });
+    PlannedSettings {
+        nodes,
+        topics: btree_map(internal.into_iter().chain(shares).chain(remote).chain(planned)),
+        has_mirrored_topics: plan.has_other_clusters(),
+        initial_min_isr: initial_min_isr(plan),
+        changes,
+        throttled_reassignments,
+    }
+}
+
+/// Returns [`PlannedSettings::initial_min_isr`].
+fn initial_min_isr(plan: &Plan) -> BTreeMap<String, Vec<i32>> {
+    let of_brokers = |value: fn(&BrokerConfig) -> i32| {
+        let configs = plan.brokers().into_iter().map(|host| plan.hosts[host.0 as usize].config.typed());
+        let mut values = Vec::from_iter(configs.map(value));
+        values.dedup();
+        values
+    };
+    btree_map([
+        (TRANSACTION_STATE_TOPIC.to_owned(), of_brokers(|config| config.transaction_topic_min_isr)),
+        (SHARE_STATE_TOPIC.to_owned(), of_brokers(|config| config.share_topic_min_isr)),
+    ])
+}

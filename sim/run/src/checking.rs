@@ -1,0 +1,68 @@
+//! The interface between a run and its checker.
+
+use std::sync::Arc;
+
+use broker::time::Instant;
+
+use checks::{CheckResults, FinalLogs};
+use engine::plan::Plan;
+use engine::trace::Blocked;
+use engine::trace::TraceEvent;
+
+/// A checker: observes a run's events and reports afterwards which checks held.
+pub trait RunChecker: Send {
+    /// Observes one event.
+    fn observe(&mut self, event: &TraceEvent);
+    /// Switches to an updated plan, which may contain more admin operations than the previous one.
+    fn update_plan(&mut self, _plan: &Plan) {}
+    /// Returns whether a check of level `error` has been violated so far.
+    fn has_violation(&self) -> bool {
+        false
+    }
+    /// Returns the partitions and clients that cannot make progress for a known reason, so that the run's
+    /// final recovery phase need not wait for them: first those blocked permanently, then temporarily.
+    fn blocked(&self) -> [Blocked; 2] {
+        Default::default()
+    }
+
+    /// Runs the end-of-run checks and returns the results.
+    fn finish(&mut self, ending: &FinalState) -> CheckResults;
+}
+
+/// How the run ended, for the checks that run at the end.
+#[derive(Debug, Clone)]
+pub struct FinalState {
+    /// Whether the cluster recovered and the clients caught up within the run's final (settle) phase.
+    pub is_settled: bool,
+    /// Whether a failure to recover by the end of the run is explained: by a cause that the configuration
+    /// permits, or because the run ended early.
+    pub is_unsettled_by_cause: bool,
+    /// Whether every client that is not blocked had finished writing and reading.
+    pub is_drained: bool,
+    /// Whether the run ended for this cluster with the loss of its site.
+    pub is_site_lost: bool,
+    /// The start of the settle phase, in which all faults are undone and the cluster must recover; `None` if
+    /// the run never reached it, or ended while clients were still making progress.
+    pub settle_started: Option<Instant>,
+    /// The simulated time at which the run ended.
+    pub at: Instant,
+    /// A description of what kept the cluster from recovering, or else of why the run ended.
+    pub reason: String,
+    /// The records in the leaders' logs.
+    pub logs: Arc<FinalLogs>,
+    /// The records of the stream applications' topics, with their keys and values.
+    pub contents: Arc<checks::StreamContents>,
+    /// For the first of several clusters: the model of all of them, and the number of the run's last event.
+    pub sites: Option<(Arc<checks::SiteModel>, u64)>,
+}
+
+/// A checker that checks nothing, so its runs are always inconclusive.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct NoChecker;
+
+impl RunChecker for NoChecker {
+    fn observe(&mut self, _event: &TraceEvent) {}
+    fn finish(&mut self, _ending: &FinalState) -> CheckResults {
+        CheckResults::default()
+    }
+}

@@ -1,0 +1,211 @@
+//! The loss of a site, and the operator that moves clients to another cluster.
+
+use broker::io::Input;
+use broker::time::{Duration, Instant};
+use scenarios::model::{Failover, FaultAction, MovedClients, SiteAction};
+
+use super::ClusterSet;
+use checks::ContributingEvent;
+use engine::history::HistoryEvent;
+use engine::plan::{HostId, Plan};
+use engine::trace::{CrashMode, EventData, HostState, TraceEvent, WorldEvent};
+use engine::world::{Control, Observer};
+
+/// The kinds of client that move, as indexes of [`Clients`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Producers,
+    Groups,
+}
+
+/// For each kind of client, the cluster that it uses and its current hosts.
+pub(super) struct Clients([(usize, Vec<HostId>); 2]);
+
+impl Clients {
+    pub fn of(plan: &Plan) -> Clients {
+        let producers = plan.producers.iter().map(|producer| producer.host);
+        Clients([(0, producers.collect()), (0, plan.movable_members().map(|member| member.host).collect())])
+    }
+}
+
+/// One step of a failover, for one kind of client.
+#[derive(Debug, Clone, Copy)]
+enum Step {
+    ShutDown,
+    AwaitExit,
+    AwaitCopies,
+    AwaitReads,
+    AwaitOffsets,
+    /// Kills the clients that still run, and starts those of the new cluster.
+    Switch,
+}
+
+const UNPLANNED: &[(Kind, Step)] = &[(Kind::Producers, Step::Switch), (Kind::Groups, Step::Switch)];
+const PLANNED: &[(Kind, Step)] = &[
+    (Kind::Producers, Step::ShutDown),
+    (Kind::Producers, Step::AwaitExit),
+    (Kind::Producers, Step::AwaitCopies),
+    (Kind::Producers, Step::Switch),
+    (Kind::Groups, Step::AwaitReads),
+    (Kind::Groups, Step::ShutDown),
+    (Kind::Groups, Step::AwaitExit),
+    (Kind::Groups, Step::AwaitOffsets),
+    (Kind::Groups, Step::Switch),
+];
+
+/// A failover that has fired.
+pub(super) struct Procedure {
+    fault: (String, u32),
+    action: Failover,
+    fired: ContributingEvent,
+    /// The remaining steps, last first, and the time from which none of them waits. `None` until it begins.
+    progress: Option<(Vec<(Kind, Step)>, Instant)>,
+}
+
+impl ClusterSet {
+    /// Carries out the action on sites that the first cluster's director has fired with this event, if any.
+    pub(super) fn on_fault(&mut self, event: &TraceEvent, world: &mut dyn Control) {
+        let EventData::World(WorldEvent::FaultFired { id, n, kind, what, .. }) = &event.data else { return };
+        let mut faults = self.clusters[0].recorder.plan.faults.iter();
+        // A suppressed fault fires as another kind.
+        let fault = faults.find(|fault| fault.id == *id && fault.action.keyword() == kind);
+        let fired = ContributingEvent::fault(event, id, *n, what);
+        match fault.map(|fault| fault.action.clone()) {
+            Some(FaultAction::Site(SiteAction::Lose(name))) => {
+                self.lose_site(self.model.sites().index_of(&name), fired, world)
+            }
+            Some(FaultAction::Site(SiteAction::Failover(action))) => {
+                self.failovers.push_back(Procedure {
+                    fault: (id.clone(), *n),
+                    action,
+                    fired,
+                    progress: None,
+                });
+                self.next_poll = Some(event.at);
+            }
+            _ => {}
+        }
+    }
+
+    /// Stops every machine of a site. Their disks keep what the cluster's checker expects at that time.
+    fn lose_site(&mut self, index: usize, fired: ContributingEvent, world: &mut dyn Control) {
+        self.clusters[index].recorder.lose_site(fired.at);
+        self.model.lose_site(index, fired);
+        for host in self.model.sites().all[index].hosts.clone() {
+            self.retire(host);
+            let is_thread = self.clusters[0].recorder.plan.threads.contains_key(&host);
+            _ = !is_thread && world.crash(host, CrashMode::Process);
+        }
+    }
+
+    fn retire(&mut self, host: HostId) {
+        let (recorder, host) = self.recorder_of(host);
+        recorder.nemesis.retire(host);
+    }
+
+    /// Takes the steps of the pending failovers, until one has to wait.
+    pub(super) fn advance_failovers(&mut self, world: &mut dyn Control) {
+        while let Some(mut procedure) = self.failovers.pop_front() {
+            let to = self.model.sites().index_of(&procedure.action.to);
+            let refused = if procedure.progress.is_none() {
+                self.begin(&mut procedure, to, world.now()).err()
+            } else {
+                None
+            };
+            if let Some((steps, deadline)) = &mut procedure.progress {
+                while steps
+                    .pop_if(|&mut (kind, step)| {
+                        self.take_step(kind, step, to, world) || world.now() >= *deadline
+                    })
+                    .is_some()
+                {}
+                if !steps.is_empty() {
+                    return self.failovers.push_front(procedure);
+                }
+            }
+            let ((fault, n), recorder) = (procedure.fault, &mut self.cluster(0).recorder);
+            recorder.event(
+                world.now(),
+                Some(recorder.plan.setup),
+                EventData::Client(HistoryEvent::Operated { fault, n, refused, message: None }),
+            );
+        }
+    }
+
+    /// Begins a failover to a cluster. Fails with the reason if it cannot be done.
+    fn begin(&mut self, procedure: &mut Procedure, to: usize, now: Instant) -> Result<(), String> {
+        let Procedure { action, fired, .. } = procedure;
+        let moves = |(kind, _): &(Kind, Step)| {
+            let other = if *kind == Kind::Producers { MovedClients::Groups } else { MovedClients::Producers };
+            action.clients != other && self.clients.0[*kind as usize].0 != to
+        };
+        let steps = Vec::from_iter(
+            if action.planned { PLANNED } else { UNPLANNED }.iter().copied().rev().filter(moves),
+        );
+        let (first, _) = steps.last().ok_or_else(|| format!("the clients already use {}", action.to))?;
+        if self.model.is_lost(to) {
+            return Err(format!("the site {} is lost", action.to));
+        }
+        let mut members = self.model.sites().all[to].standby_members.iter();
+        if steps.iter().any(|(kind, _)| *kind == Kind::Groups)
+            && let Some(member) = members.find(|member| self.clusters[to].groups.contains(&member.group))
+        {
+            return Err(format!(
+                "{} has its own group {}: give that group another id",
+                action.to, member.group
+            ));
+        }
+        self.model.begin_failover(action.clone(), self.clients.0[*first as usize].0, fired.clone());
+        procedure.progress = Some((steps, now + Duration::from_micros(action.timeout.0)));
+        Ok(())
+    }
+
+    /// Takes one step. Returns `false` if it has to wait.
+    fn take_step(&mut self, kind: Kind, step: Step, to: usize, world: &mut dyn Control) -> bool {
+        let (from, hosts) = self.clients.0[kind as usize].clone();
+        match step {
+            Step::AwaitExit => return hosts.iter().all(|host| world.state(*host) == HostState::Down),
+            Step::AwaitCopies => {
+                return self.model.have_flows_caught_up(|source, target| (source, target) == (from, to));
+            }
+            Step::AwaitReads => {
+                return self.clients.0[Kind::Producers as usize].0 == from
+                    || self.model.have_groups_caught_up(from);
+            }
+            Step::AwaitOffsets => return self.model.are_offsets_synced(from, to),
+            Step::ShutDown => hosts.iter().for_each(|host| world.deliver(*host, Input::ShutdownRequested)),
+            Step::Switch => {
+                hosts.iter().for_each(|host| _ = world.crash(*host, CrashMode::Process));
+                self.start_clients(kind, to, world);
+            }
+        }
+        hosts.into_iter().for_each(|host| self.retire(host));
+        true
+    }
+
+    fn start_clients(&mut self, kind: Kind, to: usize, world: &mut dyn Control) {
+        let (site, now) = (self.model.sites().all[to].clone(), world.now());
+        let hosts: Vec<HostId> = match kind {
+            Kind::Producers => {
+                self.model.start_producers(now);
+                site.standby_producers
+                    .iter()
+                    .map(|producer| producer.host)
+                    .filter(|_| !self.is_settling())
+                    .collect()
+            }
+            Kind::Groups => {
+                self.model.start_groups(to, now);
+                for member in &site.standby_members {
+                    let (cluster, group) = (self.cluster(0), member.group.clone());
+                    if cluster.groups.remove(&group) {
+                        cluster.recorder.event(now, None, EventData::World(WorldEvent::GroupMoved { group }));
+                    }
+                }
+                site.standby_members.iter().map(|member| member.host).collect()
+            }
+        };
+        hosts.iter().filter(|_| !self.model.is_lost(to)).for_each(|host| _ = world.start(*host));
+        self.clients.0[kind as usize] = (to, hosts);
+    }
+}

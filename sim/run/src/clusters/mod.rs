@@ -1,0 +1,249 @@
+//! Runs several clusters in one world. Each has its own recorder, with its view, director and checker.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `mod.rs` | [`ClusterSet`]: the observer of all clusters, which keeps their phases in step |
+//! | `routing.rs` | decides which cluster an event belongs to, and whether its checker sees it |
+//! | `failover.rs` | the loss of a site, and the operator that moves clients |
+//! | `programs.rs` | the programs of the further clusters, MirrorMaker's nodes and the standby clients |
+//! | `outcome.rs` | combines the results of all clusters |
+
+mod failover;
+mod outcome;
+mod programs;
+mod routing;
+
+use std::collections::VecDeque;
+
+use broker::collections::VecSet;
+use broker::io::{Effect, Input};
+use broker::time::{Duration, Instant};
+
+pub(super) use outcome::merge;
+pub(super) use programs::add_other_hosts;
+
+use super::recorder::Recorder;
+use checks::SiteModel;
+use engine::plan::{HostId, HostIds, Plan, PlannedProducer, Site, Sites};
+use engine::trace::{EventData, HostState};
+use engine::world::{ClusterControl, Control, Observer};
+
+/// How often a failover and the end of the run look whether the flows and groups have caught up. Source: ours.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+struct Cluster {
+    recorder: Recorder,
+    ids: HostIds,
+    /// Its nodes, by the world's ids.
+    servers: Vec<HostId>,
+    /// The groups whose events its checker sees.
+    groups: VecSet<String>,
+    /// The producers that a failover may start here, by the world's ids. Its checker sees their events.
+    moved_producers: Vec<PlannedProducer>,
+    alarm: Option<Instant>,
+    /// Whether it has had an input or an event since its director's last step.
+    is_changed: bool,
+}
+
+/// The observer of a run with several clusters.
+pub(super) struct ClusterSet {
+    clusters: Vec<Cluster>,
+    /// By the world's id, the cluster that a host belongs to or, as a standby client, connects to.
+    cluster_of: Vec<usize>,
+    /// The cluster whose recorder has the run's fingerprint, which numbers the events of all.
+    recording: usize,
+    model: SiteModel,
+    clients: failover::Clients,
+    /// The failovers that have not completed. The first is in progress.
+    failovers: VecDeque<failover::Procedure>,
+    next_poll: Option<Instant>,
+    /// The time of the world's alarm.
+    alarm: Option<Instant>,
+}
+
+impl ClusterSet {
+    /// Creates the observer from the recorder of the first cluster. `recorder_of` creates those of the others, by index.
+    pub fn new(
+        first: Recorder,
+        sites: &Sites,
+        recorder_of: impl Fn(usize, Plan, &Site) -> Recorder,
+    ) -> ClusterSet {
+        let plan = first.plan.clone();
+        let others = (1..)
+            .zip(&sites.others)
+            .map(|(index, other)| recorder_of(index, plan.with_run_settings(other), &sites.all[index]));
+        let mut cluster_of = vec![0; plan.hosts.len()];
+        let clusters = std::iter::once(first).chain(others).zip(&sites.all).enumerate().map(
+            |(index, (mut recorder, site))| {
+                site.hosts
+                    .iter()
+                    .filter(|host| plan.is_foreign(**host))
+                    .for_each(|host| cluster_of[host.0 as usize] = index);
+                recorder.directed = Some(Vec::new());
+                let own = &recorder.plan;
+                let servers = own
+                    .hosts()
+                    .filter(|(_, host)| host.kind.is_server())
+                    .map(|(host, _)| site.ids.to_world(host))
+                    .collect();
+                let groups = own.members.iter().map(|member| &member.group).chain(own.share_groups.keys());
+                let groups = groups.chain(own.applications.iter().map(|one| &one.group)).cloned().collect();
+                let is_target = index > 0 || plan.failback_site().is_some();
+                let moved_producers = if is_target { site.standby_producers.clone() } else { Vec::new() };
+                Cluster {
+                    recorder,
+                    ids: site.ids,
+                    servers,
+                    groups,
+                    moved_producers,
+                    alarm: None,
+                    is_changed: true,
+                }
+            },
+        );
+        ClusterSet {
+            clusters: clusters.collect(),
+            cluster_of,
+            recording: 0,
+            model: SiteModel::new(&plan, sites),
+            clients: failover::Clients::of(&plan),
+            failovers: VecDeque::new(),
+            next_poll: None,
+            alarm: None,
+        }
+    }
+
+    /// Returns a cluster, ready to record.
+    fn cluster(&mut self, index: usize) -> &mut Cluster {
+        if let Ok([last, next]) = self.clusters.get_disjoint_mut([self.recording, index]) {
+            std::mem::swap(&mut last.recorder.fingerprint, &mut next.recorder.fingerprint);
+            self.recording = index;
+        }
+        self.clusters[index].is_changed = true;
+        &mut self.clusters[index]
+    }
+
+    /// Returns the recorder of a host's cluster, and the id that the host has there.
+    fn recorder_of(&mut self, host: HostId) -> (&mut Recorder, HostId) {
+        let cluster = self.cluster(self.cluster_of[host.0 as usize]);
+        (&mut cluster.recorder, cluster.ids.to_cluster(host))
+    }
+
+    /// Lets a cluster's recorder act on the world, and follows up on the faults that it injects.
+    fn direct(
+        &mut self,
+        index: usize,
+        world: &mut dyn Control,
+        act: impl FnOnce(&mut Recorder, &mut dyn Control),
+    ) {
+        let Cluster { recorder, ids, servers, alarm, is_changed, .. } = self.cluster(index);
+        *is_changed = false;
+        act(recorder, &mut ClusterControl { world, ids: *ids, servers, alarm });
+        for event in recorder.directed.replace(Vec::new()).unwrap_or_default() {
+            self.model.observe(index, &event);
+            if index == 0 {
+                self.on_fault(&event, world);
+            }
+        }
+    }
+
+    /// Steps the directors and the operator, and begins the next phase when every cluster is ready for it.
+    fn step(&mut self, world: &mut dyn Control) {
+        let now = world.now();
+        self.step_directors(world);
+        let is_polling = self.next_poll.take_if(|at| *at <= now).is_some();
+        if is_polling {
+            self.advance_failovers(world);
+            self.step_directors(world);
+        }
+        let is_over = self.clusters.iter().all(|cluster| cluster.recorder.nemesis.is_phase_over());
+        if is_over && (!self.is_settling() || is_polling && self.have_sites_settled(world)) {
+            self.advance_phase(world);
+        }
+        if self.is_settling() || !self.failovers.is_empty() {
+            self.next_poll.get_or_insert(now + POLL_INTERVAL);
+        }
+        let next = self.clusters.iter().filter_map(|cluster| cluster.alarm).chain(self.next_poll).min();
+        if let Some(at) = next.filter(|_| std::mem::replace(&mut self.alarm, next) != next) {
+            world.wake_at(at);
+        }
+    }
+
+    fn step_directors(&mut self, world: &mut dyn Control) {
+        let now = world.now();
+        for index in 0..self.clusters.len() {
+            if self.clusters[index].alarm.take_if(|at| *at <= now).is_some() {
+                self.direct(index, world, Recorder::alarm);
+            } else if self.clusters[index].is_changed {
+                self.direct(index, world, Recorder::after_step);
+            }
+        }
+    }
+
+    fn advance_phase(&mut self, world: &mut dyn Control) {
+        for index in 0..self.clusters.len() {
+            self.direct(index, world, |recorder, control| {
+                recorder.nemesis.advance_phase(&recorder.view, control);
+                recorder.alarm(control);
+            });
+        }
+        if self.is_settling() {
+            self.standby_producers().for_each(|host| world.deliver(host, Input::ShutdownRequested));
+        }
+    }
+
+    fn standby_producers(&self) -> impl Iterator<Item = HostId> {
+        self.model.sites().all.iter().flat_map(|site| &site.standby_producers).map(|producer| producer.host)
+    }
+
+    fn is_settling(&self) -> bool {
+        self.clusters[0].recorder.nemesis.is_settling()
+    }
+
+    /// Returns whether the flows and the moved clients have finished, or have had all the time that they can need.
+    fn have_sites_settled(&self, world: &dyn Control) -> bool {
+        let phase =
+            self.clusters[0].recorder.nemesis.phases().last().map_or(Instant::ZERO, |phase| phase.start);
+        let is_late =
+            world.now() >= phase.max(self.model.progress_at()) + self.model.sites().settle_timeout();
+        let has_caught_up = || {
+            self.standby_producers().all(|host| world.state(host) == HostState::Down)
+                && self.model.have_flows_caught_up(|_, _| true)
+                && self
+                    .model
+                    .moved_groups_cluster()
+                    .is_none_or(|cluster| self.model.have_groups_caught_up(cluster))
+        };
+        self.failovers.is_empty() && (is_late || has_caught_up())
+    }
+}
+
+impl Observer for ClusterSet {
+    fn input(&mut self, at: Instant, host: HostId, input: &Input) {
+        let (recorder, host) = self.recorder_of(host);
+        recorder.input(at, host, input);
+    }
+
+    fn effect(&mut self, at: Instant, host: HostId, effect: &Effect) {
+        let (recorder, host) = self.recorder_of(host);
+        recorder.effect(at, host, effect);
+    }
+
+    fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+        self.route(at, host, data);
+    }
+
+    fn backoff(&mut self, host: HostId, end: Instant) {
+        let (recorder, host) = self.recorder_of(host);
+        recorder.backoff(host, end);
+    }
+
+    fn after_step(&mut self, control: &mut dyn Control) {
+        self.step(control);
+    }
+
+    fn alarm(&mut self, control: &mut dyn Control) {
+        self.alarm = None;
+        self.step(control);
+    }
+}

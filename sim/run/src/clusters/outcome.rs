@@ -1,0 +1,179 @@
+//! Combines the results of several clusters into the outcome of the first.
+
+use std::sync::Arc;
+
+use broker::collections::sort_by_key;
+use broker::ids::METADATA_TOPIC;
+use reports::model::{CheckResult, EndReason};
+use scenarios::model::FaultAction;
+
+use super::{Cluster, ClusterSet};
+use crate::recorder::{EventLine, Recorder};
+use crate::simulate::{FinalData, SimulationEnd, build_outcome_with, end_reason};
+use crate::{Outcome, RunOptions, final_logs};
+use checks::{FinalCluster, Finding, Measurements, Remedy, WithinLimits};
+use engine::plan::{MirrorConfig, Site, Sites};
+
+impl ClusterSet {
+    /// Builds the outcome of the finished run.
+    pub(crate) fn build_outcome(
+        mut self,
+        mut end: SimulationEnd,
+        options: RunOptions,
+    ) -> (Outcome, Vec<EventLine>) {
+        self.cluster(0).recorder.stopped_early =
+            self.clusters.iter().any(|cluster| cluster.recorder.stopped_early);
+        let (stopped_early, mut disks) =
+            (self.clusters[0].recorder.stopped_early, std::mem::take(&mut end.disks).into_iter());
+        let (mut finals, mut all) = (Vec::new(), Vec::new());
+        for (Cluster { mut recorder, moved_producers, .. }, site) in
+            self.clusters.into_iter().zip(&self.model.sites().all)
+        {
+            recorder.stopped_early = stopped_early;
+            recorder.check_pending();
+            let own = recorder.plan.hosts.len() - recorder.plan.foreign_hosts as usize;
+            let mut data = FinalData::read(&recorder, disks.by_ref().take(own).collect());
+            let own_logs = final_logs::of_own_clients(&recorder.plan, &moved_producers, &data.logs);
+            let (logs, lacks_broker) =
+                (std::mem::replace(&mut data.logs, own_logs), recorder.view.has_node_out_of_service());
+            finals.push(FinalCluster { logs, impairment: impairment(&recorder, &site.name), lacks_broker });
+            all.push((recorder, data));
+        }
+        let is_complete =
+            all.iter().all(|(recorder, _)| end_reason(recorder, &end.reason).0 == EndReason::Settled);
+        self.model.finish(finals, is_complete.then_some(end.at));
+        let (first, mut data) = all.remove(0);
+        let mut lines = Vec::new();
+        for (recorder, own) in all {
+            let end =
+                SimulationEnd { reason: end.reason.clone(), traffic: Vec::new(), disks: Vec::new(), ..end };
+            let (outcome, own_lines) = build_outcome_with(recorder, end, own, options);
+            data.other_clusters.push(outcome);
+            lines.extend(own_lines);
+        }
+        data.sites = Some(Arc::new(self.model));
+        let (outcome, own_lines) = build_outcome_with(first, end, data, options);
+        lines.extend(own_lines);
+        sort_by_key(&mut lines, |line| line.event);
+        (outcome, lines)
+    }
+}
+
+/// Describes what keeps a cluster from serving MirrorMaker or a moved group at the end of the run.
+fn impairment(recorder: &Recorder, name: &str) -> Option<String> {
+    let (view, [_, blocked]) = (&recorder.view, recorder.checker.blocked());
+    let kept = recorder.nemesis.operations(view).permanent_faults;
+    let mut faults = recorder.plan.faults.iter().filter(|fault| kept.contains(&fault.id));
+    if let Some(fault) =
+        faults.find(|fault| !matches!(fault.action, FaultAction::Crash { .. } | FaultAction::Shutdown { .. }))
+    {
+        return Some(format!("the fault {} is never healed", fault.id));
+    }
+    match (blocked.unwritable.iter().next(), blocked.open_transactions.keys().next()) {
+        _ if recorder.lost_at.is_some() => None,
+        _ if view.is_quorum_lost() || view.is_metadata_lost() => {
+            Some(format!("{name} has lost its metadata quorum"))
+        }
+        _ if view.has_partition_without_eligible_leader() => {
+            Some(format!("a partition of {name} has no eligible leader"))
+        }
+        (Some(partition), _) => Some(format!("{partition} on {name} stays unavailable")),
+        (_, Some(partition)) => Some(format!("a transaction in {partition} on {name} stays open")),
+        _ => blocked
+            .lost_transactions
+            .iter()
+            .find(|id| MirrorConfig::task_of(id).is_some() && view.is_transaction_open(id))
+            .map(|id| format!("{name} has lost the state of the transaction {id}, which stays open")),
+    }
+}
+
+/// Adds the results of the further clusters to those of the first, before the verdict is decided.
+pub(crate) fn merge(outcome: &mut Outcome) {
+    let Some(sites) = &outcome.plan.sites else { return };
+    mark_mirror_writes(&mut outcome.check_results.findings, 0, sites);
+    for (cluster, other) in (1..).zip(&mut outcome.other_clusters) {
+        mark_mirror_writes(&mut other.check_results.findings, cluster, sites);
+    }
+    for (other, site) in outcome.other_clusters.iter().zip(&sites.all[1..]) {
+        let results = &mut outcome.check_results;
+        for (finding, own) in results.findings.iter_mut().zip(&other.check_results.findings) {
+            merge_finding(finding, own.clone(), site);
+        }
+        merge_measurements(&mut results.measurements, other.check_results.measurements.clone(), &site.name);
+        results.coverage.add(&other.check_results.coverage);
+        outcome.stats.add(&other.stats);
+        outcome.skipped_faults += other.skipped_faults;
+        outcome.unfired.extend_from_slice(&other.unfired);
+        outcome.unsettled.extend(other.unsettled.iter().map(|reason| format!("on {}, {reason}", site.name)));
+        let (operations, own) = (&mut outcome.operations, other.operations.clone());
+        operations.exits.extend(own.exits);
+        operations.cut_short.extend(own.cut_short);
+        operations.permanent_faults.extend(own.permanent_faults);
+        operations.stuck.extend(own.stuck);
+        outcome.phases.iter_mut().zip(&other.phases).for_each(|(phase, own)| phase.is_met &= own.is_met);
+        if outcome.end_reason == EndReason::Settled {
+            outcome.end_reason = other.end_reason;
+        }
+    }
+}
+
+/// Marks what a new leader lacks of MirrorMaker's writes. These are no further records of an application:
+/// `mirror-copies-all` reports those that stay without a copy.
+fn mark_mirror_writes(findings: &mut [Finding], cluster: usize, sites: &Sites) {
+    let of_leaders = findings.iter_mut().filter(|finding| finding.check == "leader-complete");
+    for loss in of_leaders.flat_map(|finding| &mut finding.permitted) {
+        loss.is_written_by_mirror = sites.is_written_by_mirror(cluster, &loss.partition.topic);
+    }
+}
+
+fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
+    for violation in &mut own.violations {
+        violation.summary = format!("on {}, {}", site.name, violation.summary);
+        let hosts = violation.steps.iter_mut().map(|step| &mut step.host).chain([&mut violation.host]);
+        hosts.flatten().for_each(|host| *host = site.ids.to_world(*host));
+    }
+    for loss in &mut own.permitted {
+        loss.reason = format!("on {}, {}", site.name, loss.reason);
+        loss.cluster = (*loss.partition.topic != *METADATA_TOPIC).then(|| site.name.clone());
+        // Changes are applied to the first cluster, so these are not tested.
+        let advice = loss.remedy.advice();
+        if let Some(text) = advice.prevented_by.or(advice.suggestion) {
+            loss.remedy = Remedy::suggest(text);
+        }
+    }
+    use CheckResult::{Held, PermittedLoss, Vacuous, Violated};
+    let rank = |result| [Vacuous, Held, PermittedLoss, Violated].iter().position(|one| *one == result);
+    if rank(own.result) > rank(finding.result) {
+        (finding.result, finding.count) = (own.result, 0);
+    }
+    finding.count += if own.result == finding.result { own.count } else { 0 };
+    finding.evaluations += own.evaluations;
+    finding.examined += own.examined;
+    finding.explained += own.explained;
+    finding.violations.extend(own.violations);
+    finding.permitted.extend(own.permitted);
+    finding.causes.extend(own.causes);
+    // One cluster with a group is enough to check `max_lag`.
+    finding.unverified.retain(|reason| reason != WithinLimits::NO_GROUP || own.unverified.contains(reason));
+    finding.unverified.extend(own.unverified.into_iter().filter(|reason| reason != WithinLimits::NO_GROUP));
+    own.skipped.into_iter().for_each(|(reason, count)| *finding.skipped.entry(reason).or_default() += count);
+}
+
+fn merge_measurements(all: &mut Measurements, mut own: Measurements, cluster: &str) {
+    let suffix = format!("@{cluster}");
+    own.failovers.iter_mut().for_each(|one| one.partition += &suffix);
+    own.isr_changes.iter_mut().for_each(|one| one.partition += &suffix);
+    own.truncations.iter_mut().for_each(|one| one.partition += &suffix);
+    own.dropped_records.iter_mut().for_each(|one| one.topic += &suffix);
+    all.truncations.extend(own.truncations);
+    all.dropped_records.extend(own.dropped_records);
+    all.failovers.extend(own.failovers);
+    all.isr_changes.extend(own.isr_changes);
+    sort_by_key(&mut all.failovers, |one| one.elected_us.or(one.fault_us));
+    sort_by_key(&mut all.isr_changes, |one| one.t_us);
+    sort_by_key(&mut all.truncations, |one| one.event);
+    all.availability.extend(own.availability.into_iter().map(|(name, one)| (name + &suffix, one)));
+    all.groups.extend(own.groups.into_iter().map(|(name, one)| (name + &suffix, one)));
+    all.tiered_topics.extend(own.tiered_topics.into_iter().map(|(name, one)| (name + &suffix, one)));
+    all.notices.extend(own.notices);
+}

@@ -1,0 +1,102 @@
+//! Passes each event of the world to the model of all clusters, and to the recorder of one.
+
+use broker::time::Instant;
+use broker::trace::Observation;
+
+use super::{Cluster, ClusterSet};
+use engine::history::{HistoryEvent, MirrorEvent};
+use engine::plan::HostId;
+use engine::trace::{EventData, TraceEvent, WorldEvent};
+use engine::world::Observer;
+
+impl ClusterSet {
+    pub(super) fn route(&mut self, at: Instant, host: Option<HostId>, mut data: EventData) {
+        // An event about a message belongs to the cluster that serves it.
+        let is_server =
+            |host: &HostId| self.clusters[self.cluster_of[host.0 as usize]].servers.contains(host);
+        let server = peers(&mut data).map(|peer| *peer).find(is_server);
+        let expanded = self.expanded_cluster(host, &data);
+        let index =
+            expanded.unwrap_or_else(|| server.or(host).map_or(0, |host| self.cluster_of[host.0 as usize]));
+        let ids = self.clusters[index].ids;
+        peers(&mut data).for_each(|peer| *peer = ids.to_cluster(*peer));
+        let event =
+            TraceEvent { event: self.cluster(index).recorder.fingerprint.events() + 1, at, host, data };
+        self.model.observe(index, &event);
+        let is_mirror = |host| self.model.sites().mirrors.iter().any(|mirror| mirror.nodes.contains(&host));
+        let is_lost = self.model.is_lost(index) && !host.is_some_and(is_mirror);
+        let (cluster, host) = (&mut self.clusters[index], host.map(|host| ids.to_cluster(host)));
+        let is_standby = server.is_none() && host.is_some_and(|host| cluster.recorder.plan.is_foreign(host));
+        let is_moved_producer = || cluster.moved_producers.iter().any(|one| Some(one.host) == event.host);
+        if is_standby && (expanded.is_some() || is_moved_producer()) {
+            return cluster.recorder.record_for_checker(at, host, event.data);
+        }
+        if is_lost || is_standby || cluster.is_about_other_group(&event.data) {
+            return cluster.recorder.record_unchecked(at, host, event.data);
+        }
+        let metadata = matches!(event.data, EventData::Node(Observation::MetadataCommitted { .. }))
+            .then(|| event.clone());
+        cluster.recorder.event(at, host, event.data);
+        if let Some(event) = metadata.filter(|_| cluster.recorder.view.is_new_metadata()) {
+            self.model.observe_metadata(index, &event);
+        }
+    }
+
+    /// Returns the cluster on which MirrorMaker adds partitions in this event. The keys of its producers can move.
+    fn expanded_cluster(&self, host: Option<HostId>, data: &EventData) -> Option<usize> {
+        let EventData::Client(HistoryEvent::Mirror(MirrorEvent::PartitionsRequested { .. })) = data else {
+            return None;
+        };
+        let node = host?;
+        self.model.sites().mirrors.iter().find(|mirror| mirror.nodes.contains(&node)).map(|mirror| mirror.to)
+    }
+}
+
+/// Returns the hosts that an event of the network names.
+fn peers(data: &mut EventData) -> impl Iterator<Item = &mut HostId> {
+    use WorldEvent::{DroppedConnectionUsed, ErrorInjected, LateInitProducerId, MessageDropped, MessageHeld};
+    let (one, other) = match data {
+        EventData::World(MessageHeld { from, to, .. } | MessageDropped { from, to, .. }) => {
+            (Some(from), Some(to))
+        }
+        EventData::World(
+            ErrorInjected { broker, .. }
+            | DroppedConnectionUsed { broker, .. }
+            | LateInitProducerId { broker, .. },
+        ) => (Some(broker), None),
+        _ => (None, None),
+    };
+    one.into_iter().chain(other)
+}
+
+impl Cluster {
+    /// Returns whether an event is about MirrorMaker's own group, a moved group, or an offset in a copy. The cluster's
+    /// checker knows neither their members nor their settings.
+    fn is_about_other_group(&self, data: &EventData) -> bool {
+        use Observation::*;
+        match data {
+            EventData::Node(
+                OffsetCommitAccepted { group, partition, .. } | OffsetForgotten { group, partition },
+            ) => {
+                !self.groups.contains(&**group)
+                    || self.recorder.plan.topics.iter().all(|topic| topic.name != *partition.topic)
+            }
+            EventData::Node(
+                GroupAssigned { group, .. }
+                | AssignmentStands { group, .. }
+                | GroupTarget { group, .. }
+                | GroupMembers { group, .. }
+                | GroupEmpty { group }
+                | GroupDeleted { group }
+                | HeartbeatInOtherEpoch { group, .. }
+                | SessionExpired { group },
+            )
+            | EventData::Client(
+                HistoryEvent::ResetRequested { group, .. }
+                | HistoryEvent::OffsetsCommitted { group, .. }
+                | HistoryEvent::OffsetsFetched { group, .. },
+            ) => !self.groups.contains(&**group),
+            _ => false,
+        }
+    }
+}

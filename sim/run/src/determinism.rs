@@ -1,0 +1,106 @@
+//! The determinism check: runs a plan twice and finds the first difference.
+
+use super::outcome::Outcome;
+use super::recorder::EventLine;
+use super::simulate::{RunOptions, RunSetup, replay};
+use engine::plan::Plan;
+use engine::trace::{Checkpoint, Fingerprint};
+
+/// The result of comparing two runs of one plan.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Comparison {
+    /// The runs are identical.
+    Same { fingerprint: String },
+    /// The runs differ.
+    Differs(Box<Divergence>),
+}
+
+/// The point at which two runs of one plan diverge.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Divergence {
+    /// The fingerprints of both runs.
+    pub fingerprints: [String; 2],
+    /// The number of the last event up to which the checkpoints agree.
+    pub agree_up_to: u64,
+    /// The first differing event as each run saw it, with `None` for a run that had already ended. The whole
+    /// field is `None` if repeating the runs showed no difference in that range.
+    pub first: Option<[Option<EventLine>; 2]>,
+}
+
+/// Runs the plan twice, concurrently on two threads. If the runs differ, runs it twice more to find the first
+/// differing event.
+pub fn check(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Comparison {
+    let [(one, _), (other, _)] = run_twice(plan, setup, options, None);
+    if is_same(&one, &other) {
+        return Comparison::Same { fingerprint: one.fingerprint };
+    }
+    let agree_up_to = last_common_event(&one.checkpoints, &other.checkpoints);
+    let window = (agree_up_to + 1, agree_up_to + Fingerprint::INTERVAL);
+    let [(_, one_lines), (_, other_lines)] = run_twice(plan, setup, options, Some(window));
+    let fingerprints = [one.fingerprint, other.fingerprint];
+    let first = first_difference(&one_lines, &other_lines);
+    Comparison::Differs(Box::new(Divergence { fingerprints, agree_up_to, first }))
+}
+
+fn is_same(one: &Outcome, other: &Outcome) -> bool {
+    one.fingerprint == other.fingerprint
+        && one.checkpoints == other.checkpoints
+        && one.conclusion == other.conclusion
+        && one.check_results == other.check_results
+}
+
+type RecordedRun = (Outcome, Vec<EventLine>);
+
+fn run_twice(
+    plan: &Plan,
+    setup: &RunSetup<'_>,
+    options: RunOptions,
+    lines: Option<(u64, u64)>,
+) -> [RecordedRun; 2] {
+    std::thread::scope(|scope| {
+        let other = scope.spawn(|| replay(plan, setup, options, lines));
+        let one = replay(plan, setup, options, lines);
+        let other = other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        [one, other]
+    })
+}
+
+/// Returns the number of the last event up to which both runs have the same checkpoints.
+fn last_common_event(one: &[Checkpoint], other: &[Checkpoint]) -> u64 {
+    let same = one.iter().zip(other).take_while(|(a, b)| a == b);
+    same.last().map_or(0, |(checkpoint, _)| checkpoint.event)
+}
+
+fn first_difference(one: &[EventLine], other: &[EventLine]) -> Option<[Option<EventLine>; 2]> {
+    let longest = one.len().max(other.len());
+    let differs = |i: &usize| one.get(*i) != other.get(*i);
+    (0..longest).find(differs).map(|i| [one.get(i).cloned(), other.get(i).cloned()])
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::time::Instant;
+
+    use super::*;
+
+    fn line(event: u64, what: &str) -> EventLine {
+        EventLine { event, at: Instant(event), host: String::new(), what: what.into() }
+    }
+
+    #[test]
+    fn the_first_difference_is_named_even_if_one_run_was_over() {
+        let one = [line(1, "a"), line(2, "b")];
+        assert_eq!(first_difference(&one, &one), None);
+        let other = [line(1, "a"), line(2, "c")];
+        assert_eq!(first_difference(&one, &other), Some([Some(line(2, "b")), Some(line(2, "c"))]));
+        assert_eq!(first_difference(&one, &one[..1]), Some([Some(line(2, "b")), None]));
+    }
+
+    #[test]
+    fn checkpoints_narrow_the_search() {
+        let at = |event: u64, hash: &str| Checkpoint { event, at: Instant(event), hash: hash.into() };
+        let one = [at(65_536, "x"), at(131_072, "y")];
+        assert_eq!(last_common_event(&one, &[at(65_536, "x"), at(131_072, "z")]), 65_536);
+        assert_eq!(last_common_event(&one, &[at(65_536, "w"), at(131_072, "y")]), 0);
+    }
+}

@@ -1,0 +1,122 @@
+//! Reads the logs at the end of a run. They are the final evidence of which records were written, how often
+//! and in which order.
+
+use broker::defects::{DefectSet, TieringDefect};
+use broker::ids::{LogId, Offset};
+use broker::io::Disk;
+use broker::log::{
+    Batch, LogError, LogLocation, LogSettings, PartitionLog, RecoveryHints, batches, find_logs,
+};
+use broker::rpc::Outbox;
+use broker::tiered::{RemoteLog, RemoteSegments};
+use broker::time::Instant;
+
+use checks::{FinalLog, FinalLogs, StreamContents};
+use engine::history::{Value, raw};
+use engine::nemesis::ClusterView;
+use engine::plan::{HostId, Plan, PlannedProducer};
+
+/// The size of one read, in bytes.
+const READ_BYTES: usize = 256 * 1024;
+
+/// Reads the committed records of each partition leader's log, as the next boot would recover it. Internal
+/// topics are skipped. An unreadable log counts as empty.
+pub(super) fn logs(
+    plan: &Plan,
+    view: &ClusterView,
+    disks: Vec<Box<dyn Disk>>,
+) -> (FinalLogs, StreamContents) {
+    let (mut held, mut contents) = (Vec::new(), StreamContents::new());
+    for (host, mut disk) in (0..).map(HostId).zip(disks) {
+        for (log, location) in find_logs(&*disk) {
+            let partition = log.partition.clone();
+            let leader = view.partition(&partition).and_then(|state| state.leader);
+            let is_leader = leader.is_some_and(|leader| view.host_of(leader) == Some(host));
+            let committed = view.high_watermark(&partition, Some(host)).unwrap_or(0);
+            if is_leader && !partition.topic.starts_with("__") {
+                let mut whole = plan
+                    .is_streamed(&partition.topic)
+                    .then(|| contents.entry(partition.clone()).or_default());
+                let readable = match plan.is_streamed_uncommitted(&partition.topic) {
+                    true => committed,
+                    false => view.last_stable_offset(&partition, Some(host)).unwrap_or(0),
+                };
+                // A log that is mostly deleted or compacted must not reserve much.
+                whole.iter_mut().for_each(|all| all.reserve(readable.clamp(0, 1 << 18) as usize));
+                let keep = |batch: &Batch| {
+                    if let Some(all) = &mut whole {
+                        let records =
+                            batch.records().map_while(Result::ok).filter(|one| one.offset < readable);
+                        all.extend(records.map(|one| (one.offset, Value::of_record(&one), raw(&one))));
+                    }
+                };
+                let remote = view.remote_segments.get(&log);
+                let mut records =
+                    records(location, log, committed, remote, &mut *disk, keep).unwrap_or_default();
+                if !plan.external_hosts.is_empty() {
+                    // The records of external clients do not begin with an id.
+                    records = records.iter().filter(|record| is_simulated(plan, record.value)).collect();
+                }
+                held.push((partition, records));
+            }
+        }
+    }
+    (held.into_iter().collect(), contents)
+}
+
+/// Returns the topics and records of the plan's own clients and of the producers that have moved to it, without copies.
+pub(super) fn of_own_clients(plan: &Plan, moved: &[PlannedProducer], logs: &FinalLogs) -> FinalLogs {
+    let topics = || plan.topics.iter().map(|topic| &topic.name).chain(moved.iter().map(|one| &one.topic));
+    let is_own =
+        |value: Value| is_simulated(plan, value) || moved.iter().any(|one| one.number == value.load());
+    let own = logs.iter().filter(|(partition, _)| topics().any(|topic| **topic == *partition.topic));
+    own.map(|(partition, log)| {
+        (partition.clone(), log.iter().filter(|record| is_own(record.value)).collect())
+    })
+    .collect()
+}
+
+/// Returns whether one of the plan's own clients may have written a record with this id.
+fn is_simulated(plan: &Plan, value: Value) -> bool {
+    plan.producers.iter().any(|one| one.number == value.load())
+        || plan.members.iter().any(|one| one.number() == Some(value.load()))
+}
+
+fn records(
+    location: LogLocation,
+    id: LogId,
+    committed: Offset,
+    remote: Option<&RemoteSegments>,
+    disk: &mut dyn Disk,
+    mut keep: impl FnMut(&Batch),
+) -> Result<FinalLog, LogError> {
+    let (hints, out) = (RecoveryHints::default(), &mut Outbox::default());
+    let defects = DefectSet::none().correcting([TieringDefect::DivergentRead]);
+    let settings = LogSettings { defects, ..LogSettings::default() };
+    let log = PartitionLog::open_at(location, id, settings, hints, Instant::ZERO, disk, out)?;
+    let (mut held, mut next) = (FinalLog::default(), log.log_start_offset());
+    loop {
+        let from = next;
+        let records = match remote.filter(|_| log.is_remote(from)) {
+            Some(segments) => {
+                // An offset that is in no remote segment is skipped.
+                next += 1;
+                RemoteLog { log: &log, segments }
+                    .read(from, usize::MAX, true, disk)
+                    .map(|read| read.records)
+                    .unwrap_or_default()
+            }
+            None => log.read(from, committed, READ_BYTES, true, disk)?,
+        };
+        for batch in batches(records).map_while(Result::ok) {
+            next = batch.header.next_offset();
+            if !batch.header.is_control() {
+                keep(&batch);
+                held.add_batch(&batch);
+            }
+        }
+        if next == from {
+            return Ok(held);
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! The outcome of a run: all the data that a report is built from.
+
+use broker::time::Instant;
+use reports::model::{EndReason, Goal, Operations, UnfiredFault};
+use scenarios::model::Level;
+
+use super::{Conclusion, RunStats};
+use checks::{CheckResults, ExplainQuery, PermittedLoss};
+use engine::nemesis::PhaseRecord;
+use engine::plan::{HostIds, Plan};
+use engine::trace::{Checkpoint, TraceEvent};
+use engine::world::Traffic;
+
+/// The checked result of one run. It depends only on the plan and the binary, not on the wall clock.
+#[derive(Debug, Clone)]
+pub struct Outcome {
+    /// The plan that was run.
+    pub plan: Plan,
+    /// A hash of all events of the run. Identical runs have the same fingerprint.
+    pub fingerprint: String,
+    /// The number of events in the run, all of which are hashed into `fingerprint`.
+    pub events: u64,
+    /// Hashes of all events so far, taken at regular intervals to locate where two runs diverge.
+    pub checkpoints: Vec<Checkpoint>,
+    /// Why the run ended.
+    pub end_reason: EndReason,
+    /// The error message if the simulator could not continue.
+    pub failure: Option<String>,
+    /// The simulated time at which the run ended.
+    pub at: Instant,
+    /// The simulated time that was skipped as steady state, in microseconds.
+    pub skipped_us: u64,
+    /// The number of inputs (frames, timers, connection and disk events) delivered to nodes and clients.
+    pub inputs: u64,
+    /// The number of network frames delivered to nodes and clients.
+    pub frames: u64,
+    /// The traffic between each pair of machines that communicated.
+    pub traffic: Vec<Traffic>,
+    /// The phases of the run, in order.
+    pub phases: Vec<PhaseRecord>,
+    /// The reasons that the cluster had not recovered or clients had not caught up when the run ended, one
+    /// line each.
+    pub unsettled: Vec<String>,
+    /// The faults that never fired.
+    pub unfired: Vec<UnfiredFault>,
+    /// The processes that exited, and the faults that were kept, undone or cut short.
+    pub operations: Operations,
+    /// The number of random faults that were skipped because they would have exceeded the plan's limits.
+    pub skipped_faults: u64,
+    /// Statistics on fired faults, panics and clients.
+    pub stats: RunStats,
+    /// The checker's results.
+    pub check_results: CheckResults,
+    /// The coverage goals of the scenario, and whether each was reached.
+    pub reach: Vec<Goal>,
+    /// The verdict, and how it compares with the expected one.
+    pub conclusion: Conclusion,
+    /// Warnings for the user.
+    pub warnings: Vec<String>,
+    /// All events in order, if a trace was requested.
+    pub trace: Option<Vec<TraceEvent>>,
+    /// The outcome of each further cluster, with its own plan and trace. The results above include theirs.
+    pub other_clusters: Vec<Outcome>,
+}
+
+/// The checks that count records lost by producers. With `acks=0` they know no offsets.
+const PRODUCER_LOSS_CHECKS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
+
+impl Outcome {
+    /// Returns the outcome of each cluster, beginning with this one.
+    pub fn clusters(&self) -> impl Iterator<Item = &Outcome> {
+        std::iter::once(self).chain(&self.other_clusters)
+    }
+
+    /// Returns the outcome of the further cluster that has made a finding, its host ids, and the query in those ids.
+    /// Returns `None` for a finding of the first cluster, or one across clusters.
+    pub fn other_cluster_of<'q>(
+        &self,
+        query: &ExplainQuery<'q>,
+    ) -> Option<(&Outcome, HostIds, ExplainQuery<'q>)> {
+        let mut others = self.other_clusters.iter().zip(&self.plan.sites.as_ref()?.all[1..]);
+        let (other, site) = others.find(|(other, _)| {
+            let mut findings =
+                other.check_results.findings.iter().filter(|finding| finding.check == query.check);
+            findings.any(|own| {
+                own.violations.iter().any(|one| one.event == query.event)
+                    || own.permitted.iter().any(|one| one.event == query.event)
+            })
+        })?;
+        let host = query.host.map(|host| site.ids.to_cluster(host));
+        Some((other, site.ids, ExplainQuery { host, ..query.clone() }))
+    }
+
+    /// Returns the traced event with this number, and the plan of its cluster, which names its hosts.
+    pub fn traced_event(&self, number: u64) -> Option<(&TraceEvent, &Plan)> {
+        self.clusters().find_map(|cluster| {
+            let trace = cluster.trace.as_deref()?;
+            Some((&trace[trace.binary_search_by_key(&number, |one| one.event).ok()?], &cluster.plan))
+        })
+    }
+
+    /// Returns the anomalies that the configuration permits, as found by checks of level `error`,
+    /// deduplicated, each with the check that found it.
+    pub fn losses(&self) -> Vec<(&str, &PermittedLoss)> {
+        let findings = self.check_results.findings.iter().filter(|finding| finding.level == Level::Error);
+        let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
+        let all: Vec<(&str, &PermittedLoss)> = all.collect();
+        let is_alike = |one: &PermittedLoss, other: &PermittedLoss| {
+            (one.anomaly, &one.partition, &one.cluster) == (other.anomaly, &other.partition, &other.cluster)
+        };
+        // The records that a new leader lacks are the same ones that producers lost, even if the two checks
+        // name different causes.
+        let is_missed = |lacked: &PermittedLoss| {
+            all.iter().any(|(check, loss)| {
+                let (from, to) = loss.offsets;
+                let overlaps = from < 0 || (from <= lacked.offsets.1 && lacked.offsets.0 <= to);
+                PRODUCER_LOSS_CHECKS.contains(check) && is_alike(loss, lacked) && overlaps
+            })
+        };
+        let mut losses: Vec<(&str, &PermittedLoss)> = Vec::new();
+        for (check, loss) in
+            all.iter().filter(|(check, loss)| *check != "leader-complete" || !is_missed(loss))
+        {
+            // Several checks may report the loss of the same records.
+            let is_known = |(_, known): &(&str, &PermittedLoss)| {
+                is_alike(known, loss) && known.offsets == loss.offsets && known.reason == loss.reason
+            };
+            if !losses.iter().any(is_known) {
+                losses.push((check, loss));
+            }
+        }
+        losses
+    }
+
+    /// Returns the key that identifies the run in a suite: `scenario[@variant]/seed-N`.
+    pub fn key(&self) -> String {
+        run_key(&self.plan)
+    }
+}
+
+/// Returns the key of a plan's run: `scenario[@variant]/seed-N`.
+pub(super) fn run_key(plan: &Plan) -> String {
+    format!("{}/seed-{}", reports::model::scenario_key(&plan.scenario, plan.variant.as_deref()), plan.seed)
+}

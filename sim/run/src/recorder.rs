@@ -1,0 +1,406 @@
+//! The observer that passes each event to the fingerprint, the cluster view, the nemesis and the checker.
+
+use broker::io::{Effect, Input};
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use scenarios::model::PhaseKind;
+
+use super::branch_point::BranchPoint;
+use super::checking::RunChecker;
+use super::statistics::RunStats;
+use super::strategy::{PlanUpdate, RunState, SearchStrategy};
+use engine::history::{ExternalEvent, FrameDecoder, HistoryEvent};
+use engine::nemesis::{Change, ClusterView, Director, SuppressedFaults};
+use engine::plan::{HostId, Plan};
+use engine::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
+use engine::world::{Control, Observer, SkipWindow};
+
+/// The point at which a run is stopped early.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Until {
+    /// Stops the run after the event with this sequence number.
+    Event(u64),
+    /// Stops the run at this simulated time.
+    Time(Instant),
+}
+
+/// One event as a line of text, with enough detail to show how two runs differ.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EventLine {
+    /// The event's number.
+    pub event: u64,
+    /// The simulated time.
+    pub at: Instant,
+    /// The name of the host.
+    pub host: String,
+    /// A description of the event.
+    pub what: String,
+}
+
+/// What the recorder keeps in addition to the fingerprint, and when it stops the run.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct RecorderOptions {
+    /// Keeps a trace of all events up to this number.
+    pub trace_until: Option<u64>,
+    /// Keeps a line of text for every input and event with a number in this range.
+    pub lines: Option<(u64, u64)>,
+    /// Stops the run at this point.
+    pub until: Option<Until>,
+    /// Stops the run soon after the first violation.
+    pub until_violation: bool,
+}
+
+/// The observer of a run, holding everything that is recorded about it.
+pub(super) struct Recorder {
+    pub plan: Plan,
+    pub fingerprint: Box<Fingerprint>,
+    pub view: ClusterView,
+    pub nemesis: Director,
+    pub checker: Box<dyn RunChecker>,
+    pub stats: RunStats,
+    pub trace: Vec<TraceEvent>,
+    pub lines: Vec<EventLine>,
+    /// Whether the run was stopped early on request.
+    pub stopped_early: bool,
+    /// When the cluster's site was lost. Its checker sees no later event.
+    pub lost_at: Option<Instant>,
+    /// The director's events since they were last taken, if the run has several clusters.
+    pub directed: Option<Vec<TraceEvent>>,
+    /// The branch point that has not been reached yet.
+    branch_point: Option<BranchPoint>,
+    /// Events that have not been passed to the checker yet.
+    pending: Vec<TraceEvent>,
+    /// The number of the interval in which the checker was last polled for a violation.
+    last_poll: u64,
+    /// The time at which the checker was last polled for what is blocked.
+    last_blocked: Option<Instant>,
+    /// Whether anything was blocked permanently at the last poll.
+    is_any_blocked: bool,
+    pub options: RecorderOptions,
+    strategy: Option<Box<dyn SearchStrategy>>,
+    /// The decoder of the frames of external clients, if the plan has any.
+    decoder: Option<FrameDecoder>,
+}
+
+impl Recorder {
+    /// The number of events passed to the checker at once. If they are passed singly, the checker's code and
+    /// the brokers' code evict each other from the CPU caches.
+    const EVENT_BATCH: usize = 1024;
+    /// The number of events between two polls of the checker for a violation.
+    const POLL_INTERVAL: u64 = 256;
+    /// The interval, in simulated time, at which the view is updated with what the checker has found to be
+    /// blocked.
+    const BLOCKED_INTERVAL: Duration = Duration::from_secs(1);
+    /// The same while steady state may be skipped, where every skip would otherwise cost an update.
+    const STEADY_BLOCKED_INTERVAL: Duration = Duration::from_secs(60);
+
+    pub fn new(
+        plan: Plan,
+        is_inert: bool,
+        checker: Box<dyn RunChecker>,
+        options: RecorderOptions,
+    ) -> Recorder {
+        Recorder {
+            fingerprint: Box::default(),
+            view: ClusterView::new(&plan),
+            nemesis: Director::new(&plan, is_inert),
+            checker,
+            stats: RunStats::default(),
+            trace: Vec::new(),
+            lines: Vec::new(),
+            stopped_early: false,
+            lost_at: None,
+            directed: None,
+            branch_point: None,
+            pending: Vec::new(),
+            last_poll: 0,
+            last_blocked: None,
+            is_any_blocked: false,
+            options,
+            strategy: None,
+            decoder: (!plan.external_hosts.is_empty()).then(FrameDecoder::default),
+            plan,
+        }
+    }
+
+    /// Adds a search strategy that steers the run.
+    pub fn with_strategy(self, strategy: Box<dyn SearchStrategy>) -> Recorder {
+        Recorder { strategy: Some(strategy), ..self }
+    }
+
+    /// Sets the event after which the run continues with another seed or fewer faults. A single omitted fault
+    /// is disabled from the start, because it may be due in the same step as the branch point's event.
+    pub fn with_branch_point(mut self, branch_point: Option<BranchPoint>) -> Recorder {
+        if let Some(BranchPoint { left_out: one @ SuppressedFaults::Fault(_), .. }) = branch_point {
+            self.nemesis.suppressed = one;
+        }
+        Recorder { branch_point, ..self }
+    }
+
+    fn line(&mut self, event: u64, at: Instant, host: Option<HostId>, what: impl FnOnce() -> String) {
+        if self.options.lines.is_some_and(|(from, to)| (from..=to).contains(&event)) {
+            let host = host.map_or("", |host| self.plan.host_name(host)).to_owned();
+            self.lines.push(EventLine { event, at, host, what: what() });
+        }
+    }
+
+    // This crate is optimised for size, and each call would copy the event.
+    #[inline(always)]
+    fn record(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+        let number = self.fingerprint.event(at, host, &data);
+        self.line(number, at, host, || format!("{data:?}"));
+        self.view.observe(host, &data);
+        self.nemesis.observe(&self.view, at, host, &data);
+        if let Some(mut strategy) = self.strategy.take() {
+            strategy.observe(&self.run_state(at), host, &data);
+            self.strategy = Some(strategy);
+        }
+        self.pending.push(TraceEvent { event: number, at, host, data });
+        if self.pending.len() == Self::EVENT_BATCH {
+            self.check_pending();
+        }
+    }
+
+    /// Records an event of a moved producer, which the checker knows but the view does not.
+    pub fn record_for_checker(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+        let event = self.fingerprint.event(at, host, &data);
+        self.line(event, at, host, || format!("{data:?}"));
+        self.pending.push(TraceEvent { event, at, host, data });
+        self.check_pending();
+    }
+
+    /// Records an event that is outside of what the view and the checker know, such as one of a moved group.
+    pub fn record_unchecked(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+        self.check_pending();
+        let event = TraceEvent { event: self.fingerprint.event(at, host, &data), at, host, data };
+        self.line(event.event, at, host, || format!("{:?}", event.data));
+        self.stats.observe(&self.plan, &event);
+        if self.options.trace_until >= Some(event.event) {
+            self.trace.push(event);
+        }
+    }
+
+    /// Ends the checks of a cluster whose site is lost.
+    pub fn lose_site(&mut self, at: Instant) {
+        self.check_pending();
+        self.lost_at.get_or_insert(at);
+        self.nemesis.lose_site();
+    }
+
+    /// Records the events that the decoder derives, if the host is one of external clients.
+    fn decode(
+        &mut self,
+        at: Instant,
+        host: HostId,
+        derive: impl FnOnce(&mut FrameDecoder) -> Vec<ExternalEvent>,
+    ) {
+        let Some(decoder) = self.decoder.as_mut().filter(|_| self.plan.external_hosts.contains(&host)) else {
+            return;
+        };
+        for event in derive(decoder) {
+            self.record(at, Some(host), EventData::Client(HistoryEvent::External(event)));
+        }
+    }
+
+    /// Continues the run as if it had followed a new plan from the start.
+    pub fn update_plan(&mut self, update: PlanUpdate, now: Instant) {
+        self.check_pending();
+        self.nemesis.update_plan(&update.plan, update.due, now);
+        self.checker.update_plan(&update.plan);
+        self.plan = update.plan;
+    }
+
+    /// Passes the pending events to the checker, the statistics and the trace.
+    pub fn check_pending(&mut self) {
+        self.pending.iter().for_each(|event| self.stats.observe(&self.plan, event));
+        self.pending.iter().filter(|_| self.lost_at.is_none()).for_each(|event| self.checker.observe(event));
+        match self.options.trace_until {
+            Some(until) => self.trace.extend(self.pending.drain(..).filter(|event| event.event <= until)),
+            None => self.pending.clear(),
+        }
+    }
+
+    /// Updates the view with what the checker has found to be blocked, if an update is due.
+    fn update_blocked(&mut self, now: Instant) {
+        // A block can end, as when a deleted topic is re-created. The run must not count as drained because
+        // of a stale one.
+        let is_settling =
+            || self.nemesis.phases().last().is_some_and(|phase| phase.kind == PhaseKind::Settle);
+        let is_relied_on =
+            self.is_any_blocked && is_settling() && !self.pending.is_empty() && self.view.drained();
+        let is_steady = || self.skip_window().is_some_and(|window| now < window.until);
+        let is_due = self.last_blocked.is_none_or(|last| {
+            now >= last + Self::BLOCKED_INTERVAL
+                && (now >= last + Self::STEADY_BLOCKED_INTERVAL || !is_steady())
+        });
+        if is_due || is_relied_on {
+            self.last_blocked = Some(now);
+            self.check_pending();
+            let blocked = self.checker.blocked();
+            self.is_any_blocked = blocked[0] != Default::default();
+            self.view.set_blocked(blocked);
+        }
+    }
+
+    fn run_state(&self, now: Instant) -> RunState<'_> {
+        RunState {
+            now,
+            plan: &self.plan,
+            view: &self.view,
+            is_operator_busy: self.nemesis.is_operator_busy(),
+        }
+    }
+
+    /// Lets the search strategy, if there is one, update the plan.
+    fn steer(&mut self, world: &dyn Control) {
+        let Some(mut strategy) = self.strategy.take() else { return };
+        let now = world.now();
+        if let Some(plan_update) = strategy.steer(&self.run_state(now), world) {
+            self.update_plan(plan_update, now);
+        }
+        self.nemesis.set_extra_wake(strategy.next_deadline());
+        self.strategy = Some(strategy);
+    }
+
+    /// Steps the nemesis until it produces no more events.
+    fn step_nemesis(&mut self, mut change: Change, control: &mut dyn Control) {
+        self.steer(control);
+        loop {
+            if let Some(branch_point) =
+                self.branch_point.take_if(|branch_point| self.fingerprint.events() >= branch_point.after)
+            {
+                control.reseed(branch_point.seed);
+                self.nemesis.suppressed = branch_point.left_out;
+            }
+            let events = self.nemesis.step(&self.view, change, control);
+            if events.is_empty() {
+                return;
+            }
+            let at = control.now();
+            for data in events {
+                if let Some(directed) = &mut self.directed {
+                    directed.push(TraceEvent {
+                        event: self.fingerprint.events() + 1,
+                        at,
+                        host: None,
+                        data: EventData::World(data.clone()),
+                    });
+                }
+                self.record(at, event_host(&data), EventData::World(data));
+            }
+            self.view.refresh_host_states(control);
+            change = self.view.take_change();
+        }
+    }
+
+    /// Returns whether the checker has found a violation. Polls it only once per [`Self::POLL_INTERVAL`].
+    fn has_violation(&mut self) -> bool {
+        let round = self.fingerprint.events() / Self::POLL_INTERVAL;
+        if std::mem::replace(&mut self.last_poll, round) == round {
+            return false;
+        }
+        self.check_pending();
+        self.checker.has_violation()
+    }
+
+    fn stop_if_requested(&mut self, control: &mut dyn Control) {
+        let should_stop = match self.options.until {
+            None => false,
+            Some(Until::Event(event)) => self.fingerprint.events() >= event,
+            Some(Until::Time(at)) => control.now() >= at,
+        };
+        let should_stop = should_stop
+            || self.strategy.as_ref().is_some_and(|strategy| strategy.is_done())
+            || (self.options.until_violation && self.has_violation());
+        if should_stop && !self.stopped_early {
+            self.stopped_early = true;
+            control.end_run();
+        }
+    }
+}
+
+/// Describes an input in one human-readable line.
+fn describe(input: &Input) -> String {
+    match input {
+        Input::FrameReceived { connection, frame } => {
+            let digest = blake3::hash(frame).to_hex();
+            format!("frame of {} bytes on {connection}, {}", frame.len(), &digest[..12])
+        }
+        other => format!("{other:?}"),
+    }
+}
+
+/// Returns the host that a fault event is attributed to, if the fault has exactly one target.
+fn event_host(data: &WorldEvent) -> Option<HostId> {
+    match data {
+        WorldEvent::OutOfService { host, .. } => Some(*host),
+        WorldEvent::FaultFired { targets, .. } if targets.len() == 1 => targets.first().copied(),
+        _ => None,
+    }
+}
+
+impl Observer for Recorder {
+    fn input(&mut self, at: Instant, host: HostId, input: &Input) {
+        let number = self.fingerprint.input(at, host, input);
+        self.line(number, at, Some(host), || describe(input));
+        self.decode(at, host, |decoder| match input {
+            Input::FrameReceived { connection, frame } => decoder.on_response(host, *connection, frame),
+            Input::ConnectionClosed { connection } => decoder.on_closed(host, *connection),
+            _ => Vec::new(),
+        });
+    }
+
+    fn effect(&mut self, at: Instant, host: HostId, effect: &Effect) {
+        self.decode(at, host, |decoder| match effect {
+            Effect::Send { connection, frame } => decoder.on_request(host, *connection, frame),
+            Effect::Close { connection } => decoder.on_closed(host, *connection),
+            _ => Vec::new(),
+        });
+    }
+
+    fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+        match (&data, &mut self.decoder, host) {
+            // Only the checks of external clients need this event, so other runs keep their fingerprints.
+            (EventData::Node(Observation::BatchRestamped { .. }), None, _) => return,
+            (
+                EventData::Node(Observation::LogOpened { log, .. } | Observation::LogCreated { log }),
+                Some(decoder),
+                _,
+            ) => decoder.learn_topic(log),
+            (EventData::World(WorldEvent::Stopped { .. }), _, Some(host)) if self.plan.served.is_none() => {
+                self.decode(at, host, |decoder| decoder.on_stopped(host))
+            }
+            _ => {}
+        }
+        self.record(at, host, data);
+    }
+
+    fn backoff(&mut self, host: HostId, end: Instant) {
+        self.nemesis.on_backoff(host, end);
+    }
+
+    fn after_step(&mut self, control: &mut dyn Control) {
+        self.update_blocked(control.now());
+        let change = self.view.take_change();
+        self.step_nemesis(change, control);
+        self.stop_if_requested(control);
+    }
+
+    /// A strategy may add a fault at any event, and the run must equal one that had this fault from the start.
+    fn skip_window(&self) -> Option<SkipWindow> {
+        self.nemesis.skip_window().filter(|_| self.strategy.is_none())
+    }
+
+    /// Lets the checks evaluate their deadlines, which they otherwise do at the quorum's commits.
+    fn skipped(&mut self, at: Instant, duration_us: u64) {
+        if let Some(host) = self.view.active_controller().and_then(|node| self.view.host_of(node)) {
+            self.record(at, Some(host), EventData::Node(Observation::SteadyStateSkipped { duration_us }));
+        }
+    }
+
+    fn alarm(&mut self, control: &mut dyn Control) {
+        let change = self.view.take_change().union(Change::TIME);
+        self.step_nemesis(change, control);
+        self.stop_if_requested(control);
+    }
+}

@@ -1,0 +1,126 @@
+//! Runs a plan in real time, for external clients.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::mpsc::Receiver;
+
+use broker::config::SecurityConfig;
+use broker::io::Address;
+use broker::time::START_UNIX_MS;
+
+use super::RunError;
+use super::outcome::Outcome;
+use super::programs::node_program;
+use super::recorder::{Recorder, RecorderOptions};
+use super::simulate::{SimulationEnd, build_outcome};
+use super::world_spec::world_spec;
+use super::{KafkaChecker, KafkaPrograms, ProgramFactory, RunOptions, Session};
+use engine::client::SlowRecordsSeen;
+use engine::host::{ExternalInput, Live, PersistentDisk};
+use engine::plan::{HostId, Plan};
+use engine::seed::Seed;
+use engine::trace::Fingerprint;
+use engine::world::{Boot, Objects, Observer, Program, StartError};
+
+/// The links between a served cluster and the outside: addresses, disks, client input and the wall clock.
+pub struct ExternalIo<'a> {
+    /// The address that each broker advertises to clients.
+    pub advertised: BTreeMap<HostId, Address>,
+    /// How the nodes authenticate and authorize external clients, if they do.
+    pub security: Option<Arc<SecurityConfig>>,
+    /// The disks that persist beyond the process. All other disks are in memory.
+    pub disks: Vec<PersistentDisk>,
+    /// The objects of tiered storage, if they persist beyond the process.
+    pub objects: Option<Box<dyn Objects>>,
+    /// The channel on which client connections, requests and disk completions arrive.
+    pub arrivals: &'a Receiver<ExternalInput>,
+    /// The wall-clock time at the start, in milliseconds since 1970. Brokers use it for record timestamps.
+    pub unix_ms: i64,
+    /// The seed for the nodes' randomness, such as the ids they generate. It must differ on each start, since
+    /// clients and disks may know ids from an earlier one.
+    pub entropy: Seed,
+    /// Whether to keep a trace of all events.
+    pub has_trace: bool,
+}
+
+/// Runs the plan of a served cluster ([`Plan::with_external_clients`]) in real time until it is stopped. Calls
+/// `on_ready` before it accepts clients, with whether the cluster became ready in its start phase.
+///
+/// # Errors
+///
+/// Fails if a host's program cannot be created.
+pub fn serve(
+    plan: &Plan,
+    external: ExternalIo<'_>,
+    on_ready: impl FnOnce(bool),
+) -> Result<Outcome, RunError> {
+    let trace_until = external.has_trace.then_some(u64::MAX);
+    let options = RunOptions { trace_until, ..RunOptions::default() };
+    let factory = ServedPrograms { advertised: &external.advertised, security: external.security.clone() };
+    let mut spec = world_spec(plan, &factory, options.wall_watchdog)?;
+    spec.seed = external.entropy;
+    if let Some((store, objects)) =
+        spec.hosts.iter().find_map(|host| host.object_store.as_ref()).zip(external.objects)
+    {
+        store.replace_objects(objects);
+    }
+    for host in &mut spec.hosts {
+        host.starts |= plan.external_hosts.contains(&host.id);
+        host.clock.offset_us = (external.unix_ms - START_UNIX_MS) * 1_000;
+    }
+    let keep = RecorderOptions { trace_until, ..RecorderOptions::default() };
+    let mut recorder = Recorder::new(plan.clone(), false, KafkaChecker::boxed(plan), keep);
+    *recorder.fingerprint = Fingerprint::counting();
+    let (session, hosts) = (Box::new(Session::new(recorder)), plan.external_hosts.clone());
+    let mut live = Live::new(spec, session, hosts, &external.advertised, external.disks, external.arrivals);
+    let readiness = |observer: &dyn Observer| {
+        let director = &(observer as &dyn Any).downcast_ref::<Session>()?.recorder.nemesis;
+        director.has_started().then(|| director.phases()[0].is_met)
+    };
+    if let Some(is_ready) = live.start(readiness) {
+        on_ready(is_ready);
+    }
+    let run = live.serve();
+    let end = SimulationEnd {
+        skipped_us: 0,
+        reason: run.reason.clone(),
+        at: run.at,
+        inputs: run.inputs,
+        frames: run.frames,
+        traffic: run.traffic.clone(),
+        disks: Vec::new(),
+    };
+    let session = run.observer_as::<Session>().ok_or(RunError::NoRecorder)?;
+    Ok(build_outcome(session.recorder, end, options).0)
+}
+
+/// A program factory whose nodes advertise external addresses.
+struct ServedPrograms<'a> {
+    advertised: &'a BTreeMap<HostId, Address>,
+    security: Option<Arc<SecurityConfig>>,
+}
+
+/// A placeholder program for the hosts that stand for external clients.
+struct NoProgram;
+
+impl Program for NoProgram {
+    fn boot(&self, _: Boot<'_>) -> Result<Box<dyn engine::world::Machine>, StartError> {
+        Err(StartError::NoProgram)
+    }
+}
+
+impl ProgramFactory for ServedPrograms<'_> {
+    fn program(
+        &self,
+        plan: &Plan,
+        host: HostId,
+        seen: &SlowRecordsSeen,
+    ) -> Result<Box<dyn Program>, RunError> {
+        match plan.node_id(host) {
+            _ if plan.external_hosts.contains(&host) => Ok(Box::new(NoProgram)),
+            Some(_) => node_program(plan, host, self.advertised.get(&host).cloned(), self.security.clone()),
+            None => KafkaPrograms.program(plan, host, seen),
+        }
+    }
+}

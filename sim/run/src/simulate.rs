@@ -1,0 +1,401 @@
+//! Runs a plan.
+
+use std::any::Any;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use broker::io::Disk;
+use broker::time::{Duration, Instant};
+use reports::model::{EndReason, Goal, ProcessExit};
+use scenarios::model::PhaseKind;
+
+use super::checking::{FinalState, NoChecker, RunChecker};
+use super::clusters::{self, ClusterSet};
+use super::final_logs;
+use super::monitor::Monitor;
+use super::outcome::Outcome;
+use super::recorder::{EventLine, Recorder, RecorderOptions, Until};
+use super::verdict::{Conclusion, Evidence, check_run};
+use super::world_spec::{approximation_warnings, world_spec};
+use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, RunStats, SearchStrategy};
+use checks::{CheckResults, ExplainedExit, FinalLogs, Finding, SiteModel, StreamContents};
+use engine::host;
+use engine::plan::{Plan, Site};
+use engine::world::{Observer, Traffic, WorldSpec};
+
+/// Options for running a plan. Except for `inert_faults` and `branch_point`, they do not change what happens
+/// before the run stops.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RunOptions {
+    /// Keeps a trace of all events up to this number.
+    pub trace_until: Option<u64>,
+    /// Stops the run at this point.
+    pub until: Option<Until>,
+    /// Stops the run within a few hundred events of the first violation of a check of level `error`.
+    pub until_violation: bool,
+    /// Disables all faults, to show that a scenario's verdict depends on them.
+    pub inert_faults: bool,
+    /// The event after which the run continues with another seed or fewer faults.
+    pub branch_point: Option<BranchPoint>,
+    /// The wall-clock time after which a run that hardly advances is stopped, so that a livelock cannot hang a suite.
+    pub wall_watchdog: Duration,
+    /// Whether a long run shows its progress on standard error.
+    pub shows_progress: bool,
+}
+
+impl Default for RunOptions {
+    fn default() -> Self {
+        let wall_watchdog = Duration::from_secs(300);
+        RunOptions {
+            trace_until: None,
+            until: None,
+            until_violation: false,
+            inert_faults: false,
+            branch_point: None,
+            wall_watchdog,
+            shows_progress: false,
+        }
+    }
+}
+
+/// The pluggable parts of a run: its program factory and its checker.
+pub struct RunSetup<'a> {
+    /// The factory that creates the program for each host.
+    pub factory: &'a dyn ProgramFactory,
+    /// The function that creates the checker for a plan.
+    pub checker: &'a (dyn Fn(&Plan) -> Box<dyn RunChecker> + Sync),
+}
+
+/// The factory of the standard setup.
+static FACTORY: Mutex<&dyn ProgramFactory> = Mutex::new(&KafkaPrograms);
+
+impl RunSetup<'_> {
+    /// Replaces the factory of [`RunSetup::kafka`] in this process, so that every command can run its applications.
+    pub fn install(factory: &'static dyn ProgramFactory) {
+        *FACTORY.lock().unwrap_or_else(PoisonError::into_inner) = factory;
+    }
+
+    /// Returns the standard setup: Kafka nodes and clients, with all checks.
+    pub fn kafka() -> RunSetup<'static> {
+        RunSetup {
+            factory: *FACTORY.lock().unwrap_or_else(PoisonError::into_inner),
+            checker: &KafkaChecker::boxed,
+        }
+    }
+}
+
+/// Simulates and checks a plan (a scenario with its random values sampled) to its end, or to where the
+/// options stop it.
+pub fn simulate(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Outcome {
+    replay(plan, setup, options, None).0
+}
+
+/// Like [`simulate`], but repeats a run that has a violation to record a trace up to the last event that the
+/// evidence needs. Adds a warning if the second run differs from the first.
+pub fn simulate_and_explain(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Outcome {
+    let outcome = simulate(plan, setup, options);
+    let last = outcome.check_results.findings.iter().filter_map(Finding::last_event).max();
+    let Some(last) = last.filter(|_| options.trace_until.is_none()) else { return outcome };
+    let mut again = simulate(plan, setup, RunOptions { trace_until: Some(last), ..options });
+    if again.fingerprint != outcome.fingerprint {
+        again.warnings.push("two runs of this plan differ: the witness is from the second one".to_owned());
+        again.conclusion.exit_code = super::worst_exit_code([again.conclusion.exit_code, 3]);
+    }
+    again
+}
+
+/// Runs a plan, and also returns a line of text for every input and event with a number in the range `lines`.
+pub fn replay(
+    plan: &Plan,
+    setup: &RunSetup<'_>,
+    options: RunOptions,
+    lines: Option<(u64, u64)>,
+) -> (Outcome, Vec<EventLine>) {
+    let keep = RecorderOptions {
+        trace_until: options.trace_until,
+        lines,
+        until: options.until,
+        until_violation: options.until_violation,
+    };
+    let recorder = Recorder::new(plan.clone(), options.inert_faults, (setup.checker)(plan), keep)
+        .with_branch_point(options.branch_point);
+    let mut monitor = Monitor::new(plan, options.shows_progress);
+    run_recorded(recorder, setup, options, |spec, observer| {
+        host::run_monitored(spec, observer, &mut |now| monitor.check(now))
+    })
+}
+
+fn run_recorded(
+    recorder: Recorder,
+    setup: &RunSetup<'_>,
+    options: RunOptions,
+    run: impl FnOnce(WorldSpec, Box<dyn Observer>) -> host::RunEnd,
+) -> (Outcome, Vec<EventLine>) {
+    let plan = recorder.plan.clone();
+    let spec = match world_spec(&plan, setup.factory, options.wall_watchdog) {
+        Ok(spec) => spec,
+        Err(error) => {
+            let reason = host::EndReason::Failed { message: error.to_string() };
+            let end = SimulationEnd {
+                reason,
+                at: Instant::ZERO,
+                skipped_us: 0,
+                inputs: 0,
+                frames: 0,
+                traffic: Vec::new(),
+                disks: Vec::new(),
+            };
+            return build_outcome(recorder, end, options);
+        }
+    };
+    let keep = recorder.options;
+    let recorder_of = |cluster, other: Plan, site: &Site| {
+        let checker = (setup.checker)(&other.clone().with_standby_producers(site));
+        let branch_point = options.branch_point.map(|point| point.for_cluster(cluster, &plan));
+        Recorder::new(other, options.inert_faults, checker, keep).with_branch_point(branch_point)
+    };
+    let mut run = match &plan.sites {
+        Some(sites) => run(spec, Box::new(ClusterSet::new(recorder, sites, recorder_of))),
+        None => run(spec, Box::new(recorder)),
+    };
+    let (reason, disks) = (run.reason.clone(), std::mem::take(&mut run.disks));
+    let traffic = std::mem::take(&mut run.traffic);
+    let end = SimulationEnd {
+        reason,
+        at: run.at,
+        skipped_us: run.skipped_us,
+        inputs: run.inputs,
+        frames: run.frames,
+        traffic,
+        disks,
+    };
+    let observer: Box<dyn Any> = run.observer;
+    match observer.downcast::<Recorder>().map_err(|other| other.downcast::<ClusterSet>()) {
+        Ok(recorder) => build_outcome(*recorder, end, options),
+        Err(Ok(clusters)) => clusters.build_outcome(end, options),
+        Err(Err(_)) => {
+            let message = "the simulation did not return the recorder".to_owned();
+            let recorder =
+                Recorder::new(plan.clone(), false, (setup.checker)(&plan), RecorderOptions::default());
+            build_outcome(
+                recorder,
+                SimulationEnd { reason: host::EndReason::Failed { message }, ..end },
+                options,
+            )
+        }
+    }
+}
+
+/// Runs a plan on this thread, which must not have run a simulation before. The search strategy steers the
+/// run and may fork the process.
+pub fn simulate_with_strategy(
+    plan: &Plan,
+    setup: &RunSetup<'_>,
+    options: RunOptions,
+    strategy: Box<dyn SearchStrategy>,
+) -> Outcome {
+    let keep = RecorderOptions { until_violation: options.until_violation, ..RecorderOptions::default() };
+    let recorder = Recorder::new(plan.clone(), false, (setup.checker)(plan), keep).with_strategy(strategy);
+    run_recorded(recorder, setup, options, host::run_on_current_thread).0
+}
+
+/// The final state of a simulation.
+pub(super) struct SimulationEnd {
+    pub reason: host::EndReason,
+    pub at: Instant,
+    pub skipped_us: u64,
+    pub inputs: u64,
+    pub frames: u64,
+    pub traffic: Vec<Traffic>,
+    /// The disk of each machine; empty if the logs need not be read.
+    pub disks: Vec<Box<dyn Disk>>,
+}
+
+pub(super) fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Option<String>) {
+    match reason {
+        host::EndReason::Ended if recorder.nemesis.hit_time_limit() => (EndReason::TimeLimit, None),
+        host::EndReason::Ended if recorder.stopped_early => (EndReason::StopRequested, None),
+        host::EndReason::Ended => (EndReason::Settled, None),
+        host::EndReason::Quiet => (EndReason::Fatal, Some("the event queue is empty".to_owned())),
+        host::EndReason::EventBudget => (EndReason::EventBudget, None),
+        host::EndReason::WallWatchdog => (EndReason::WallWatchdog, None),
+        host::EndReason::MemoryBudget => (EndReason::MemoryBudget, None),
+        host::EndReason::Failed { message } | host::EndReason::LimitExceeded { message } => {
+            (EndReason::Fatal, Some(message.clone()))
+        }
+    }
+}
+
+/// What a cluster's checker and outcome need apart from its events.
+#[derive(Default)]
+pub(super) struct FinalData {
+    pub logs: FinalLogs,
+    pub contents: StreamContents,
+    /// The model of all clusters, for the first of several.
+    pub sites: Option<Arc<SiteModel>>,
+    pub other_clusters: Vec<Outcome>,
+}
+
+impl FinalData {
+    /// Reads the leaders' logs from the disks of a cluster's hosts.
+    pub fn read(recorder: &Recorder, disks: Vec<Box<dyn Disk>>) -> FinalData {
+        let (logs, contents) = final_logs::logs(&recorder.plan, &recorder.view, disks);
+        FinalData { logs, contents, ..FinalData::default() }
+    }
+}
+
+/// Builds the outcome of a finished run with one cluster.
+pub(super) fn build_outcome(
+    recorder: Recorder,
+    mut end: SimulationEnd,
+    options: RunOptions,
+) -> (Outcome, Vec<EventLine>) {
+    let data = FinalData::read(&recorder, std::mem::take(&mut end.disks));
+    build_outcome_with(recorder, end, data, options)
+}
+
+/// Builds the outcome of one cluster of a finished run.
+pub(super) fn build_outcome_with(
+    mut recorder: Recorder,
+    end: SimulationEnd,
+    data: FinalData,
+    options: RunOptions,
+) -> (Outcome, Vec<EventLine>) {
+    recorder.check_pending();
+    let mut checker = std::mem::replace(&mut recorder.checker, Box::new(NoChecker));
+    let stats = std::mem::take(&mut recorder.stats);
+    let outcome = conclude(&recorder, &mut *checker, stats, end, data);
+    (Outcome { trace: options.trace_until.map(|_| recorder.trace), ..outcome }, recorder.lines)
+}
+
+/// Builds an outcome without a trace, from a checker and statistics that have seen every event of the recorder.
+pub(super) fn conclude(
+    recorder: &Recorder,
+    checker: &mut dyn RunChecker,
+    mut stats: RunStats,
+    end: SimulationEnd,
+    mut data: FinalData,
+) -> Outcome {
+    let (end_reason, failure) = end_reason(recorder, &end.reason);
+    stats.finish(&data.logs);
+    let other_clusters = std::mem::take(&mut data.other_clusters);
+    let check_results = checker.finish(&final_state(recorder, &end, data));
+    if let Some(event) = check_results.stopped_at.filter(|_| check_results.is_metadata_lost) {
+        stats.on_metadata_lost(event);
+    }
+    let (plan, unsettled) = (recorder.plan.clone(), recorder.nemesis.unsettled(&recorder.view));
+    let mut operations = recorder.nemesis.operations(&recorder.view);
+    explain_exits(&mut operations.exits, &check_results, &plan);
+    let mut warnings = approximation_warnings(&plan);
+    warnings.extend(recorder.view.is_quorum_lost().then(|| liveness_warning(&plan, unsettled.first())));
+    let mut outcome = Outcome {
+        fingerprint: recorder.fingerprint.digest(),
+        events: recorder.fingerprint.events(),
+        checkpoints: recorder.fingerprint.checkpoints().to_vec(),
+        end_reason,
+        failure,
+        at: end.at,
+        skipped_us: end.skipped_us,
+        inputs: end.inputs,
+        frames: end.frames,
+        traffic: end.traffic,
+        phases: recorder.nemesis.phases().to_vec(),
+        unsettled,
+        unfired: recorder.nemesis.unfired(&recorder.view),
+        operations,
+        skipped_faults: recorder.nemesis.skipped(),
+        stats,
+        reach: Vec::new(),
+        check_results,
+        conclusion: Conclusion::UNDECIDED,
+        warnings,
+        trace: None,
+        other_clusters,
+        plan,
+    };
+    clusters::merge(&mut outcome);
+    outcome.reach = goals(&outcome.plan, &outcome.check_results);
+    outcome.conclusion = decide(&outcome, matches!(end.reason, host::EndReason::Failed { .. }));
+    outcome
+}
+
+/// Returns how the run ended for a cluster. For a lost site it ended, without settling, at the time of the loss.
+fn final_state(recorder: &Recorder, end: &SimulationEnd, data: FinalData) -> FinalState {
+    let (nemesis, (end_reason, _)) = (&recorder.nemesis, end_reason(recorder, &end.reason));
+    let settle = nemesis.phases().iter().find(|phase| phase.kind == PhaseKind::Settle);
+    let is_lost = recorder.lost_at.is_some();
+    let is_settled = nemesis.is_settled() && !is_lost;
+    let is_cut_short = is_lost
+        || nemesis.ended_while_progressing()
+        || end_reason == EndReason::StopRequested
+        || matches!(end.reason, host::EndReason::LimitExceeded { .. });
+    FinalState {
+        is_settled,
+        is_unsettled_by_cause: nemesis.is_unsettled_by_cause(),
+        is_drained: end_reason == EndReason::Settled
+            && (is_settled || nemesis.is_unsettled_by_cause())
+            && recorder.view.drained_except_blocked(),
+        is_site_lost: is_lost,
+        settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
+        at: recorder.lost_at.unwrap_or(end.at),
+        reason: nemesis
+            .unsettled(&recorder.view)
+            .into_iter()
+            .next()
+            .unwrap_or_else(|| end_reason.to_string()),
+        logs: Arc::new(data.logs),
+        contents: Arc::new(data.contents),
+        sites: data.sites.map(|model| (model, recorder.fingerprint.events())),
+    }
+}
+
+fn decide(outcome: &Outcome, is_internal_error: bool) -> Conclusion {
+    let results = &outcome.check_results;
+    check_run(&Evidence {
+        expect: &outcome.plan.expect,
+        named_checks: &outcome.plan.named_checks,
+        findings: &results.findings,
+        unfired: &outcome.unfired,
+        cut_short: &outcome.operations.cut_short,
+        reach: &outcome.reach,
+        // Diverged replicas may never settle, and the checks have said so.
+        phases: if results.stopped_at.is_some() && !results.is_metadata_lost { &[] } else { &outcome.phases },
+        panics: &outcome.stats.panics,
+        end_reason: outcome.end_reason,
+        unsettled: outcome.failure.as_ref().or(outcome.unsettled.first()).map(String::as_str),
+        is_internal_error,
+    })
+}
+
+fn liveness_warning(plan: &Plan, unsettled: Option<&String>) -> String {
+    let quorum = if plan.is_zookeeper_mode() && !plan.migrates() { "ZooKeeper" } else { "metadata" };
+    let state = unsettled.map(|state| format!(" (at the end, {state})")).unwrap_or_default();
+    format!(
+        "the liveness checks for a healed cluster were applied only to clients that do not need the lost \
+         {quorum} quorum{state}"
+    )
+}
+
+fn goals(plan: &Plan, check_results: &CheckResults) -> Vec<Goal> {
+    let goal = |(name, wanted): (&String, &Vec<scenarios::model::Comparison>)| {
+        let got = check_results.coverage.get(name).unwrap_or(0);
+        let words: Vec<String> = wanted.iter().map(ToString::to_string).collect();
+        let ok = wanted.iter().all(|wanted| wanted.holds(got));
+        Goal { name: name.clone(), condition: words.join(" and "), actual: got, reached: ok }
+    };
+    plan.expect.reach.iter().map(goal).collect()
+}
+
+/// Adds the reason to each exit that has one, and the remedy unless an anomaly is listed with it.
+fn explain_exits(exits: &mut [ProcessExit], results: &CheckResults, plan: &Plan) {
+    let losses = results.findings.iter().flat_map(|finding| &finding.permitted);
+    for ExplainedExit { host, at, reason, remedy } in &results.explained_exits {
+        let is_listed = losses.clone().any(|loss| loss.remedy == *remedy);
+        let remedy = if is_listed { String::new() } else { remedy.advice().clause() };
+        let is_same = |exit: &&mut ProcessExit| {
+            exit.host == plan.host_name(*host) && exit.times_us.first() == Some(&at.0)
+        };
+        if let Some(exit) = exits.iter_mut().find(is_same) {
+            exit.detail = Some(format!("{reason}{remedy}"));
+        }
+    }
+}

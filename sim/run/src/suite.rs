@@ -1,0 +1,93 @@
+//! Runs many plans on several worker threads. Results are in the order of the plans, however the work was
+//! scheduled.
+
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use super::outcome::Outcome;
+use super::simulate::{RunOptions, RunSetup, simulate_and_explain};
+use engine::plan::Plan;
+
+/// Options for running a suite.
+pub struct SuiteOptions<'a> {
+    /// The number of workers; at least one.
+    pub workers: usize,
+    /// The options for each run.
+    pub run: RunOptions,
+    /// Once this is set no new run starts. Runs in progress finish.
+    pub interrupted: &'a AtomicBool,
+}
+
+/// Runs every plan and maps each outcome with `keep`, on the worker that ran it. A result is `None` if an
+/// interruption prevented the run. Results do not depend on the number of workers.
+pub fn run<T: Send>(
+    plans: &[Plan],
+    setup: &RunSetup<'_>,
+    options: &SuiteOptions<'_>,
+    keep: impl Fn(usize, Outcome) -> T + Sync,
+) -> Vec<Option<T>> {
+    let work = |index: usize| keep(index, simulate_and_explain(&plans[index], setup, options.run));
+    parallel_map(plans.len(), options.workers, options.interrupted, work)
+}
+
+/// Calls `work` once for each index on `workers` threads, and returns the results in index order. A result is
+/// `None` if an interruption prevented the call.
+pub fn parallel_map<T: Send>(
+    count: usize,
+    workers: usize,
+    interrupted: &AtomicBool,
+    work: impl Fn(usize) -> T + Sync,
+) -> Vec<Option<T>> {
+    let next = AtomicUsize::new(0);
+    let results: Vec<Mutex<Option<T>>> = (0..count).map(|_| Mutex::new(None)).collect();
+    std::thread::scope(|scope| {
+        for _ in 0..workers.clamp(1, count.max(1)) {
+            scope.spawn(|| {
+                while !interrupted.load(Ordering::Relaxed) {
+                    let index = next.fetch_add(1, Ordering::Relaxed);
+                    let Some(slot) = results.get(index) else { return };
+                    let result = work(index);
+                    *slot.lock().expect("no thread panics while holding the lock") = Some(result);
+                }
+            });
+        }
+    });
+    let take = |slot: Mutex<Option<T>>| slot.into_inner().expect("no thread panics while holding the lock");
+    results.into_iter().map(take).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::worst_exit_code;
+
+    #[test]
+    fn results_come_in_order_whatever_the_workers_do() {
+        let go = AtomicBool::new(false);
+        for workers in [0, 1, 3, 50] {
+            let results = parallel_map(20, workers, &go, |index| index * index);
+            let wanted: Vec<_> = (0..20).map(|index| Some(index * index)).collect();
+            assert_eq!(results, wanted);
+        }
+        assert_eq!(parallel_map(0, 4, &go, |index| index), []);
+    }
+
+    #[test]
+    fn an_interruption_leaves_the_rest_undone() {
+        let stop = AtomicBool::new(false);
+        let results = parallel_map(5, 1, &stop, |index| {
+            stop.store(index == 1, Ordering::Relaxed);
+            index
+        });
+        assert_eq!(results, [Some(0), Some(1), None, None, None]);
+    }
+
+    #[test]
+    fn the_worst_exit_code_wins() {
+        assert_eq!(worst_exit_code([0, 2, 1, 3, 70]), 70);
+        assert_eq!(worst_exit_code([0, 2, 1, 3]), 3);
+        assert_eq!(worst_exit_code([2, 1, 0]), 1);
+        assert_eq!(worst_exit_code([2, 0]), 2);
+        assert_eq!(worst_exit_code([]), 0);
+    }
+}

@@ -1,0 +1,113 @@
+//! Builds the simulated world for a plan: hosts, network and disks.
+
+use std::sync::Arc;
+
+use broker::time::Duration;
+use scenarios::model::Distribution;
+
+use super::ProgramFactory;
+use super::RunError;
+use engine::client::SlowRecordsSeen;
+use engine::plan::{HostId, Plan};
+use engine::world::{
+    ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, SharedStore, Timing, WorldSpec,
+};
+
+/// Builds the world in which a plan runs. Clients do not start by themselves: the first run phase starts
+/// them.
+///
+/// # Errors
+///
+/// Fails if a host's program cannot be created.
+pub(super) fn world_spec(
+    plan: &Plan,
+    factory: &dyn ProgramFactory,
+    wall_watchdog: Duration,
+) -> Result<WorldSpec, RunError> {
+    let mut hosts = host_specs(plan, factory, |host| !plan.is_foreign(host))?;
+    if let Some(sites) = &plan.sites {
+        super::clusters::add_other_hosts(&mut hosts, plan, sites, factory)?;
+    }
+    Ok(WorldSpec {
+        seed: plan.seed,
+        hosts,
+        net: net(plan),
+        timing: Timing::of(plan.machine),
+        disk: DiskSpec { write: LatencyDist::of(&plan.disk.write), fsync: LatencyDist::of(&plan.disk.fsync) },
+        event_budget: plan.event_budget,
+        wall_watchdog,
+    })
+}
+
+/// Builds the selected hosts of a plan.
+pub(super) fn host_specs(
+    plan: &Plan,
+    factory: &dyn ProgramFactory,
+    is_selected: impl Fn(HostId) -> bool,
+) -> Result<Vec<HostSpec>, RunError> {
+    let (mut hosts, seen) = (Vec::new(), SlowRecordsSeen::default());
+    let provisioned_later = plan.migration_controllers();
+    let mut applications = factory.application_programs(plan);
+    let store = plan.has_tiered_storage().then(|| {
+        SharedStore::new(&LatencyDist::of(&plan.tiered_storage.latency), plan.tiered_storage.errors.0)
+    });
+    for (id, host) in plan.hosts().filter(|(id, _)| is_selected(*id)) {
+        let is_node = host.kind.is_server();
+        hosts.push(HostSpec {
+            id,
+            name: host.name.clone(),
+            address: Arc::from(host.name.as_str()),
+            program: applications.remove(&id).map_or_else(|| factory.program(plan, id, &seen), Ok)?,
+            starts: (is_node && !plan.standby.contains(&id) && !provisioned_later.contains(&id))
+                || id == plan.setup
+                || Some(id) == plan.operator,
+            is_node,
+            clock: ClockSpec::default(),
+            object_store: store.clone().filter(|_| is_node),
+        });
+    }
+    Ok(hosts)
+}
+
+fn net(plan: &Plan) -> NetSpec {
+    let network = &plan.network;
+    let mut links = Vec::new();
+    for link in &network.links {
+        for (from, to) in [(&link.one, &link.other), (&link.other, &link.one)] {
+            links.push(LinkSpec {
+                from: from.clone(),
+                to: to.clone(),
+                latency: link.latency.as_ref().map(LatencyDist::of),
+                loss_ppm: link.loss_ppm,
+            });
+        }
+    }
+    NetSpec {
+        latency: LatencyDist::of(&network.latency),
+        loss_ppm: network.loss_ppm,
+        links,
+        idle: super::idle_limits::idle_spec(plan),
+    }
+}
+
+/// Returns warnings about latency distributions that the simulator only approximates.
+pub(super) fn approximation_warnings(plan: &Plan) -> Vec<String> {
+    let disk = [("disk.write", &plan.disk.write), ("disk.fsync", &plan.disk.fsync)];
+    let links = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
+    let all = disk
+        .into_iter()
+        .chain([
+            ("network.latency", &plan.network.latency),
+            ("tiered_storage.latency", &plan.tiered_storage.latency),
+        ])
+        .chain(links.map(|latency| ("network.link.latency", latency)));
+    let is_known = |distribution: &Distribution| {
+        !matches!(distribution, Distribution::Normal { .. } | Distribution::Pareto { .. })
+    };
+    let unknown = all.filter(|(_, distribution)| !is_known(distribution));
+    unknown
+        .map(|(place, _)| {
+            format!("{place}: approximated as log-normal with the same median and 99th percentile")
+        })
+        .collect()
+}

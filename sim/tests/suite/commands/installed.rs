@@ -1,0 +1,170 @@
+//! The binary as installed: started in an empty directory, with nothing else on the `PATH`.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+
+use tempfile::TempDir;
+
+use crate::support::{CommandOutput, TINY, directory, kafkasim, read, root};
+
+/// The pages whose commands run here. The other guides have tests of their own.
+const PAGES: [&str; 9] = [
+    "README.md",
+    "docs/getting-started.md",
+    "docs/concepts/determinism.md",
+    "docs/concepts/guarantees.md",
+    "docs/guides/debugging.md",
+    "docs/guides/scenarios.md",
+    "docs/guides/searching.md",
+    "docs/guides/serve.md",
+    "docs/internals/known-bugs.md",
+];
+
+/// Commands that contain one of these take too long for every test run.
+const SLOW: [&str; 8] = ["certify", "explain", "explore", "museum", "shrink", "suite", "sweep", "--seeds"];
+
+/// A shell in an empty directory that can find only `kafkasim`.
+struct Shell {
+    bin: TempDir,
+    dir: TempDir,
+}
+
+impl Shell {
+    fn new() -> Shell {
+        let bin = directory(&[]);
+        std::os::unix::fs::symlink(crate::support::binary(), bin.path().join("kafkasim")).unwrap();
+        Shell { bin, dir: directory(&[]) }
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", line]).env_clear().env("PATH", self.bin.path());
+        command.current_dir(self.dir.path()).stdin(Stdio::null());
+        command
+    }
+
+    fn run(&self, line: &str) -> CommandOutput {
+        self.command(line).output().unwrap().into()
+    }
+
+    /// Runs a documented command, then every `run` and `replay` command that it prints.
+    fn follow(&self, line: &str) {
+        let code = line.split_once("exit code ").map_or(0, |(_, code)| code.parse().unwrap());
+        let ended = self.run(&line.replace("--time 10m", "--runs 30"));
+        assert_eq!(ended.code, Some(code), "{line}: {}", ended.err);
+        let start = |text: &str| text.find("kafkasim run ").or(text.find("kafkasim replay "));
+        for printed in ended.out.lines().filter_map(|text| Some(&text[start(text)?..])) {
+            let ended = self.run(printed);
+            assert!(matches!(ended.code, Some(0..=2)), "{printed}, printed by {line}: {ended:?}");
+        }
+    }
+
+    /// Starts a `serve` command on free ports and stops it once it listens.
+    fn serve(&self, line: &str) {
+        let line = line.split(" --port ").next().and_then(|line| line.split('#').next()).unwrap();
+        let mut child =
+            self.command(&format!("exec {line} --port 0")).stdout(Stdio::piped()).spawn().unwrap();
+        let mut first = String::new();
+        BufReader::new(child.stdout.as_mut().unwrap()).read_line(&mut first).unwrap();
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert!(first.starts_with("bootstrap.servers="), "{line}: {first}");
+    }
+}
+
+/// Returns the `kafkasim` command of a console line, or of a row in the README's table of tasks.
+fn command_of<'a>(page: &str, line: &'a str) -> Option<&'a str> {
+    let in_table = || line.split('|').nth(2)?.trim().strip_prefix('`')?.strip_suffix('`');
+    let command = line.strip_prefix("$ ").or_else(|| in_table().filter(|_| page == "README.md"))?;
+    command.starts_with("kafkasim ").then_some(command)
+}
+
+/// Runs the selected commands of each page in order, in a new directory, and returns their number.
+fn follow_pages(pages: &[&str], is_selected: impl Fn(&str) -> bool) -> usize {
+    let follow = |page: &str| {
+        let (text, shell) = (read(&root(), page), Shell::new());
+        let lines: Vec<&str> =
+            text.lines().filter_map(|line| command_of(page, line)).filter(|line| is_selected(line)).collect();
+        for line in &lines {
+            if line.starts_with("kafkasim serve") { shell.serve(line) } else { shell.follow(line) }
+        }
+        lines.len()
+    };
+    pages.iter().copied().map(follow).sum()
+}
+
+#[test]
+fn the_quick_commands_of_the_first_pages_work() {
+    assert!(follow_pages(&PAGES[..2], |line| !SLOW.iter().any(|word| line.contains(word))) >= 15);
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn every_command_of_the_documentation_works() {
+    assert!(follow_pages(&PAGES, |_| true) >= 38);
+}
+
+#[test]
+fn a_built_in_scenario_gives_the_same_report_as_its_file() {
+    let (empty, out) = (directory(&[]), directory(&[]));
+    let run = ["run", "P01", "--until", "2s", "--format", "json", "--out", out.path().to_str().unwrap()];
+    let built_in = kafkasim(empty.path(), &run);
+    assert!(built_in.out.contains("\"path\": \"scenarios/recipes/P01-acks-one.toml\""), "{built_in:?}");
+    assert_eq!(built_in.out, kafkasim(&root(), &run).out);
+}
+
+#[test]
+fn a_local_scenario_hides_only_the_built_in_one_with_its_path() {
+    let dir = directory(&[("scenarios/quickstart.toml", TINY)]);
+    assert!(kafkasim(dir.path(), &["promises", "quickstart"]).out.starts_with("topic t"));
+    assert!(kafkasim(dir.path(), &["promises", "replaced-disk"]).out.starts_with("topic orders"));
+    let suite = kafkasim(dir.path(), &["suite"]);
+    assert!(suite.out.starts_with("PASS  1 run"), "a local directory is run alone: {suite:?}");
+}
+
+#[test]
+fn show_copies_a_built_in_scenario_to_any_place() {
+    let shell = Shell::new();
+    std::fs::create_dir(shell.dir.path().join("scenarios")).unwrap();
+    for copy in ["scenarios/quickstart.toml", "quickstart.toml"] {
+        shell.run(&format!("kafkasim show quickstart > {copy}"));
+        assert_eq!(read(shell.dir.path(), copy), read(&root(), "scenarios/quickstart.toml"));
+    }
+    let ended = shell.run("kafkasim promises quickstart");
+    assert!(ended.err.contains("write quickstart.toml to use the file here"), "{ended:?}");
+}
+
+#[test]
+fn the_report_of_a_built_in_scenario_is_not_replayed_with_another_file_of_that_path() {
+    let dir = directory(&[("scenarios/quickstart.toml", TINY), ("below/.keep", "")]);
+    let below = dir.path().join("below");
+    kafkasim(&below, &["run", "quickstart", "--until", "2s"]);
+    let ended = kafkasim(&below, &["replay", "kafkasim-out/quickstart/seed-1/report.json"]);
+    assert!(ended.err.starts_with("kafkasim: the run matches the report"), "{ended:?}");
+}
+
+#[test]
+fn a_missing_path_selects_built_in_scenarios_and_says_so() {
+    let shell = Shell::new();
+    for line in
+        ["kafkasim promises scenarios/quickstart.toml", "kafkasim suite scenarios/durability --shard 1/100"]
+    {
+        let ended = shell.run(line);
+        assert!(ended.code == Some(0) && ended.err.contains("using the built-in"), "{line}: {ended:?}");
+    }
+}
+
+#[test]
+fn a_suite_of_one_file_suggests_run() {
+    let dir = directory(&[("tiny.toml", TINY)]);
+    let ended = kafkasim(dir.path(), &["suite", "tiny.toml"]);
+    assert!(ended.code == Some(64) && ended.err.contains("kafkasim run tiny.toml"), "{ended:?}");
+}
+
+#[test]
+fn an_explicit_path_never_selects_built_in_scenarios() {
+    let shell = Shell::new();
+    for line in ["kafkasim run ./scenarios/quickstart.toml", "kafkasim suite ./scenarios"] {
+        assert_eq!(shell.run(line).code, Some(74), "{line}");
+    }
+}

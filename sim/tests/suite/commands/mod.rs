@@ -1,0 +1,24 @@
+//! The commands: their arguments, exit codes, output and files.
+
+mod arguments;
+mod certify;
+mod exits;
+mod explore;
+pub mod guides;
+mod init;
+mod installed;
+mod jobs;
+mod output;
+mod own_code;
+mod page;
+mod promises;
+mod real;
+mod reruns;
+mod serve;
+mod sharding;
+mod suite;
+mod sweep;
+mod tables;
+mod triage;
+mod values;
+mod witness;

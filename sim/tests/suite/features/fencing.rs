@@ -1,0 +1,47 @@
+//! Producers that share a `transactional.id`, or fence themselves.
+
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::remedies;
+use kafkasim::run::{RunOptions, RunSetup, simulate};
+use kafkasim::seed::Seed;
+
+use crate::support::{directory, kafkasim, scenario};
+
+const REMEDY: &str = "a transactional.id of its own for each producer";
+
+/// Returns a scenario with two producers that have these keys and one id, and with these further tables.
+fn replicas(keys: &str, tables: &str) -> String {
+    scenario(&format!("count = 2\nconfig.transactional.id = 'tx'\n{keys}"), tables)
+}
+
+/// Returns a scenario in which `p-1` starts after 13 s, while `p-0` has an open transaction.
+fn overlap(keys: &str, tables: &str) -> String {
+    replicas(keys, &format!("[[fault]]\nat = '0s'\ncrash = 'client(p-1)'\nfor = '13s'\n{tables}"))
+}
+
+#[test]
+fn an_id_for_each_producer_prevents_fencing() {
+    let parsed = LANGUAGE.parse("a.toml", &overlap("", "")).unwrap();
+    let plan = Plan::build(&parsed, Seed(1)).unwrap();
+    let tests = remedies::test_all(&parsed, &simulate(&plan, &RunSetup::kafka(), RunOptions::default()));
+    assert_eq!(tests, [remedies::RemedyTest { remedy: REMEDY.to_owned(), failure: None }]);
+}
+
+#[test]
+fn promises_name_a_shared_id() {
+    for (id, is_shared) in [("'tx'", true), ("'tx-{client}'", false)] {
+        let text = replicas("", "").replace("'tx'", id);
+        let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &["promises", "a.toml"]);
+        assert_eq!(ended.out.contains("transactional.id=tx"), is_shared, "{ended:?}");
+    }
+}
+
+#[test]
+fn a_transform_cannot_share_its_id() {
+    let transform = "[[transform]]\nname = 'copy'\nmembers = 2\nfrom = 't'\nto = 'out'";
+    let text = scenario("config.transactional.id = 'copy-1'", transform)
+        .replace("{ name = 't' }", "{ name = 't' }, { name = 'out' }");
+    let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &["run", "a.toml"]);
+    assert!(ended.err.contains("transactional.id=copy-1 is already used"), "{ended:?}");
+}

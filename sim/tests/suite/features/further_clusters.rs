@@ -1,0 +1,128 @@
+//! Limits, guarantees and the debugging commands, when the failure is not in the first cluster.
+
+use std::fs::File;
+
+use serde_json::Value as Json;
+
+use crate::support::{CommandOutput, assert_has, command, directory, kafkasim, read};
+
+/// Two clusters with a topic and a producer each. The tables of the second come first.
+const CLUSTERS: &str = "format = 1
+    name = 'a'
+    cluster = [{ name = 'a', brokers = 1 }, { name = 'b', brokers = 2, controllers = 1, mode = 'isolated' }]
+    broker.config.offsets.topic = { num.partitions = 1, replication.factor = 1 }
+    topic = [{ name = 'pay', cluster = 'b', assignment = [[0, 1]] }, { name = 't', replication_factor = 1 }]
+    producer = [{ topic = 'pay', cluster = 'b', rate = '2/s', config.acks = '1' }, { topic = 't', rate = '1/s' }]
+    phase = [{ name = 'run', for = '20s' }]
+    ";
+/// The leader of `pay` acknowledges records that it cannot replicate. The pause is irrelevant.
+const LOSS: &str = "fault = [
+    { at = '5s', cluster = 'b', partition.isolate = 'broker(0)', partition.from = 'brokers + controllers', for = '14s' },
+    { at = '3s', pause = 'broker(0)', for = '1s' },
+]";
+const OUTAGE: &str = "fault = [{ at = '5s', cluster = 'b', crash = 'broker(0)', for = '12s' }]\n";
+
+/// Runs a command on the two clusters with these keys, and returns its output with single spaces.
+fn output(keys: &str, command: &str) -> String {
+    let files = directory(&[("a.toml", &[CLUSTERS, keys].concat())]);
+    let ended = kafkasim(files.path(), &Vec::from_iter(command.split(' ')));
+    assert!(matches!(ended.code, Some(0 | 1)), "{ended:?}");
+    Vec::from_iter(ended.out.split_whitespace()).join(" ")
+}
+
+/// Like [`output`], but returns a file that the command writes.
+fn written(keys: &str, command: &str, file: &str) -> String {
+    let files = directory(&[("a.toml", &[CLUSTERS, keys].concat())]);
+    kafkasim(files.path(), &Vec::from_iter(command.split(' ')));
+    read(files.path(), file)
+}
+
+#[test]
+fn guarantees_cover_every_cluster() {
+    assert_has(
+        &output("", "promises a.toml"),
+        &["topic t ", "topic pay@b ", "(acks=1)", "cluster@b at risk"],
+    );
+}
+
+#[test]
+fn a_config_of_a_cluster_without_an_effect_is_reported() {
+    let out = output("", "run a.toml --set cluster.b.config.min.insync.replicas=2");
+    assert_has(&out, &["in the brokers' static config has no effect"]);
+}
+
+#[test]
+fn explain_finds_the_fault_and_the_setting() {
+    let why: Json = serde_json::from_str(&output(LOSS, "explain a.toml --runs 4 --format=json")).unwrap();
+    let preventing = |list: &str, key: &str| {
+        let rows = why[list].as_array().unwrap().iter().filter(|row| row["effect"] == "prevents");
+        String::from_iter(rows.map(|row| row[key].to_string()))
+    };
+    assert_has(&preventing("settings", "set"), &["producer.0.config.acks"]);
+    let faults = preventing("faults", "change");
+    assert!(faults.contains("broker-0.b") && !faults.contains("pause"), "{faults}");
+    assert_has(&why["critical_event"].to_string(), &["fault", "broker-0.b"]);
+    assert_has(&why["events"].to_string(), &["leader(pay/0) broker-0.b -> broker-1.b"]);
+    assert_has(&why["settings"].to_string(), &["with min.insync.replicas=2 (pay@b)"]);
+}
+
+#[test]
+fn shrink_pins_random_faults_in_their_cluster() {
+    let chaos = "chaos.crash = { targets = ['random(brokers)'], mean_every = '3s', down = '12s' }
+        swarm.max_down = 1
+        expect.max_unavailable = '6s'";
+    let file = written(chaos, "shrink a.toml --out out", "out/a.toml");
+    assert!(!file.contains("[chaos") && !file.contains("topic = \"t\""), "{file}");
+    assert_has(file.split("[[fault]]").nth(1).unwrap(), &["crash", "cluster = \"b\""]);
+}
+
+#[test]
+fn replay_and_diff_show_every_cluster() {
+    assert_has(
+        &output(OUTAGE, "replay a.toml --at 8s"),
+        &["cluster a at ", "broker-0 running", "broker-0.b down"],
+    );
+    assert_has(
+        &written(OUTAGE, "replay a.toml --perfetto out", "out"),
+        &["t/0 high watermark", "pay/0 high watermark"],
+    );
+    assert_has(&output(OUTAGE, "diff a.toml a.toml --set fault.0.at=6s"), &["process crash of broker-0.b"]);
+}
+
+#[test]
+fn a_step_goes_to_the_nearest_event_of_any_cluster() {
+    let files = directory(&[("a.toml", &[CLUSTERS, OUTAGE].concat()), ("keys", "\n\nb\n")]);
+    let mut replay = command(files.path(), &["replay", "a.toml", "--at", "4.999s", "--step"]);
+    let ended =
+        CommandOutput::from(replay.stdin(File::open(files.path().join("keys")).unwrap()).output().unwrap());
+    let states = Vec::from_iter(
+        ended.out.lines().filter_map(|line| line.strip_prefix("  broker-0.b")?.split_whitespace().next()),
+    );
+    // Before the fault, at the fault, at the crash, and at the fault again.
+    assert_eq!(states, ["running", "running", "down", "running"]);
+}
+
+#[test]
+fn a_sweep_counts_the_machines_of_every_cluster() {
+    let csv = written("", "sweep a.toml --set cluster.b.brokers=3 --seeds 1..1 --out out", "out/a/sweep.csv");
+    let (header, row) = csv.trim().split_once('\n').unwrap();
+    let machines = header.split(',').zip(row.split(',')).find(|(name, _)| name.starts_with("machines"));
+    assert_eq!(machines.unwrap().1, "5");
+}
+
+#[test]
+fn an_override_of_an_ambiguous_name_applies_to_the_first_cluster() {
+    let files = directory(&[("a.toml", &CLUSTERS.replace("'pay'", "'t'"))]);
+    let out = kafkasim(files.path(), &["promises", "a.toml", "--set", "topic.t.config.flush.messages=1"]).out;
+    let (first, second) = out.split_once("topic t@b").unwrap();
+    assert_eq!([first, second].map(|text| text.contains("flush.messages above 1")), [false, true]);
+}
+
+#[test]
+fn explain_counts_all_losses_with_the_same_reason() {
+    let deletions = "fault = [
+        { at = '8s', cluster = 'b', admin.delete_records = { partition = 'pay/0', before = 3 } },
+        { at = '9s', cluster = 'b', admin.delete_records = { partition = 'pay/0', before = 7 } },
+    ]";
+    assert_has(&output(deletions, "explain a.toml --runs 4"), &["PERMITTED: 7 records lost in pay/0"]);
+}

@@ -1,0 +1,116 @@
+//! Tests long runs: skipping steady state, and the budgets for events and memory.
+
+use reports::model::{EndReason, Report};
+
+use crate::support::{CommandOutput, assert_has, command, directory, kafkasim, run};
+
+/// Returns a scenario of 40 minutes with one record a minute. `topic` is added to the topic's configs.
+fn quiet(topic: &str, rest: &str) -> String {
+    format!(
+        "format = 1
+         name = 'a'
+         cluster = {{ brokers = 3 }}
+         broker.config.offsets.topic.num.partitions = 1
+         topic = [{{ name = 't', assignment = [[0, 1, 2]], config = {{ min.insync.replicas = 2, {topic} }} }}]
+         producer = [{{ topic = 't', rate = '1/m' }}]
+         group = [{{ id = 'g', members = 2, topics = ['t'], config.auto.offset.reset = 'earliest' }}]
+         phase = [{{ name = 'run', for = '40m' }}]
+         {rest}"
+    )
+}
+
+fn with_fault(fault: &str) -> String {
+    quiet("segment.ms = 604800000", &format!("[[fault]]\nat = '15m'\n{fault}"))
+}
+
+fn report(text: &str, options: &[&str]) -> Report {
+    let arguments = [&["run", "a.toml", "--format", "json"], options].concat();
+    let ended = kafkasim(directory(&[("a.toml", text)]).path(), &arguments);
+    reports::json::read(&ended.out).unwrap_or_else(|error| panic!("{error}: {ended:?}"))
+}
+
+#[test]
+fn most_of_a_quiet_run_is_skipped_and_a_failover_takes_its_usual_time() {
+    let text = with_fault("crash = 'leader(t/0)'\nfor = '20s'");
+    let report = report(&text, &["--determinism-check"]);
+    assert_eq!(report.exit_code, 0);
+    assert!(report.time.skipped_us > report.time.end_us / 10 * 9, "{:?}", report.time);
+    let failover = report.failovers.iter().find(|one| one.partition == "t/0").unwrap();
+    let seconds = (failover.elected_us.unwrap() - failover.fault_us.unwrap()) / 1_000_000;
+    assert!((7..=10).contains(&seconds), "{failover:?}");
+    assert_has(&run(&text, 0), &["of steady state skipped (skip_steady_state)"]);
+}
+
+#[test]
+fn nothing_is_skipped_if_it_is_turned_off_or_could_change_a_timeout() {
+    let skipped = |setting| {
+        report(&quiet("segment.ms = 604800000", ""), &["--until", "30s", "--set", setting]).time.skipped_us
+    };
+    assert!(skipped("skip_steady_state=true") > 0);
+    for setting in [
+        "skip_steady_state=false",
+        "network.loss=0.001",
+        "network.latency=\"400ms\"",
+        "group.g.config.fetch.min.bytes=1000",
+        "group.g.config.fetch.max.wait.ms=5000",
+        "broker.config.replica.fetch.min.bytes=1000",
+    ] {
+        assert_eq!(skipped(setting), 0, "{setting}");
+    }
+}
+
+#[test]
+fn the_session_of_a_dead_member_expires_on_time() {
+    let report = report(
+        &with_fault("crash = { target = 'client(g-0)', mode = 'power' }\nfor = '20m'"),
+        &["--set", "expect.max_unavailable=\"60s\""],
+    );
+    assert_eq!(report.exit_code, 0, "{:?}", report.reasons);
+    assert!(report.time.skipped_us > 1_900_000_000, "{:?}", report.time);
+}
+
+/// The coordinator is down from 900 s, so the session of 45 s ends before the run stops.
+#[test]
+fn librdkafka_loses_its_partitions_on_time_without_a_coordinator() {
+    let text = with_fault("crash = 'coordinator(group:g)'\nfor = '20m'");
+    let settings = ["group.g.client=librdkafka", "broker.config.offsets.topic.replication.factor=1"];
+    let arguments = ["replay", "a.toml", "--until", "946s", "--set", settings[0], "--set", settings[1]];
+    let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &arguments);
+    assert_eq!(ended.out.matches("partitions in group g lost").count(), 2, "{ended:?}");
+}
+
+/// A fetch that is sent when processing begins returns empty. If it waited, it would hold one record for the next poll.
+#[test]
+fn a_slow_consumer_has_the_same_lag_with_and_without_skipping() {
+    let text = quiet("segment.ms = 604800000", "")
+        .replace("40m", "15m")
+        .replace("members = 2", "processing = '110s'");
+    let [with, without] =
+        ["skip_steady_state=true", "skip_steady_state=false"].map(|one| report(&text, &["--set", one]));
+    assert!(with.time.skipped_us > with.time.end_us / 2, "{:?}", with.time);
+    assert_eq!(with.groups["g"].max_lag.records, without.groups["g"].max_lag.records);
+}
+
+/// The deadline of the check is at 1,010 s, and a record is written every minute.
+#[test]
+fn a_missed_deadline_is_reported_at_the_end_of_the_skip_in_which_it_passes() {
+    let text = with_fault("crash = 'client(g-0)'\nfor = '20m'");
+    for seed in ["1", "2", "3"] {
+        let report = report(&text, &["--set", "defects=[\"C11\"]", "--seed", seed, "--until", "1080s"]);
+        assert!(
+            report.reasons.concat().contains("partitions-reassigned"),
+            "seed {seed}: {:?}",
+            report.reasons
+        );
+    }
+}
+
+#[test]
+fn a_run_stops_at_the_memory_budget() {
+    let endless = quiet("segment.ms = 604800000", "").replace("40m", "1000h");
+    let dir = directory(&[("a.toml", &format!("skip_steady_state = false\n{endless}"))]);
+    let mut limited = command(dir.path(), &["run", "a.toml"]);
+    let ended: CommandOutput = limited.env("KAFKASIM_MEMORY_MB", "1").output().unwrap().into();
+    assert_eq!(ended.code, Some(2), "{ended:?}");
+    assert_has(&ended.out, &["INCONCLUSIVE", &EndReason::MemoryBudget.to_string(), "KAFKASIM_MEMORY_MB"]);
+}

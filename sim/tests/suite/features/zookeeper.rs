@@ -1,0 +1,72 @@
+//! Tests the ZooKeeper twins of scenarios: their faults, their summaries and what they refuse.
+
+use crate::support::{assert_has, directory, ends, kafkasim};
+
+/// Returns a scenario in ZooKeeper mode in which broker 0 leads the partition. The first fault is at 8 s.
+fn twin(brokers: u32, fault: &str) -> String {
+    let replicas = Vec::from_iter(0..brokers);
+    format!(
+        "format = 1
+         name = 'a'
+         cluster = {{ brokers = {brokers}, coordination = 'zookeeper' }}
+         broker.config.zookeeper.session.timeout.ms = 6000
+         topic = [{{ name = 't', assignment = [{replicas:?}], config.min.insync.replicas = {} }}]
+         producer = [{{ topic = 't', rate = '20/s' }}]
+         [[fault]]
+         at = '8s'
+         {fault}",
+        brokers.min(2)
+    )
+}
+
+#[test]
+fn what_only_kraft_has_is_refused() {
+    let text = twin(3, "admin = { remove_voter = 'controller(0)' }");
+    let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &["run", "a.toml"]);
+    assert_eq!(ended.code, Some(65), "{ended:?}");
+    assert_has(&ended.err, &["`remove_voter` does not exist in ZooKeeper mode"]);
+}
+
+/// Each seed once failed. A change of the fingerprints may require other seeds with the same events.
+#[test]
+fn rare_races_of_the_chaos_scenarios_are_explained() {
+    let cases = [
+        ("chaos/zookeeper", "1062", "the replicas of orders/1 have different records"),
+        ("chaos/zookeeper", "3184", "PASS"),
+        ("chaos/migration", "1715", "the replicas of orders/0 have different records"),
+        ("chaos/migration", "5028", "the replicas of orders/1 have different records"),
+        ("chaos/migration", "2705", "the migration copied the partition without a leader"),
+    ];
+    for (name, seed, message) in cases {
+        let ended = kafkasim(directory(&[]).path(), &["run", name, "--seed", seed]);
+        assert_eq!(ended.code, Some(0), "{ended:?}");
+        assert_has(&Vec::from_iter(ended.out.split_whitespace()).join(" "), &[message]);
+    }
+}
+
+/// The checks of this plan stop before they have compared anything.
+#[test]
+fn random_search_exits_with_0_when_it_prints_pass() {
+    let arguments = ["explore", "--kind", "zookeeper", "--runs", "1", "--first", "2026123000021"];
+    let ended = kafkasim(directory(&[]).path(), &arguments);
+    assert!(ended.out.starts_with("PASS") && ended.code == Some(0), "{ended:?}");
+}
+
+/// Each plan once failed: a discarded branch returns, the only replica is called a stale leader, and replicas
+/// diverge in an epoch that starts at two offsets.
+#[test]
+fn rare_races_of_random_plans_are_explained() {
+    for (kind, seed) in
+        [("zookeeper", "2026123101035"), ("zookeeper", "2026123101135"), ("migration", "2026123100379")]
+    {
+        let ended =
+            kafkasim(directory(&[]).path(), &["explore", "--kind", kind, "--runs", "1", "--first", seed]);
+        assert_eq!(ended.code, Some(0), "{ended:?}");
+    }
+}
+
+#[test]
+fn racks_for_only_some_brokers_are_refused() {
+    let line = "run zookeeper/ensemble-outage --set cluster.racks={a=[0,1]}";
+    assert_has(&ends(directory(&[]).path(), line, 65).err, &["broker-2 has no rack", "[cluster] racks"]);
+}

@@ -1,0 +1,12 @@
+//! The tests of kafkasim that need Rust. A test of one run's report is a file in `../cases/` instead.
+//!
+//! Commands run in this process and change its working directory, so every test must use absolute paths.
+
+mod commands;
+mod features;
+mod repository;
+mod simulator;
+mod support;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,0 +1,5 @@
+//! Rules for the sources and the documentation.
+
+mod architecture;
+mod language;
+mod rules;

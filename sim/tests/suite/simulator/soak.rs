@@ -1,0 +1,42 @@
+//! Tests on random plans: a safe configuration loses nothing, and any other loses only what its settings
+//! permit.
+
+use kafkasim::soak::{Kind, Trial};
+
+/// `.ci/nightly` runs many more. Query 3 joins a result whose key format is `JSON`, on two partitions.
+#[test]
+fn a_random_plan_of_each_kind_shows_only_permitted_anomalies() {
+    use Kind::*;
+    for kind in [Safe, Any, Deployments, ZooKeeper, Migration, Queries, Mirrors, Tiered, Shares] {
+        let trial = Trial::run(kind, 3).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(trial.problem, None, "kafkasim explore --kind {kind} --first 3 --runs 1");
+    }
+}
+
+/// Both plans lose records after the takeover, where a KRaft cluster would be told to enable the feature.
+#[test]
+fn a_migrating_cluster_is_not_told_to_enable_eligible_leader_replicas() {
+    for seed in [7021, 7029] {
+        let trial = Trial::run(Kind::Migration, seed).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(trial.problem.map(|problem| problem.cause()), None, "plan {seed}");
+    }
+}
+
+/// In the first plan a topic is deleted during the copy. In the second the controller fails right after it.
+#[test]
+fn an_unavoidable_breakdown_of_a_migration_is_listed_without_failing() {
+    for (seed, reason) in
+        [(2_027_010_100_009, "accepted the deletion"), (2_027_010_100_416, "committed the copy")]
+    {
+        let trial = Trial::run(Kind::Migration, seed).unwrap_or_else(|error| panic!("{error}"));
+        assert!(trial.permitted.iter().any(|one| one.contains(reason)), "{trial:?}");
+        assert_eq!((trial.problem, trial.exit_code), (None, 0), "plan {seed}");
+    }
+}
+
+/// The only replica loses power, so that records are discarded with or without unclean elections.
+#[test]
+fn a_divergent_remote_read_after_a_crash_has_no_certain_remedy() {
+    let trial = Trial::run(Kind::Tiered, 2_027_010_101_777).unwrap_or_else(|error| panic!("{error}"));
+    assert_eq!(trial.problem.map(|problem| problem.cause()), None);
+}
