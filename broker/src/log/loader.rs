@@ -27,7 +27,7 @@ use super::partition_metadata::{directory, metadata_path, parse_metadata};
 use super::producers::ProducerStates;
 use super::segment::{Segment, SegmentName};
 use super::snapshot::LogSnapshot;
-use super::start::{LogStartCheckpoint, StartState};
+use super::start::{LogStartCheckpoint, StartState, start_path};
 use super::transactions::Transactions;
 use crate::defects::Defect;
 use crate::ids::*;
@@ -247,8 +247,11 @@ fn remove_stray_segments(dir: &str, disk: &mut dyn Disk) -> Result<Option<u64>, 
     for name in &names {
         disk.remove(&name.path(dir))?;
     }
-    if disk.read_file(&extents_path(dir))?.is_some() {
-        disk.remove(&extents_path(dir))?;
+    // These describe the deleted segments, and would apply to the new log when it is next opened.
+    for path in [extents_path(dir), start_path(dir)] {
+        if disk.read_file(&path)?.is_some() {
+            disk.remove(&path)?;
+        }
     }
     Ok(names.last().map(|name| name.generation))
 }

@@ -216,6 +216,18 @@ proptest! {
 }
 
 #[test]
+fn the_start_offset_of_a_deleted_log_does_not_apply_to_the_next() {
+    let mut disk = Workload { batches: 2, truncate_at: None, start: Some(50) }.run_workload();
+    for (path, _) in files(&disk).iter().filter(|(path, _)| !path.ends_with("log-start-offset")) {
+        disk.remove(path).expect("a disk that works");
+    }
+    let mut log = open(&mut disk, RecoveryHints::default()).expect("a new log");
+    append(&mut log, &mut disk, 0, b"new");
+    let log = open(&mut disk, RecoveryHints::default()).expect("the same log");
+    assert_eq!((log.log_start_offset(), read(&log, &disk).len()), (0, 1));
+}
+
+#[test]
 fn zeros_after_the_log_start_offset_are_no_remote_prefix() {
     let mut disk = Workload { batches: 8, truncate_at: None, start: Some(7) }.run_workload();
     let path = format!("{DIR}/log-start-offset");
