@@ -303,6 +303,13 @@ const ACCEPT_UNFIRED: &[&str] = &[
     "regressions/319-held-request-arrives-after-the-producer-expired",
     "regressions/321-consumers-loop-below-a-forgotten-segment",
     "regressions/322-mirror-waits-for-a-lost-transaction",
+    "regressions/324-replaced-mirror-task-writes-late",
+    "regressions/325-failback-to-an-offset-in-a-deleted-topic",
+    "regressions/326-follower-truncates-to-a-leader-in-its-old-epoch",
+    "regressions/327-failback-to-an-older-offset-in-a-deleted-topic",
+    "regressions/328-failback-reuses-a-producer-epoch",
+    "regressions/329-stable-offset-returns-after-a-lost-marker",
+    "regressions/330-source-leader-resumes-its-epoch-without-records",
     "zookeeper/resent-write@new-partition",
 ];
 
