@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::config::ThrottleSide;
 use crate::ids::*;
+use crate::metadata::ResourceType;
 use crate::time::Duration;
 
 /// One batch of a log, without its payload.
@@ -206,6 +207,50 @@ impl PartitionSnapshot {
     }
 }
 
+/// The owner of a dynamic config or of a client quota.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ConfigResource {
+    /// The topic of this name.
+    Topic(String),
+    /// One broker.
+    Broker(NodeId),
+    /// The cluster-wide default of all brokers.
+    Brokers,
+    /// A group, a logger or a metrics subscription, with its name.
+    Other(ResourceType, String),
+    /// The owner of a quota: `user NAME, client-id NAME`, or one of those two parts.
+    Quota(String),
+}
+
+impl ConfigResource {
+    /// Returns the resource with this type and name in a `ConfigRecord`.
+    pub fn new(kind: ResourceType, name: &str) -> ConfigResource {
+        match (kind, name.parse()) {
+            (ResourceType::Topic, _) => ConfigResource::Topic(name.to_owned()),
+            (ResourceType::Broker, Ok(id)) => ConfigResource::Broker(NodeId(id)),
+            (ResourceType::Broker, _) if name.is_empty() => ConfigResource::Brokers,
+            _ => ConfigResource::Other(kind, name.to_owned()),
+        }
+    }
+
+    /// Returns the name of the topic, if the resource is one.
+    pub fn topic(&self) -> Option<&str> {
+        if let ConfigResource::Topic(topic) = self { Some(topic) } else { None }
+    }
+}
+
+impl std::fmt::Display for ConfigResource {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            ConfigResource::Topic(topic) => write!(f, "topic {topic}"),
+            ConfigResource::Broker(id) => write!(f, "broker {id}"),
+            ConfigResource::Brokers => f.write_str("broker"),
+            ConfigResource::Other(kind, name) => write!(f, "{} {name}", kind.name()),
+            ConfigResource::Quota(entity) => f.write_str(entity),
+        }
+    }
+}
+
 /// A summary of a committed metadata record, as it appears in the trace.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum MetadataEvent {
@@ -219,10 +264,8 @@ pub enum MetadataEvent {
     BrokerUnfenced { broker: NodeId },
     /// The broker is in controlled shutdown and may not lead or join an ISR (CTL-3).
     BrokerShuttingDown { broker: NodeId },
-    /// A topic config, broker config or client quota was set, or deleted if `value` is `None`. `resource` is
-    /// `topic NAME`, `broker ID`, or `broker` for the cluster-wide default. For quotas it is `user NAME,
-    /// client-id NAME` or one of those two parts.
-    ConfigChanged { resource: String, name: String, value: Option<String> },
+    /// A topic config, broker config or client quota was set, or deleted if `value` is `None`.
+    ConfigChanged { resource: ConfigResource, name: String, value: Option<String> },
     /// A feature's finalized level (KIP-584).
     FeatureChanged { name: String, level: i16 },
     /// A topic was created.

@@ -29,7 +29,7 @@ impl Fault {
             .optional("id", (!self.id.is_empty()).then(|| quoted(&self.id)))
             .text("phase", &self.phase)
             .extend(trigger(&self.trigger))
-            .with(self.action.keyword(), action(&self.action))
+            .with(self.action.fault_type().key(), action(&self.action))
             .optional("for", self.duration.as_ref().map(sampled_duration))
             .text("for", &self.is_permanent.then_some("forever"))
     }

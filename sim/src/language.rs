@@ -10,6 +10,7 @@ use broker::defects::Defect;
 use broker::metadata::{FEATURES, KRAFT_VERSION};
 use broker::release::Release;
 use broker::wire::ApiKey;
+use plan::config::{MAX_IDLE, MirrorConfig, MirrorSettings, ShareModes};
 use reports::model::{Anomaly, CauseKind};
 use scenarios::catalogue::{ConfigKind, ConfigSpec, Configs, Effect, Section};
 use scenarios::model::{ConfigMap, Coordination, Message, ShareGroup, Span, Stream};
@@ -21,7 +22,6 @@ use crate::checks::{CHECKS, Coverage};
 use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
 use crate::history::{error_codes, error_name};
 use crate::nemesis::{POINTS, TRANSITION_POINTS};
-use engine::config::{MAX_IDLE, MirrorConfig, MirrorSettings, ShareModes};
 
 /// The reason why a generated or edited scenario does not yield a valid plan.
 #[derive(Debug, thiserror::Error)]

@@ -1,9 +1,8 @@
 //! The `kafkasim` tool: runs and checks single scenarios, and searches, shrinks, compares and reports many
 //! runs.
 //!
-//! The simulation itself is in the crate `engine` (`sim/engine/`), its checkers are in `checks`
-//! (`sim/checks/`), and [`run`] (`sim/run/`) joins them to run a plan. The checker for histories of real clusters
-//! is in `anomaly`. All four are re-exported here.
+//! The crate `engine` simulates a [`plan`], [`state`] and [`checks`] follow its events, and [`run`] joins them. The
+//! checker for histories of real clusters is in [`anomaly`]. Each is in the folder of its name below `sim/`.
 //!
 //! Each module may use only the modules to its left; `tests/suite/repository/architecture.rs` enforces the order.
 //!
@@ -65,8 +64,10 @@ macro_rules! eprintln {
 
 pub use anomaly;
 pub use checks;
-pub use engine::{client, config, history, host, nemesis, plan, seed, trace, workload, world};
+pub use engine::{client, host, nemesis, workload, world};
+pub use plan::{self, config, history, seed, trace};
 pub use run;
+pub use state;
 
 pub mod cli;
 pub mod console;

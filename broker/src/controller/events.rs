@@ -7,7 +7,7 @@ use crate::ids::{LogId, Offset, TopicId, TopicPartition};
 use crate::metadata::{
     LeaderRecoveryState, MetadataDelta, MetadataImage, MetadataRecord, PartitionRegistration,
 };
-use crate::trace::{Election, MetadataEvent, PartitionSnapshot};
+use crate::trace::{ConfigResource, Election, MetadataEvent, PartitionSnapshot};
 
 /// Applies a record to the image and returns the event that describes it. Returns `None` for records of no
 /// interest to observers, such as no-ops and amended registrations.
@@ -50,12 +50,12 @@ pub(super) fn apply(
             size: i32::try_from(r.next_producer_id - before.next_producer_id).unwrap_or(i32::MAX),
         }),
         MetadataRecord::Config(r) => Some(MetadataEvent::ConfigChanged {
-            resource: format!("{} {}", r.resource_type.name(), r.resource_name).trim_end().into(),
+            resource: ConfigResource::new(r.resource_type, &r.resource_name),
             name: r.name.clone(),
             value: r.value.clone(),
         }),
         MetadataRecord::ClientQuota(r) => Some(MetadataEvent::ConfigChanged {
-            resource: r.entity.to_string(),
+            resource: ConfigResource::Quota(r.entity.to_string()),
             name: r.key.name().to_string(),
             value: r.value.0.map(|value| value.get().to_string()),
         }),

@@ -8,7 +8,7 @@ use super::migration::{MIGRATE, MIGRATION_PHASES, Migrate, ZNODE, ZnodeEdit};
 use super::mirror::{FAILOVER, SiteAction};
 use super::operation::{ELECT, MOVE_LEADER, REASSIGN};
 use super::tiered::{STORE_FAULT, StoreFault};
-use super::{ClockFault, DiskFault, Distribution, MessageFilter, Micros, Operation, Ppm, Target};
+use super::{ClockFault, DiskFault, Distribution, FaultType, MessageFilter, Micros, Operation, Ppm, Target};
 use crate::spec::{ADMIN, ALTER, KeySpec, Kind, TableSpec, action, not_yet, optional, required};
 use crate::table::table;
 
@@ -443,35 +443,35 @@ pub(crate) static LINK: TableSpec = TableSpec {
 };
 
 impl FaultAction {
-    /// Returns the key that names the fault type in a file.
-    pub fn keyword(&self) -> &'static str {
+    /// Returns the type of the fault.
+    pub fn fault_type(&self) -> FaultType {
         match self {
-            FaultAction::Crash { .. } => "crash",
-            FaultAction::Restart { .. } => "restart",
-            FaultAction::Shutdown { .. } => "shutdown",
-            FaultAction::RollingRestart { .. } => "rolling_restart",
-            FaultAction::Pause { .. } => "pause",
-            FaultAction::Partition { .. } => "partition",
-            FaultAction::Link { .. } => "link",
-            FaultAction::Reset { .. } => "reset",
-            FaultAction::HalfOpen { .. } => "half_open",
-            FaultAction::Hold { .. } => "hold",
-            FaultAction::Drop { .. } => "drop",
-            FaultAction::Error(_) => "error",
-            FaultAction::MetadataLag { .. } => "metadata_lag",
-            FaultAction::Fence { .. } => "fence",
-            FaultAction::Expire(_) => "expire",
-            FaultAction::ExpireSession { .. } => "expire_session",
-            FaultAction::BackupZookeeper { .. } => "backup_zookeeper",
-            FaultAction::RestoreZookeeper { .. } => "restore_zookeeper",
-            FaultAction::Migrate(_) => "migrate",
-            FaultAction::Site(action) => action.keyword(),
-            FaultAction::Znode(_) => "znode",
-            FaultAction::Disk(_) => "disk",
-            FaultAction::Clock(_) => "clock",
-            FaultAction::ObjectStore(_) => "object_store",
-            FaultAction::Heal { .. } => "heal",
-            FaultAction::Operate { operation, .. } => operation.keyword(),
+            FaultAction::Crash { .. } => FaultType::Crash,
+            FaultAction::Restart { .. } => FaultType::Restart,
+            FaultAction::Shutdown { .. } => FaultType::Shutdown,
+            FaultAction::RollingRestart { .. } => FaultType::RollingRestart,
+            FaultAction::Pause { .. } => FaultType::Pause,
+            FaultAction::Partition { .. } => FaultType::Partition,
+            FaultAction::Link { .. } => FaultType::Link,
+            FaultAction::Reset { .. } => FaultType::Reset,
+            FaultAction::HalfOpen { .. } => FaultType::HalfOpen,
+            FaultAction::Hold { .. } => FaultType::Hold,
+            FaultAction::Drop { .. } => FaultType::Drop,
+            FaultAction::Error(_) => FaultType::Error,
+            FaultAction::MetadataLag { .. } => FaultType::MetadataLag,
+            FaultAction::Fence { .. } => FaultType::Fence,
+            FaultAction::Expire(_) => FaultType::Expire,
+            FaultAction::ExpireSession { .. } => FaultType::ExpireSession,
+            FaultAction::BackupZookeeper { .. } => FaultType::BackupZookeeper,
+            FaultAction::RestoreZookeeper { .. } => FaultType::RestoreZookeeper,
+            FaultAction::Migrate(_) => FaultType::Migrate,
+            FaultAction::Site(action) => action.fault_type(),
+            FaultAction::Znode(_) => FaultType::Znode,
+            FaultAction::Disk(_) => FaultType::Disk,
+            FaultAction::Clock(_) => FaultType::Clock,
+            FaultAction::ObjectStore(_) => FaultType::ObjectStore,
+            FaultAction::Heal { .. } => FaultType::Heal,
+            FaultAction::Operate { operation, .. } => operation.fault_type(),
         }
     }
 

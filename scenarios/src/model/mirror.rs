@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ConfigMap, Distribution, Micros, Ppm, Scenario, Value};
+use super::{ConfigMap, Distribution, FaultType, Micros, Ppm, Scenario, Value};
 use crate::catalogue::Section;
 use crate::spec::{KeySpec, Kind, optional};
 use crate::table::table;
@@ -71,12 +71,12 @@ pub enum SiteAction {
 }
 
 impl SiteAction {
-    /// Returns the key that names the action in a file.
-    pub fn keyword(&self) -> &'static str {
+    /// Returns the type of the fault.
+    pub fn fault_type(&self) -> FaultType {
         match self {
-            SiteAction::Lose(_) => "lose_site",
-            SiteAction::Partition(_) => "partition_sites",
-            SiteAction::Failover(_) => "failover",
+            SiteAction::Lose(_) => FaultType::LoseSite,
+            SiteAction::Partition(_) => FaultType::PartitionSites,
+            SiteAction::Failover(_) => FaultType::Failover,
         }
     }
 }

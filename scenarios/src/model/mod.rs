@@ -37,6 +37,7 @@ mod cluster;
 mod condition;
 mod data;
 mod fault;
+mod fault_type;
 mod goal;
 mod hardware;
 mod library;
@@ -71,6 +72,7 @@ pub use cluster::{
 pub use condition::{Compare, Condition, Measure, NodeState, Operand};
 pub use data::Data;
 pub use fault::{Fault, Point, Trigger};
+pub use fault_type::FaultType;
 pub use goal::{
     Bound, CheckConfig, ChecksConfig, Comparison, Expect, ExpectedVerdict, Level, SeedQuantifier, Sweep,
     Variant,

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ConfigMap, Micros, PartitionRef, Target};
+use super::{ConfigMap, FaultType, Micros, PartitionRef, Target};
 use crate::spec::{KeySpec, Kind, optional};
 use crate::table::table;
 
@@ -206,13 +206,13 @@ pub enum AlterTarget {
 }
 
 impl Operation {
-    /// Returns the key that names the operation's fault type in a file.
-    pub fn keyword(&self) -> &'static str {
+    /// Returns the type of the fault.
+    pub fn fault_type(&self) -> FaultType {
         match self {
-            Operation::Elect { .. } => "elect",
-            Operation::MoveLeader { .. } => "move_leader",
-            Operation::Reassign { .. } => "reassign",
-            Operation::Alter { .. } => "alter",
+            Operation::Elect { .. } => FaultType::Elect,
+            Operation::MoveLeader { .. } => FaultType::MoveLeader,
+            Operation::Reassign { .. } => FaultType::Reassign,
+            Operation::Alter { .. } => FaultType::Alter,
             Operation::DeleteTopic { .. }
             | Operation::RecreateTopic { .. }
             | Operation::AddPartitions { .. }
@@ -224,7 +224,7 @@ impl Operation {
             | Operation::UpdateFeature { .. }
             | Operation::Quota { .. }
             | Operation::AddVoter { .. }
-            | Operation::RemoveVoter { .. } => "admin",
+            | Operation::RemoveVoter { .. } => FaultType::Admin,
         }
     }
 

@@ -55,7 +55,7 @@ impl Walk<'_> {
                 }
 FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so it takes no `for`: for an outage, crash its brokers".to_owned(),
                 FaultAction::Clock(_) => "a clock jump is permanent, so it takes no `for`".to_owned(),
-                action => format!("`{}` is instantaneous, so it takes no `for`", action.keyword()),
+                action => format!("`{}` is instantaneous, so it takes no `for`", action.fault_type().key()),
             };
             self.report(Diagnostic::error("scn::needless_for", message).at(entry.key_span, ""));
         }
@@ -205,7 +205,7 @@ FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so i
         // An action that is not modelled yet has no reader. It was reported when the table was opened.
         let read = spec::FAULT.key(&entry.key)?.action?;
         let action = read(self, node)?;
-        assert_eq!(action.keyword(), entry.key, "a fault action's name must equal its key");
+        assert_eq!(action.fault_type().key(), entry.key, "a fault action's name must equal its key");
         Some((action, span))
     }
 

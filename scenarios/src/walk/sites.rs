@@ -120,8 +120,10 @@ pub(super) fn run_phases(first: &Scenario) -> Vec<Phase> {
 /// Adds a further cluster to the scenario of the first, which gives it the settings of the whole run.
 pub(super) fn add_cluster(walk: &mut Walk<'_>, first: &mut Scenario, mut other: Scenario) {
     for fault in other.faults.iter().filter(|fault| matches!(fault.action, FaultAction::Site(_))) {
-        let message =
-            format!("`{}` names its own clusters: remove the fault's `cluster`", fault.action.keyword());
+        let message = format!(
+            "`{}` names its own clusters: remove the fault's `cluster`",
+            fault.action.fault_type().key()
+        );
         walk.bad_value(fault.action_span, message);
     }
     (other.network, other.disk) = (first.network.clone(), first.disk.clone());

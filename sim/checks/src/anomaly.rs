@@ -7,11 +7,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
-use engine::history::Value;
-use engine::plan::HostId;
+use plan::HostId;
+use plan::history::Value;
+use state::{ContributingEvent, GroupPartition};
 use streams::reference::DifferenceCause;
-
-use crate::model::{ContributingEvent, GroupPartition};
 
 /// The kind of an anomaly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -193,7 +192,7 @@ pub struct Scope {
 
 impl Subject {
     /// Returns whether this is a client or a group that must make progress even without a metadata quorum.
-    pub(crate) fn works_without_controller(&self, model: &crate::Model) -> bool {
+    pub(crate) fn works_without_controller(&self, model: &state::Model) -> bool {
         let host = match self {
             Subject::Client(host) => Some(host),
             Subject::Group(name) => model.config().groups[&**name].members.first(),

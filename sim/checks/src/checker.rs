@@ -4,18 +4,17 @@
 use broker::ids::{LogId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use engine::plan::MetadataQuorum;
-use engine::trace::Blocked;
-use engine::trace::{EventData, TraceEvent};
+use plan::MetadataQuorum;
+use plan::trace::{Blocked, EventData, TraceEvent};
+use state::{CheckerConfig, EndOfRun, EventView, Model, Step, TopicDeletion};
 
-use super::anomaly::{Anomaly, AnomalyKind, Subject};
-use super::causes::{Causes, Remedies};
-use super::measure::Meter;
-use super::model::EventView;
-use super::tolerated::ExplainedAnomalies;
-use super::{
-    CHECKS, CheckDefinition, CheckResult, CheckerConfig, Coverage, EndOfRun, Finding, Findings, Interest,
-    Level, Measurements, Model, OutageRemedy, Step, TopicDeletion,
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::causes::{Causes, Remedies};
+use crate::measure::Meter;
+use crate::tolerated::ExplainedAnomalies;
+use crate::{
+    CHECKS, CheckDefinition, CheckResult, Coverage, Finding, Findings, Interest, Level, Measurements,
+    OutageRemedy,
 };
 
 /// The check that reports a quorum which never formed.

@@ -5,14 +5,14 @@ use std::ops::Range;
 use broker::collections::{VecMap, VecSet, sort};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use engine::plan::{HostId, MetadataQuorum};
-use engine::trace::TraceEvent;
+use plan::trace::TraceEvent;
+use plan::{HostId, MetadataQuorum};
 use reports::model::{Anomaly as Harm, CauseKind, CheckResult, MIGRATION, ZNODES};
 use scenarios::model::Level;
+use state::{ContributingEvent, EndOfRun, EvidenceStep, Model};
 
 use crate::anomaly::Anomaly;
-use crate::model::{ContributingEvent, EvidenceStep};
-use crate::{Cause, EndOfRun, Model, Remedy};
+use crate::{Cause, Remedy};
 
 /// A violation of a checked property.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -215,7 +215,7 @@ impl Findings {
 /// The final result of one check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// The name of the check in [`super::CHECKS`].
+    /// The name of the check in [`crate::CHECKS`].
     pub check: &'static str,
     /// The severity of a violation.
     pub level: Level,

@@ -12,15 +12,16 @@ use broker::trace::{
     AppendRole, BatchSummary, Election, ExpiredSegment, LeaderView, MetadataEvent, Observation,
     PartitionSnapshot, TruncationReason,
 };
-use engine::history::{Acks, HistoryEvent, Value};
-use engine::plan::{HostId, HostKind};
-use engine::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
-use scenarios::model::AlterTarget;
-
-use super::{
-    CheckResult, CheckResults, Checker, CheckerConfig, ConsumerSpec, EndOfRun, FinalLogs, FinalRecord,
-    Finding, GroupSpec, PlannedSettings, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
+use plan::history::{Acks, HistoryEvent, Value};
+use plan::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
+use plan::{HostId, HostKind};
+use scenarios::model::{AlterTarget, FaultType};
+use state::{
+    CheckerConfig, ConsumerSpec, EndOfRun, FinalLogs, FinalRecord, GroupSpec, PlannedSettings, ProducerSpec,
+    RecordsDeletion, SendLimits, TopicSpec,
 };
+
+use crate::{CheckResult, CheckResults, Checker, Finding};
 
 pub const CONTROLLER: u32 = 3;
 pub const PRODUCER: u32 = 4;
@@ -179,9 +180,24 @@ pub fn config() -> CheckerConfig {
     .with_setting("min.insync.replicas", "2")
 }
 
-impl CheckerConfig {
+/// Edits of the configuration of a test.
+pub trait ConfigEdits {
     /// Sets a topic-level setting of `orders`.
-    pub(crate) fn with_setting(mut self, name: &str, value: &str) -> CheckerConfig {
+    fn with_setting(self, name: &str, value: &str) -> CheckerConfig;
+    /// Plans the fault [`CONFIGURE`], which changes one setting.
+    fn with_change(self, of: AlterTarget, name: &str, value: &str) -> CheckerConfig;
+    /// Plans the fault [`DELETE_RECORDS`], which deletes the records of `orders/0` below an offset.
+    fn with_records_deletion(self, before: Option<Offset>) -> CheckerConfig;
+    /// Enables unclean elections for every topic.
+    fn with_unclean_elections(self) -> CheckerConfig;
+    /// Changes the first producer.
+    fn with_producer(self, change: impl FnOnce(&mut ProducerSpec)) -> CheckerConfig;
+    /// Changes every group.
+    fn with_group(self, change: impl FnMut(&mut GroupSpec)) -> CheckerConfig;
+}
+
+impl ConfigEdits for CheckerConfig {
+    fn with_setting(mut self, name: &str, value: &str) -> CheckerConfig {
         self.settings
             .topics
             .entry("orders".to_owned())
@@ -190,34 +206,29 @@ impl CheckerConfig {
         self
     }
 
-    /// Plans the fault [`CONFIGURE`], which changes one setting.
-    pub(crate) fn with_change(mut self, of: AlterTarget, name: &str, value: &str) -> CheckerConfig {
+    fn with_change(mut self, of: AlterTarget, name: &str, value: &str) -> CheckerConfig {
         let change = BTreeMap::from([(name.to_owned(), value.to_owned())]);
         self.settings.changes.insert(CONFIGURE.to_owned(), (of, change));
         self
     }
 
-    /// Plans the fault [`DELETE_RECORDS`], which deletes the records of `orders/0` below an offset.
-    pub(crate) fn with_records_deletion(mut self, before: Option<Offset>) -> CheckerConfig {
+    fn with_records_deletion(mut self, before: Option<Offset>) -> CheckerConfig {
         let deletion = RecordsDeletion { topic: "orders".to_owned(), partition: Some(0), before };
         self.records_deletions.insert(DELETE_RECORDS.to_owned(), deletion);
         self
     }
 
-    /// Enables unclean elections for every topic.
-    pub(crate) fn with_unclean_elections(mut self) -> CheckerConfig {
+    fn with_unclean_elections(mut self) -> CheckerConfig {
         self.topics.values_mut().for_each(|topic| topic.unclean_elections = true);
         CheckerConfig { unclean_by_default: true, ..self }
     }
 
-    /// Changes the first producer.
-    pub(crate) fn with_producer(mut self, change: impl FnOnce(&mut ProducerSpec)) -> CheckerConfig {
+    fn with_producer(mut self, change: impl FnOnce(&mut ProducerSpec)) -> CheckerConfig {
         change(&mut self.producers[0]);
         self
     }
 
-    /// Changes every group.
-    pub(crate) fn with_group(mut self, change: impl FnMut(&mut GroupSpec)) -> CheckerConfig {
+    fn with_group(mut self, change: impl FnMut(&mut GroupSpec)) -> CheckerConfig {
         self.groups.values_mut().for_each(change);
         self
     }
@@ -340,7 +351,7 @@ impl TraceBuilder {
         self.commit_metadata(MetadataEvent::PartitionChanged { log, election: Election::Clean, state })
     }
 
-    pub fn model(&self) -> &crate::Model {
+    pub fn model(&self) -> &state::Model {
         self.checker.model()
     }
 
@@ -441,7 +452,7 @@ impl TraceBuilder {
 
     /// Fires the operator fault with this id.
     pub fn fire_admin_fault(&mut self, id: &str) -> &mut TraceBuilder {
-        let (id, kind, description) = (id.to_owned(), "admin".to_owned(), format!("request {id}"));
+        let (id, kind, description) = (id.to_owned(), FaultType::Admin, format!("request {id}"));
         self.event(
             None,
             EventData::World(WorldEvent::FaultFired {
@@ -614,7 +625,7 @@ impl TraceBuilder {
         let fired = WorldEvent::FaultFired {
             id: format!("crash-{host}"),
             n: 1,
-            kind: "crash".to_owned(),
+            kind: FaultType::Crash,
             what: format!("{mode:?} crash"),
             targets: vec![HostId(host)],
         };

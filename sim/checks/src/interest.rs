@@ -2,8 +2,8 @@
 //! need it.
 
 use broker::trace::{AppendRole, Observation};
-use engine::history::HistoryEvent;
-use engine::trace::{EventData, WorldEvent};
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, WorldEvent};
 
 /// A set of event kinds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,7 +96,7 @@ impl Interest {
         self.0 >> number & 1 == 1
     }
 
-    /// The kinds of events that can set [`crate::Step::started_serving`]. They include all metadata records.
+    /// The kinds of events that can set [`state::Step::started_serving`]. They include all metadata records.
     pub const STARTED_SERVING: Interest = Interest::METADATA.and(Interest::OTHER_NODE);
 
     /// Returns the numbers of the kinds in this set, in ascending order.

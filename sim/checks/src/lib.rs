@@ -2,54 +2,28 @@
 //!
 //! The checker sees only the trace (what nodes did) and the history (what clients sent and received), never a
 //! live node, so it could also check saved files. Each event first updates a shared model of the cluster
-//! ([`Model`]), and is then passed to the checks that subscribe to it. The result of a check is *held*,
+//! ([`state::Model`]), and is then passed to the checks that subscribe to it. The result of a check is *held*,
 //! *violated*, *not applicable*, *vacuous* or *permitted loss*, together with the number of comparisons it
 //! made. A check never permits an anomaly itself: it reports it, and `causes/` decides whether a documented
 //! behaviour of Kafka explains it (`docs/concepts/verdicts-and-causes.md`).
 //!
-//! To add a check, define its type in the module for its subject and add one row to [`CHECKS`].
-//!
-//! | module | checks of |
-//! |---|---|
-//! | `log/` | partition logs and acknowledged writes |
-//! | `isr/` | ISR membership, leader eligibility and the high watermark |
-//! | `leader/` | partition leadership, epochs and replica fetchers |
-//! | `quorum/` | the metadata quorum: votes, epochs, roles, commits |
-//! | `zookeeper/` | the ZooKeeper ensemble: elections, commits, sessions |
-//! | `metadata.rs` | the metadata log and its snapshots |
-//! | `zk_mode/` | the controller and the brokers in ZooKeeper mode |
-//! | `producer/` | producer guarantees |
-//! | `quota.rs` | client quotas |
-//! | `consumer/` | the records and offsets that consumers receive |
-//! | `group/` | consumer groups and their offsets |
-//! | `share/` | share groups: locks, acknowledgements, delivery counts |
-//! | `tiered.rs` | tiered storage: uploads, local and remote deletion, remote reads |
-//! | `transaction/` | transactions |
-//! | `stream/` | stream applications: results, stores, tasks |
-//! | `liveness/` | convergence after all faults heal, and time bounds on failover before that |
-//! | `limits.rs` | the scenario's limits on unavailability, lag and dropped records |
-//! | `assertions.rs` | the nodes' internal assertions |
+//! To add a check, define its type in `properties/` and add one row to [`CHECKS`].
 //!
 //! | module | contents |
 //! |---|---|
+//! | `properties/` | the checks, by subject |
 //! | `catalogue/` | [`CHECKS`]: every check, in the order of the report |
 //! | `checker.rs` | [`Checker`], [`Check`], [`CheckResults`] |
-//! | `config.rs`, `end_of_run.rs` | [`CheckerConfig`], [`EndOfRun`]: the checker's input besides the events |
 //! | `interest.rs` | [`Interest`]: the kinds of events that a check subscribes to |
 //! | `findings.rs` | [`Findings`], [`Violation`], [`PermittedLoss`], [`Finding`]: the results of a check |
-//! | `model/` | [`Model`]: the shared cluster model; [`Step`]: the effect of one event on it |
 //! | `anomaly.rs` | what a check reports when some behaviour of Kafka might explain it |
-//! | `external/` | the part of the checks that concerns external clients |
-//! | `mirror/` | the checks across clusters |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations and permitted losses |
 //! | `remedy.rs`, `suggestion.rs` | [`Remedy`], [`Suggestion`]: advice as typed values |
-//! | `ranges.rs` | sets and maps of offsets, stored as ranges |
 //! | `measure/` | [`Measurements`]: failovers, ISR changes, availability, groups; [`Coverage`]: counters for `reach` |
 //! | `witness/` | [`explain`]: selects the few events that are needed to understand a finding |
 //! | `dense_map.rs` | a map from offsets to records, at eight bytes per entry |
 //! | `fixture.rs` | `TraceBuilder`: hand-written traces for tests |
-//! | `architecture.rs` | tests of the dependencies between these modules |
 //!
 //! # Example
 //!
@@ -58,8 +32,9 @@
 //!
 //! ```
 //! use broker::trace::Observation::Truncated;
-//! use kafkasim_checks::{Check, Findings, Interest, Model, Step, Violation};
-//! use engine::trace::{EventData, TraceEvent};
+//! use kafkasim_checks::{Check, Findings, Interest, Violation};
+//! use state::{Model, Step};
+//! use plan::trace::{EventData, TraceEvent};
 //!
 //! struct TruncationShortens;
 //!
@@ -82,67 +57,33 @@
 //! ```
 
 mod anomaly;
-#[cfg(test)]
-mod architecture;
-mod assertions;
 mod catalogue;
 mod causes;
 mod checker;
-mod config;
-mod consumer;
 mod dense_map;
-mod end_of_run;
-mod external;
 mod findings;
 #[cfg(test)]
 mod fixture;
-mod group;
 mod interest;
-mod isr;
-mod leader;
-mod limits;
-mod liveness;
-mod log;
 mod measure;
-mod metadata;
-mod migration;
-mod mirror;
-mod model;
-mod outline;
-mod producer;
-mod quorum;
-mod quota;
-mod ranges;
+#[cfg(test)]
+mod model_tests;
+mod properties;
 mod remedy;
-mod share;
-mod stream;
 mod suggestion;
-mod tiered;
 mod tolerated;
-mod transaction;
 mod witness;
-mod zk_mode;
-mod zookeeper;
 
 pub use catalogue::{CHECKS, CheckDefinition, CheckKind};
 pub use causes::{CAUSES, Cause, CauseRow, ExplainedExit};
 pub use checker::{Check, CheckResults, Checker};
-pub use config::{
-    CheckerConfig, ClockFault, ConsumerSpec, GroupSpec, Impairment, NotIdempotent, PlannedSettings,
-    PoisonSpec, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
-};
-pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord};
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
-pub use limits::WithinLimits;
 pub use measure::{Coverage, Measurements};
-pub use model::sites::{FinalCluster, SiteModel};
-pub use model::{ContributingEvent, EvidenceStep, Model, QuorumState, Step, StepState, TopicDeletion};
-pub use outline::PlanOutline;
+pub use properties::limits::WithinLimits;
 pub use remedy::{Change, OutageRemedy, Remedy, describe as describe_changes};
 pub use reports::model::CheckResult;
 pub use scenarios::model::Level;
-pub use stream::{StreamContents, StreamSpec};
 pub use suggestion::{Suggestion, Symptom};
 pub use witness::{EvidenceKind, ExplainQuery, Explanation, evidence, explain, record_name};
 

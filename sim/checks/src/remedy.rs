@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use engine::plan::ReplicationKeys;
+use plan::ReplicationKeys;
 use reports::model::{Advice, OutageCause};
 
 use crate::Suggestion;
@@ -140,6 +140,16 @@ pub fn describe(changes: &[Change]) -> Option<String> {
 }
 
 impl Change {
+    /// Returns the change that lets a client connect that is limited to this list.
+    pub(crate) fn to_connect(list: state::BrokerList) -> Change {
+        match list {
+            state::BrokerList::Bootstrap => Change::AllBootstrapServers,
+            state::BrokerList::Known => {
+                Change::Clients("metadata.recovery.strategy", "rebootstrap".to_owned())
+            }
+        }
+    }
+
     /// Returns three replicas for a topic, in a cluster that has the brokers for them.
     pub(crate) fn three_replicas(topic: &str) -> Change {
         Change::Replicas { topic: topic.to_owned(), count: 3, needs_brokers: false }

@@ -4,10 +4,11 @@
 use std::fmt;
 
 use broker::time::Duration;
-use engine::plan::Fix;
+use plan::Fix;
+use state::Model;
 
+use crate::Change;
 use crate::remedy::describe;
-use crate::{Change, Model};
 
 /// What to try against a stall, an outage or another effect.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -143,5 +144,20 @@ impl From<&Fix> for Suggestion {
             Fix::Broker(name, value) => Change::Brokers(name, value.clone()).into(),
             Fix::Other(text) => text.as_str().into(),
         }
+    }
+}
+
+/// Returns the change that lets `__transaction_state` accept writes while a broker is down, if it needs one.
+pub fn transaction_log_advice(model: &Model) -> Option<Suggestion> {
+    let (node, topic) =
+        (model.config().settings.nodes.first()?, broker::transaction::TRANSACTION_STATE_TOPIC);
+    match node.transaction_topic_replication_factor {
+        count @ ..3 => {
+            Some(Suggestion::from(Change::three_replicas(topic)).and(&format!(" instead of {count}")))
+        }
+        count => (node.transaction_topic_min_isr >= count).then(|| {
+            Suggestion::from(Change::MinIsr { topic: topic.to_owned(), count: count as usize - 1 })
+                .and(&format!(" with {count} replicas"))
+        }),
     }
 }

@@ -4,14 +4,14 @@ use std::ops::Range;
 
 use broker::collections::{VecSet, sort_by_key};
 use broker::ids::TopicPartition;
-use engine::trace::TraceEvent;
+use plan::trace::TraceEvent;
 use reports::model::{Anomaly as Harm, CauseKind};
+use state::{ContributingEvent, EvidenceStep, Model};
 
 use crate::anomaly::{Anomaly, RecordCount};
 use crate::causes::{Cause, ExplainedPart, MirrorCause, Remedies, Taints};
 use crate::findings::inclusive;
-use crate::model::{ContributingEvent, EvidenceStep};
-use crate::{Finding, Findings, Model, PermittedLoss, Remedy, Violation, WHOLE_TOPIC};
+use crate::{Finding, Findings, PermittedLoss, Remedy, Violation, WHOLE_TOPIC};
 
 /// Beyond this many entries, a permitted loss is added to one with the same reason in another partition.
 const MAX_LISTED_LOSSES: usize = 256;

@@ -8,35 +8,15 @@
 //!
 //! Each module may use only the modules to its left; `sim/tests/suite/repository/architecture.rs` enforces the order.
 //!
-//! `seed < config < plan < history < trace < world < host < client < workload < nemesis`
+//! `world < host < client < workload < nemesis`
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`seed`] | named random streams derived from one `u64` |
-//! | [`config`] | typed client configs, with Kafka's names and defaults |
-//! | [`plan`] | the fully resolved description of a run (scenario + seed) |
-//! | [`history`] | the operations and results that clients observed |
-//! | [`trace`] | the events of all nodes, and the fingerprint of a run |
 //! | [`world`] | simulated network, disks and clocks; start, stop, partition, heal |
 //! | [`host`] | one task per machine, which executes effects and delivers inputs |
 //! | [`client`] | producer, consumer and admin clients as state machines |
 //! | [`workload`] | the applications that drive the clients |
 //! | [`nemesis`] | fault injection: which fault fires, when, and on which target |
-//!
-//! # Example
-//!
-//! Each user of randomness has its own named stream, so a change to one does not affect the others. The top
-//! page of the crate `kafkasim` shows a whole run.
-//!
-//! ```
-//! use kafkasim_engine::seed::Seed;
-//! use rand::RngCore;
-//!
-//! let first = |seed: Seed, name| seed.stream(name).next_u64();
-//! assert_eq!(first(Seed(1), "network"), first(Seed(1), "network"));
-//! assert_ne!(first(Seed(1), "network"), first(Seed(1), "disk"));
-//! assert_ne!(first(Seed(1), "network"), first(Seed(2), "network"));
-//! ```
 
 #[cfg(not(madsim))]
 compile_error!(
@@ -44,12 +24,7 @@ compile_error!(
 );
 
 pub mod client;
-pub mod config;
-pub mod history;
 pub mod host;
 pub mod nemesis;
-pub mod plan;
-pub mod seed;
-pub mod trace;
 pub mod workload;
 pub mod world;

@@ -1,8 +1,8 @@
 //! Branch points: a run that repeats another up to an event and then diverges.
 
 use engine::nemesis::SuppressedFaults;
-use engine::plan::Plan;
-use engine::seed::Seed;
+use plan::Plan;
+use plan::seed::Seed;
 
 /// A branch point: the event at which a run diverges from its plan, and how it continues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

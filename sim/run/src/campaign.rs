@@ -1,10 +1,11 @@
 //! Measures how many random seeds it takes to find a failing run.
 
-use super::Outcome;
-use super::simulate::{RunOptions, RunSetup, simulate};
 use broker::collections::sort_by_key;
 use checks::{CheckResults, Finding};
-use engine::plan::Plan;
+use plan::Plan;
+
+use super::Outcome;
+use super::simulate::{RunOptions, RunSetup, simulate};
 
 /// The result of running consecutive seeds until one violates a check.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,29 +10,29 @@ use broker::share::SHARE_STATE_TOPIC;
 use broker::tiered::{REMOTE_METADATA_TOPIC, metadata_topic_configs};
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use checks::{CheckResults, Checker};
+use engine::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
+use engine::workload::{
+    consumer_misconfiguration, group_misconfiguration, possible_refusals, quorum_misconfiguration, slow_poll,
+    slow_transaction,
+};
+use plan::history::Value;
+use plan::trace::{Blocked, TraceEvent};
+use plan::{HostId, Plan, PlannedTopic, clock_errors, clock_errors_of};
 use reports::model::WITHIN_LIMITS;
 use scenarios::model::{
     Bound, ConfigMap, FaultAction, Links, OnFailure, Operation, PartitionIndex, PartitionShape, Ppm,
     Processing, ResetTo,
+};
+use state::{
+    CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, Impairment, PlannedSettings, PoisonSpec,
+    RecordsDeletion, StreamSpec, TopicSpec,
 };
 
 use super::checking::{FinalState, RunChecker};
 use super::factory::transaction_version;
 use super::network_limits;
 use super::producers::producers;
-use checks::{
-    CheckResults, Checker, CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, Impairment,
-    PlannedSettings, PoisonSpec, RecordsDeletion, StreamSpec, TopicSpec,
-};
-use engine::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
-use engine::history::Value;
-use engine::plan::{HostId, Plan, PlannedTopic, clock_errors, clock_errors_of};
-use engine::trace::Blocked;
-use engine::trace::TraceEvent;
-use engine::workload::{
-    consumer_misconfiguration, group_misconfiguration, possible_refusals, quorum_misconfiguration, slow_poll,
-    slow_transaction,
-};
 
 /// [`CheckerConfig::recent_records`]. It bounds the checker's memory at a few megabytes for each busy
 /// partition.
@@ -125,7 +125,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         hosts: plan.hosts.iter().map(|host| host.kind.clone()).collect(),
         names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
         levels: plan.checks.clone(),
-        outline: checks::PlanOutline::of(plan),
+        outline: state::PlanOutline::of(plan),
         topics: btree_map(plan.topics.iter().map(|topic| (topic.name.clone(), topic_spec(plan, topic)))),
         producers: producers(plan),
         consumers: consumers.collect(),

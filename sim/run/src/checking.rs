@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use broker::time::Instant;
-
-use checks::{CheckResults, FinalLogs};
-use engine::plan::Plan;
-use engine::trace::Blocked;
-use engine::trace::TraceEvent;
+use checks::CheckResults;
+use plan::Plan;
+use plan::trace::{Blocked, TraceEvent};
+use state::FinalLogs;
 
 /// A checker: observes a run's events and reports afterwards which checks held.
 pub trait RunChecker: Send {
@@ -51,9 +50,9 @@ pub struct FinalState {
     /// The records in the leaders' logs.
     pub logs: Arc<FinalLogs>,
     /// The records of the stream applications' topics, with their keys and values.
-    pub contents: Arc<checks::StreamContents>,
+    pub contents: Arc<state::StreamContents>,
     /// For the first of several clusters: the model of all of them, and the number of the run's last event.
-    pub sites: Option<(Arc<checks::SiteModel>, u64)>,
+    pub sites: Option<(Arc<state::SiteModel>, u64)>,
 }
 
 /// A checker that checks nothing, so its runs are always inconclusive.

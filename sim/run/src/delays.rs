@@ -4,13 +4,12 @@ use broker::collections::VecMap;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
 use broker::trace::{LeaderView, Load, Observation};
+use plan::history::{HistoryEvent, StreamEvent, task_name};
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use plan::{HostId, Plan};
 use reports::model::{Delay, DelayKind};
 use reports::time::seconds;
 use streams::assignor::TaskId;
-
-use engine::history::{HistoryEvent, StreamEvent, task_name};
-use engine::plan::{HostId, Plan};
-use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Work {

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use broker::collections::VecMap;
 use broker::time::Instant;
+use plan::history::{HistoryEvent, ShareMemberEvent, Value};
+use plan::{HostId, Plan};
 use reports::stats::Quantiles;
-
-use engine::history::{HistoryEvent, ShareMemberEvent, Value};
-use engine::plan::{HostId, Plan};
 
 /// The most records that are measured. Beyond that, the sampling rate is halved.
 const MAX_SAMPLES: usize = 2048;

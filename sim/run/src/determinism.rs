@@ -1,10 +1,11 @@
 //! The determinism check: runs a plan twice and finds the first difference.
 
+use plan::Plan;
+use plan::trace::{Checkpoint, Fingerprint};
+
 use super::outcome::Outcome;
 use super::recorder::EventLine;
 use super::simulate::{RunOptions, RunSetup, replay};
-use engine::plan::Plan;
-use engine::trace::{Checkpoint, Fingerprint};
 
 /// The result of comparing two runs of one plan.
 #[derive(Debug, Clone, PartialEq, Eq)]

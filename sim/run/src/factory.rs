@@ -7,29 +7,29 @@ use broker::collections::VecMap;
 use broker::ids::NodeId;
 use broker::io::{Address, Listener};
 use broker::time::{Duration, Instant};
-use scenarios::model::{ClientLibrary, Keys, Target};
-
-use super::programs::node_program;
 use engine::client::{
     AdminConfig, Application, ConsumerConfig, GroupMember, NewTopic, PullClientConfig, QueryAccess,
     SlowRecordsSeen, ThreadSpec,
-};
-use engine::plan::{
-    HostId, Plan, PlannedConsumer, PlannedMember, PlannedProducer, PlannedPullClient, PlannedShareMember,
-    PlannedStream, PlannedTopic, PlannedTransform,
 };
 use engine::workload::{
     self, ConsumeLoad, Gauge, MirrorEndpoint, MirrorLoad, OperatorProgram, ProduceLoad, Setup, ShareLoad,
     StreamLoad, SubscribeLoad, ThreadOfInstance, TransformLoad,
 };
 use engine::world::Program;
+use plan::{
+    HostId, Plan, PlannedConsumer, PlannedMember, PlannedProducer, PlannedPullClient, PlannedShareMember,
+    PlannedStream, PlannedTopic, PlannedTransform,
+};
+use scenarios::model::{ClientLibrary, Keys, Target};
+
+use super::programs::node_program;
 
 /// The reason why a plan cannot be run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RunError {
     /// A stream application does not fit the topics of the plan.
     #[error(transparent)]
-    Plan(#[from] engine::plan::PlanError),
+    Plan(#[from] plan::PlanError),
     /// The host with this index has no workload and is not a Kafka node.
     #[error("host {0} of the plan is neither a Kafka node nor a known client")]
     NotANode(u32),

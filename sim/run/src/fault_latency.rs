@@ -3,14 +3,13 @@
 use broker::collections::VecMap;
 use broker::ids::TopicPartition;
 use broker::time::Instant;
+use plan::history::Acks;
+use plan::trace::WorldEvent;
+use plan::{HostId, Plan, PlannedProducer};
 use reports::model::{Delay, DelayKind};
 use reports::stats::Histogram;
 use reports::time::seconds;
 use scenarios::model::{DiskMode, FaultAction, Operation};
-
-use engine::history::Acks;
-use engine::plan::{HostId, Plan, PlannedProducer};
-use engine::trace::WorldEvent;
 
 /// The periods with a slow disk or link.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

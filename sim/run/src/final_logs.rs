@@ -10,11 +10,10 @@ use broker::log::{
 use broker::rpc::Outbox;
 use broker::tiered::{RemoteLog, RemoteSegments};
 use broker::time::Instant;
-
-use checks::{FinalLog, FinalLogs, StreamContents};
-use engine::history::{Value, raw};
 use engine::nemesis::ClusterView;
-use engine::plan::{HostId, Plan, PlannedProducer};
+use plan::history::{Value, raw};
+use plan::{HostId, Plan, PlannedProducer};
+use state::{FinalLog, FinalLogs, StreamContents};
 
 /// The size of one read, in bytes.
 const READ_BYTES: usize = 256 * 1024;

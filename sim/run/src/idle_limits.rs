@@ -6,11 +6,10 @@
 
 use broker::config::SocketLimits;
 use broker::time::Duration;
-use scenarios::model::ConfigMap;
-
-use engine::config::MAX_IDLE;
-use engine::plan::Plan;
 use engine::world::{IdleLimits, IdleSpec};
+use plan::Plan;
+use plan::config::MAX_IDLE;
+use scenarios::model::ConfigMap;
 
 /// A lower limit would close connections before a usual Fetch has its response.
 const LOWEST_LIMIT: Duration = Duration::from_secs(1);

@@ -1,13 +1,12 @@
 //! Watches a run from outside the simulation: shows its progress, and stops it before memory runs out.
 
-use broker::time::{Duration, Instant};
 use std::io::Write;
 
-use indicatif::{HumanDuration, ProgressBar, ProgressFinish, ProgressStyle};
-use scenarios::model::{PhaseEnd, PhaseKind};
-
+use broker::time::{Duration, Instant};
 use engine::host::EndReason;
-use engine::plan::Plan;
+use indicatif::{HumanDuration, ProgressBar, ProgressFinish, ProgressStyle};
+use plan::Plan;
+use scenarios::model::{PhaseEnd, PhaseKind};
 
 /// The environment variable that sets the memory budget of the process, in megabytes.
 const BUDGET_VARIABLE: &str = "KAFKASIM_MEMORY_MB";

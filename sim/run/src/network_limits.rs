@@ -1,8 +1,7 @@
 //! Determines whether the network is fast enough for the cluster's timeouts.
 
 use broker::time::Duration;
-
-use engine::plan::{Plan, usual_range};
+use plan::{Plan, usual_range};
 
 /// With more packet loss than this, consecutive retransmissions can outlast a session.
 const HARMLESS_LOSS_PPM: u32 = 10_000;

@@ -1,15 +1,15 @@
 //! The outcome of a run: all the data that a report is built from.
 
 use broker::time::Instant;
+use checks::{CheckResults, ExplainQuery, PermittedLoss};
+use engine::nemesis::PhaseRecord;
+use engine::world::Traffic;
+use plan::trace::{Checkpoint, TraceEvent};
+use plan::{HostIds, Plan};
 use reports::model::{EndReason, Goal, Operations, UnfiredFault};
 use scenarios::model::Level;
 
 use super::{Conclusion, RunStats};
-use checks::{CheckResults, ExplainQuery, PermittedLoss};
-use engine::nemesis::PhaseRecord;
-use engine::plan::{HostIds, Plan};
-use engine::trace::{Checkpoint, TraceEvent};
-use engine::world::Traffic;
 
 /// The checked result of one run. It depends only on the plan and the binary, not on the wall clock.
 #[derive(Debug, Clone)]

@@ -1,12 +1,11 @@
 //! Derives the checker's description of a plan's producers.
 
 use broker::time::Duration;
-use scenarios::model::Keys;
-
-use checks::{NotIdempotent, ProducerSpec, SendLimits};
 use engine::client::ProducerConfig;
-use engine::history::Acks;
-use engine::plan::{HostId, Plan, PlannedMember, PlannedProducer, clock_errors, max_timestamp_age};
+use plan::history::Acks;
+use plan::{HostId, Plan, PlannedMember, PlannedProducer, clock_errors, max_timestamp_age};
+use scenarios::model::Keys;
+use state::{NotIdempotent, ProducerSpec, SendLimits};
 
 /// An upper bound, in bytes, on the batch header, the key and the framing around one value.
 const RECORD_OVERHEAD: u64 = 256;

@@ -10,10 +10,10 @@ use broker::io::{Address, Disk, Input, Listener};
 use broker::metadata::KRAFT_VERSION;
 use broker::node::Node;
 use broker::time::{Duration, Instant};
+use engine::world::{Boot, Machine, Outputs, Program, StartError, Timing};
+use plan::{HostId, HostKind, NodeMode, Plan};
 
 use super::RunError;
-use engine::plan::{HostId, HostKind, NodeMode, Plan};
-use engine::world::{Boot, Machine, Outputs, Program, StartError, Timing};
 
 /// The program of one Kafka node. Every incarnation boots from the node's disk.
 struct NodeProgram {

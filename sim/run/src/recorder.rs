@@ -3,17 +3,17 @@
 use broker::io::{Effect, Input};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
+use engine::nemesis::{Change, ClusterView, Director, SuppressedFaults};
+use engine::world::{Control, Observer, SkipWindow};
+use plan::history::{ExternalEvent, FrameDecoder, HistoryEvent};
+use plan::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
+use plan::{HostId, Plan};
 use scenarios::model::PhaseKind;
 
 use super::branch_point::BranchPoint;
 use super::checking::RunChecker;
 use super::statistics::RunStats;
 use super::strategy::{PlanUpdate, RunState, SearchStrategy};
-use engine::history::{ExternalEvent, FrameDecoder, HistoryEvent};
-use engine::nemesis::{Change, ClusterView, Director, SuppressedFaults};
-use engine::plan::{HostId, Plan};
-use engine::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
-use engine::world::{Control, Observer, SkipWindow};
 
 /// The point at which a run is stopped early.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -8,20 +8,19 @@ use std::sync::mpsc::Receiver;
 use broker::config::SecurityConfig;
 use broker::io::Address;
 use broker::time::START_UNIX_MS;
+use engine::client::SlowRecordsSeen;
+use engine::host::{ExternalInput, Live, PersistentDisk};
+use engine::world::{Boot, Objects, Observer, Program, StartError};
+use plan::seed::Seed;
+use plan::trace::Fingerprint;
+use plan::{HostId, Plan};
 
-use super::RunError;
 use super::outcome::Outcome;
 use super::programs::node_program;
 use super::recorder::{Recorder, RecorderOptions};
 use super::simulate::{SimulationEnd, build_outcome};
 use super::world_spec::world_spec;
-use super::{KafkaChecker, KafkaPrograms, ProgramFactory, RunOptions, Session};
-use engine::client::SlowRecordsSeen;
-use engine::host::{ExternalInput, Live, PersistentDisk};
-use engine::plan::{HostId, Plan};
-use engine::seed::Seed;
-use engine::trace::Fingerprint;
-use engine::world::{Boot, Objects, Observer, Program, StartError};
+use super::{KafkaChecker, KafkaPrograms, ProgramFactory, RunError, RunOptions, Session};
 
 /// The links between a served cluster and the outside: addresses, disks, client input and the wall clock.
 pub struct ExternalIo<'a> {

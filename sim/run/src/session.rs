@@ -4,18 +4,18 @@ use std::any::Any;
 
 use broker::io::{Effect, Input};
 use broker::time::{Duration, Instant};
+use engine::host::EndReason;
+use engine::nemesis::{ClusterView, FaultStatus};
+use engine::world::{Control, Observer};
+use plan::history::{ExternalEvent, HistoryEvent};
+use plan::trace::EventData;
+use plan::{HostId, NoSpareHost, Plan};
 use reports::model::Fault;
 use scenarios::model::Condition;
 
 use super::recorder::Recorder;
 use super::simulate::{FinalData, SimulationEnd, conclude};
 use super::{KafkaChecker, Outcome, PlanUpdate, RunChecker};
-use engine::history::{ExternalEvent, HistoryEvent};
-use engine::host::EndReason;
-use engine::nemesis::{ClusterView, FaultStatus};
-use engine::plan::{HostId, NoSpareHost, Plan};
-use engine::trace::EventData;
-use engine::world::{Control, Observer};
 
 /// The firing of a fault that has been carried out, or the reason why it had no effect.
 pub type FaultResult = Result<Option<Fault>, String>;

@@ -5,22 +5,22 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::io::Disk;
 use broker::time::{Duration, Instant};
+use checks::{CheckResults, ExplainedExit, Finding};
+use engine::host;
+use engine::world::{Observer, Traffic, WorldSpec};
+use plan::{Plan, Site};
 use reports::model::{EndReason, Goal, ProcessExit};
 use scenarios::model::PhaseKind;
+use state::{FinalLogs, SiteModel, StreamContents};
 
 use super::checking::{FinalState, NoChecker, RunChecker};
 use super::clusters::{self, ClusterSet};
-use super::final_logs;
 use super::monitor::Monitor;
 use super::outcome::Outcome;
 use super::recorder::{EventLine, Recorder, RecorderOptions, Until};
 use super::verdict::{Conclusion, Evidence, check_run};
 use super::world_spec::{approximation_warnings, world_spec};
-use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, RunStats, SearchStrategy};
-use checks::{CheckResults, ExplainedExit, FinalLogs, Finding, SiteModel, StreamContents};
-use engine::host;
-use engine::plan::{Plan, Site};
-use engine::world::{Observer, Traffic, WorldSpec};
+use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, RunStats, SearchStrategy, final_logs};
 
 /// Options for running a plan. Except for `inert_faults` and `branch_point`, they do not change what happens
 /// before the run stops.

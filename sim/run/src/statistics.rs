@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
+use plan::history::{HistoryEvent, InFlightRecords, ShareMemberEvent, Value};
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use plan::{HostId, Plan};
 use reports::model::{Delay, Fault, Panic};
 use reports::stats::{Histogram, Quantiles};
 use scenarios::model::{CrashMode, FaultAction};
+use state::{FinalLog, FinalLogs};
 
 use super::delays::DelayMeter;
 use super::delivery_latency::DeliveryLatency;
 use super::fault_latency::FaultLatency;
-use checks::{FinalLog, FinalLogs};
-use engine::history::{HistoryEvent, InFlightRecords, ShareMemberEvent, Value};
-use engine::plan::{HostId, Plan};
-use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 /// The statistics of a run, updated with each event.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -124,7 +124,7 @@ impl RunStats {
                 self.faults.push(Fault {
                     id: id.clone(),
                     occurrence: u64::from(*n),
-                    kind: kind.clone(),
+                    kind: kind.to_string(),
                     mode: mode.map(str::to_owned),
                     trigger: fault.map(|fault| fault.trigger.to_string()),
                     description: what.clone(),

@@ -1,11 +1,10 @@
 //! The interface through which a search strategy steers a run in progress.
 
 use broker::time::Instant;
-
 use engine::nemesis::ClusterView;
-use engine::plan::{HostId, Plan};
-use engine::trace::EventData;
 use engine::world::Control;
+use plan::trace::EventData;
+use plan::{HostId, Plan};
 
 /// Observes a run and adds faults to it while it is in progress, in order to find failures.
 pub trait SearchStrategy: Send {

@@ -4,9 +4,10 @@
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use plan::Plan;
+
 use super::outcome::Outcome;
 use super::simulate::{RunOptions, RunSetup, simulate_and_explain};
-use engine::plan::Plan;
 
 /// Options for running a suite.
 pub struct SuiteOptions<'a> {

@@ -31,7 +31,7 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         is_written_by_mirror: false,
         cluster: None,
         anomaly: Anomaly::Lost,
-        cause: checks::Cause::WeakAck(engine::history::Acks::Leader),
+        cause: checks::Cause::WeakAck(plan::history::Acks::Leader),
         partition: partition.clone(),
         offsets: (0, 2),
         records: 3,

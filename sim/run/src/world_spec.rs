@@ -3,15 +3,14 @@
 use std::sync::Arc;
 
 use broker::time::Duration;
-use scenarios::model::Distribution;
-
-use super::ProgramFactory;
-use super::RunError;
 use engine::client::SlowRecordsSeen;
-use engine::plan::{HostId, Plan};
 use engine::world::{
     ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, SharedStore, Timing, WorldSpec,
 };
+use plan::{HostId, Plan};
+use scenarios::model::Distribution;
+
+use super::{ProgramFactory, RunError};
 
 /// Builds the world in which a plan runs. Clients do not start by themselves: the first run phase starts
 /// them.

@@ -50,7 +50,7 @@ pub fn variables(action: &FaultStep, cluster: &TargetCluster) -> BTreeMap<&'stat
     };
     BTreeMap::from([
         ("fault", fault.id.clone()),
-        ("verb", fault.action.keyword().to_owned()),
+        ("verb", fault.action.fault_type().key().to_owned()),
         ("action", if action.is_undo { "undo" } else { "strike" }.to_owned()),
         ("nodes", list(&action.targets, &id)),
         ("addresses", list(&action.targets, &address)),

@@ -51,7 +51,7 @@ impl FaultType {
     ) -> Result<Vec<FaultType>, BaseScenarioError> {
         let original_plan = base.original_plan(seed)?;
         let original_types: Vec<&str> =
-            original_plan.faults.iter().map(|fault| fault.action.keyword()).collect();
+            original_plan.faults.iter().map(|fault| fault.action.fault_type().key()).collect();
         let mut all = FaultType::standard(&base.plan(seed, &[], None)?, outage, &original_types);
         for fault in base.original_faults().iter().filter(|fault| is_nonstandard(&fault.action)) {
             let planned = original_plan.faults.iter().find(|planned| planned.id == fault.id);
@@ -60,7 +60,7 @@ impl FaultType {
             let steps = Vec::from_iter(base.is_valid_alone(&fault.action).then_some(step));
             if steps.is_empty() || all.iter().all(|known| known.steps != steps) {
                 all.push(FaultType {
-                    name: format!("the file's {} ({})", fault.action.keyword(), fault.id),
+                    name: format!("the file's {} ({})", fault.action.fault_type().key(), fault.id),
                     steps,
                     leaders: Leaders::Move,
                     length: length.map_or(outage, Duration::from_micros).max(outage),
@@ -194,7 +194,7 @@ fn of_sites(plan: &Plan, duration: Option<Micros>, action: fn(&str, &str) -> Sit
 
 /// Returns whether a fault is not covered by the standard fault types, which each affect one machine.
 fn is_nonstandard(action: &FaultAction) -> bool {
-    match action.keyword() {
+    match action.fault_type().key() {
         "restart" | "heal" | "migrate" => false,
         "crash" | "shutdown" | "pause" | "fence" | "metadata_lag" => {
             action.targets().into_iter().any(may_be_several)

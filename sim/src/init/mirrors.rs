@@ -1,6 +1,6 @@
 //! Adds what MirrorMaker's flows need: a topic and a group to copy, and the variants that fail over.
 
-use engine::config::MirrorConfig;
+use plan::config::MirrorConfig;
 use scenarios::model::ConfigMap;
 
 use super::description::{Group, Topic};

@@ -1,7 +1,7 @@
 //! The guarantees of MirrorMaker flows.
 
 use broker::config::TopicConfig;
-use engine::config::{MirrorConfig, ShorterRetention};
+use plan::config::{MirrorConfig, ShorterRetention};
 use reports::model::CauseKind::{ClientSetting, GroupMoved, MirrorGap, MirroredAgain, NotMirrored};
 use reports::model::FailureMode::{
     self, BrokerPowerLoss, DiskLoss, MirrorRestart, ProducerRetry, SiteFailover, SiteLoss,

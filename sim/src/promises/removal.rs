@@ -2,7 +2,7 @@
 
 use reports::model::CauseKind::{Blocked, CommittedSuffixLost};
 use reports::model::FailureMode::{BrokerPowerLoss, DiskLoss, NodeOutage, RackOutage};
-use scenarios::model::{FaultAction, MigrationPhase, Operation};
+use scenarios::model::{FaultAction, FaultType, MigrationPhase, Operation};
 
 use super::operator;
 use super::recovery::INTERRUPTIONS;
@@ -55,17 +55,17 @@ impl Removed {
 
 /// Returns the hosts that a `shutdown` without an end names, and that no other fault can start again.
 fn removed_hosts(plan: &Plan) -> Vec<HostId> {
-    let of_type = |keyword| plan.faults.iter().filter(move |fault| fault.action.keyword() == keyword);
-    let has_heal = of_type("heal").next().is_some();
+    let of_type = |kind| plan.faults.iter().filter(move |fault| fault.action.fault_type() == kind);
+    let has_heal = of_type(FaultType::Heal).next().is_some();
     let is_restarted = |host: &HostId| {
-        let mut targets = of_type("restart").flat_map(|fault| fault.action.targets());
+        let mut targets = of_type(FaultType::Restart).flat_map(|fault| fault.action.targets());
         targets.any(|target| {
             let named = plan.static_members(target);
             named.is_empty() || named.contains(host)
         })
     };
-    let lasting =
-        of_type("shutdown").filter(|fault| fault.is_permanent || fault.hold_us.is_none() && !has_heal);
+    let lasting = of_type(FaultType::Shutdown)
+        .filter(|fault| fault.is_permanent || fault.hold_us.is_none() && !has_heal);
     let targets = lasting.flat_map(|fault| fault.action.targets());
     let stopped = Vec::from_iter(targets.flat_map(|target| plan.static_members(target)));
     plan.hosts().map(|(host, _)| host).filter(|host| stopped.contains(host) && !is_restarted(host)).collect()

@@ -5,9 +5,10 @@ use reports::model as m;
 use reports::model::Offset;
 use scenarios::model::Level;
 
-use crate::checks::{EvidenceStep, ExplainQuery, Explanation, Finding, Violation, explain};
+use crate::checks::{ExplainQuery, Explanation, Finding, Violation, explain};
 use crate::plan::{HostId, Plan};
 use crate::run::Outcome;
+use crate::state::EvidenceStep;
 
 /// The node name shown for events that belong to no machine.
 const WORLD: &str = "world";

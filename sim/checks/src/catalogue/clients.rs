@@ -1,10 +1,12 @@
 //! The checks of what producers, consumers and applications experience.
 
+use state::CheckerConfig;
+
 use super::{CheckDefinition, CheckKind, always, row};
+use crate::properties::{consumer, external, group, leader, log, producer, stream, transaction};
 use crate::witness::EvidenceKind::{
     Ack, Append, Change, Fault, Heal, Lost, Overwrite, Quorum, Read, Restart, Role, Task, Truncation,
 };
-use crate::{CheckerConfig, consumer, external, group, leader, log, producer, stream, transaction};
 
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<log::AckedDurable>(

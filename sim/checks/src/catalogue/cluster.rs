@@ -1,13 +1,15 @@
 //! The checks of the state and the decisions of brokers and controllers.
 
+use state::CheckerConfig;
+
 use super::{CheckDefinition, CheckKind, always, row};
-use crate::migration::OfQuorum;
+use crate::properties::migration::OfQuorum;
+use crate::properties::{
+    assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, quota,
+};
 use crate::witness::EvidenceKind::{
     Ack, Append, Change, Cleaning, Commit, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read, Restart,
     Role, Truncation,
-};
-use crate::{
-    CheckerConfig, assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, quota,
 };
 
 pub(super) const ROWS: &[CheckDefinition] = &[

@@ -1,13 +1,14 @@
 //! The checks of the ZooKeeper ensemble.
 
+use state::CheckerConfig;
+
 use super::{CheckDefinition, CheckKind, row};
-use crate::CheckerConfig;
-use crate::witness::EvidenceKind::{Fault, Heal, Quorum, Restart};
-use crate::zk_mode::WithZooKeeper;
-use crate::zookeeper::{
+use crate::properties::zk_mode::WithZooKeeper;
+use crate::properties::zookeeper::{
     CommitDurable, CommitOnQuorum, ElectionSafety, EnsembleCheck, EphemeralsLegal, ExpiryLegal,
     HistoriesAgree, Property,
 };
+use crate::witness::EvidenceKind::{Fault, Heal, Quorum, Restart};
 
 const fn ensemble_row<P: Property + 'static>(
     name: &'static str,

@@ -1,8 +1,11 @@
 //! The checks of the migration from ZooKeeper to KRaft.
 
+use state::CheckerConfig;
+
 use super::{CheckDefinition, CheckKind, row};
+use crate::properties::migration;
 use crate::witness::EvidenceKind::{Change, Fault, Heal, Quorum, Restart};
-use crate::{Check, CheckerConfig, Interest, migration};
+use crate::{Check, Interest};
 
 /// The check of a run without a migration.
 struct Absent;

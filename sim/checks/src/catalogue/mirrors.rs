@@ -1,7 +1,7 @@
 //! The checks across clusters.
 
 use super::{CheckDefinition, CheckKind, row};
-use crate::mirror;
+use crate::properties::mirror;
 use crate::witness::EvidenceKind::Fault;
 
 pub(super) const ROWS: &[CheckDefinition] = &[

@@ -13,8 +13,10 @@ mod zk_mode;
 
 use std::sync::LazyLock;
 
+use state::{CheckerConfig, EndOfRun, Model};
+
 use crate::witness::EvidenceKind;
-use crate::{Check, CheckerConfig, EndOfRun, Findings, Model};
+use crate::{Check, Findings};
 
 /// The input from which a check is evaluated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

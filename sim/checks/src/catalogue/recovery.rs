@@ -1,8 +1,10 @@
 //! The checks of the state in which a run ends.
 
+use state::CheckerConfig;
+
 use super::{CheckDefinition, CheckKind, always, row};
-use crate::migration::OfQuorum;
-use crate::{CheckerConfig, limits, liveness};
+use crate::properties::migration::OfQuorum;
+use crate::properties::{limits, liveness};
 
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<liveness::BrokersUnfenced>(

@@ -1,8 +1,10 @@
 //! The checks of share groups.
 
+use state::CheckerConfig;
+
 use super::{CheckDefinition, CheckKind, row};
+use crate::properties::share;
 use crate::witness::EvidenceKind::{self, Change, Fault, Heal, Restart, Share};
-use crate::{CheckerConfig, share};
 
 const EVIDENCE: &[EvidenceKind] = &[Fault, Heal, Restart, Change, Share];
 

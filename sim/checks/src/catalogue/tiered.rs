@@ -1,8 +1,10 @@
 //! The checks of tiered storage.
 
+use state::CheckerConfig;
+
 use super::{CheckDefinition, CheckKind, row};
+use crate::properties::tiered;
 use crate::witness::EvidenceKind::{self, Election, Fault, Heal, Restart, Tiering, Truncation};
-use crate::{CheckerConfig, tiered};
 
 const EVIDENCE: &[EvidenceKind] = &[Fault, Heal, Restart, Election, Truncation, Tiering];
 

@@ -1,9 +1,11 @@
 //! The checks of the controller and the brokers in ZooKeeper mode.
 
+use state::CheckerConfig;
+
 use super::{CheckDefinition, CheckKind, row};
+use crate::Check;
+use crate::properties::zk_mode::{self, Converges, OfZkController, WithZooKeeper};
 use crate::witness::EvidenceKind::{self, Change, Fault, Heal, Proposal, Restart, Role};
-use crate::zk_mode::{self, Converges, OfZkController, WithZooKeeper};
-use crate::{Check, CheckerConfig};
 
 const EVIDENCE: &[EvidenceKind] = &[Fault, Heal, Restart, Change, Proposal, Role];
 

@@ -6,9 +6,10 @@ use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use broker::wire::ApiKey;
-use engine::history::HistoryEvent;
-use engine::plan::{HostId, Misconfiguration};
-use engine::trace::{EventData, StopKind, WorldEvent};
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, StopKind, WorldEvent};
+use plan::{HostId, Misconfiguration};
+use state::{ContributingEvent, Model, ProducerSpec};
 
 use super::cause::{AbortReason, BlockReason, Cause, ClientSetting, DeletionTarget, Fencing};
 use super::deletions::has_deleted_sequence;
@@ -16,9 +17,7 @@ use super::sends::is_retriable;
 use super::shared_ids::SharedIds;
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
-use crate::ProducerSpec;
 use crate::anomaly::Subject;
-use crate::model::{ContributingEvent, Model};
 
 #[derive(Debug)]
 struct Transaction {

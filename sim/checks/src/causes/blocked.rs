@@ -7,16 +7,15 @@ use std::sync::Arc;
 
 use broker::ids::{Offset, TopicPartition};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use engine::plan::{HostId, Misconfiguration};
-use engine::trace::Blocked;
+use plan::trace::Blocked;
+use plan::{HostId, Misconfiguration};
+use state::{GroupSpec, LogModel, Model, ProducerSpec};
 
 use super::cause::{BlockReason, Carryover, Cause};
 use super::quotas::{CONSUMER_RATE, PRODUCER_RATE};
 use super::taint::Consequence;
 use super::{Causes, Taint, bootstrap, permanent, zk_defects};
 use crate::anomaly::{Reader, Scope, Subject};
-use crate::model::{LogModel, Model};
-use crate::{GroupSpec, ProducerSpec};
 
 /// A recorded cause that explains why a client, a group or a partition makes no progress.
 #[derive(Debug, Clone)]

@@ -3,15 +3,14 @@
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
-use engine::plan::HostId;
+use plan::HostId;
+use state::{BrokerList, Model};
 
 use super::Taint;
 use super::blocked::Blocking;
 use super::cause::{BlockReason, Cause};
 use super::outages::RootCause;
-use crate::Change;
 use crate::anomaly::{Reader, Subject};
-use crate::model::{BrokerList, Model};
 
 /// A period in which a client could not connect.
 #[derive(Debug)]
@@ -58,32 +57,9 @@ impl BootstrapWaits {
     }
 }
 
-impl BrokerList {
-    /// Describes why a client cannot connect.
-    pub(crate) fn describe(self, client: HostId, model: &Model) -> String {
-        let reason = match self {
-            BrokerList::Bootstrap => {
-                let listed = model.config().bootstrap_lists.get(&client).into_iter().flatten();
-                let names = Vec::from_iter(listed.map(|broker| model.name(*broker).to_string()));
-                format!("its bootstrap.servers lists only {}", names.join(", "))
-            }
-            BrokerList::Known => {
-                "all brokers that it knew were unavailable, with metadata.recovery.strategy=none".to_owned()
-            }
-        };
-        format!("{} could not connect, because {reason}", model.name(client))
-    }
-
-    /// Returns the change that lets the client connect.
-    pub(crate) fn remedy(self) -> Change {
-        match self {
-            BrokerList::Bootstrap => Change::AllBootstrapServers,
-            BrokerList::Known => Change::Clients("metadata.recovery.strategy", "rebootstrap".to_owned()),
-        }
-    }
-
-    pub(super) fn root_cause(self) -> RootCause {
-        match self {
+impl From<BrokerList> for RootCause {
+    fn from(list: BrokerList) -> RootCause {
+        match list {
             BrokerList::Bootstrap => RootCause::NoBootstrapBroker,
             BrokerList::Known => RootCause::NoKnownBroker,
         }

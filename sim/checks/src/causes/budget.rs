@@ -21,13 +21,13 @@
 use broker::collections::sort_by_key;
 use broker::ids::{NodeId, Offset};
 use broker::time::Duration;
-use engine::plan::{HostId, MetadataQuorum};
-use engine::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
+use plan::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
+use plan::{HostId, MetadataQuorum};
+use state::{ContributingEvent, LogModel, LostTail, Model, UncleanShutdown};
 
 use super::cause::{Cause, CopyLimit, LossReason, LossRemedy, StorageFailure};
 use super::{Observed, Taint};
 use crate::anomaly::Subject;
-use crate::model::{ContributingEvent, LogModel, LostTail, Model, UncleanShutdown};
 
 /// The shortest time between two disk losses that count as one after another. Source: ours.
 const SUCCESSIVE: Duration = Duration::from_secs(1);

@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use broker::defects::TieringDefect;
 use broker::ids::{Offset, TopicPartition};
-use engine::history::Acks;
-use engine::plan::MetadataQuorum;
-use engine::plan::{KeyHash, Misconfiguration};
+use plan::history::Acks;
+use plan::{KeyHash, MetadataQuorum, Misconfiguration};
 use reports::model::{CauseKind, OutageCause};
 use scenarios::model::{OnFailure, ResetTo};
+use state::NotIdempotent;
 
 use super::outages::RootCause;
-use crate::NotIdempotent;
 pub(super) use crate::anomaly::QueryRule;
 
 /// A documented behaviour of Kafka that can explain anomalies.
@@ -49,7 +48,7 @@ pub enum Cause {
     /// voter.
     MetadataLost { lost: usize, controllers: usize, quorum: MetadataQuorum },
     /// A migration to KRaft has left no metadata that all nodes follow.
-    MigrationBrokeDown(engine::trace::MigrationBreakdown),
+    MigrationBrokeDown(plan::trace::MigrationBreakdown),
     /// A batch was damaged in a closed segment.
     DiskDamaged,
     /// Kafka Streams legitimately differs from the checker's reference evaluation of a SQL query.
@@ -132,7 +131,7 @@ pub enum LossReason {
     /// The last member of the ISR lost records, without eligible leader replicas.
     LastInSync { has_lost_disk: bool, remedy: LossRemedy },
     /// In ZooKeeper mode, a replica that had lost records was in the ISR after its restart.
-    Unnoticed { restart: crate::model::UnnoticedRestart, remedy: LossRemedy },
+    Unnoticed { restart: state::UnnoticedRestart, remedy: LossRemedy },
     /// Every replica that was required to have the records lost them.
     AllCopies { copies: CopyLimit, replicas: usize, failure: StorageFailure, remedy: LossRemedy },
     /// No replica was eligible, and the last known leader had lost records.
@@ -408,11 +407,11 @@ pub enum Expiry {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HostLoss {
     /// The host itself stays down after this failure.
-    Failed(engine::trace::HostFailure),
+    Failed(plan::trace::HostFailure),
     /// The scenario removed the host with this name.
     Removed(String),
     /// A partition or the metadata quorum cannot recover.
-    Outage(crate::model::PermanentOutage),
+    Outage(state::PermanentOutage),
     /// The topic of a coordinator cannot be created.
     InternalTopic,
 }
@@ -444,7 +443,7 @@ pub enum BlockReason {
     /// The producer exited because it was fenced.
     Fenced(Fencing),
     /// Every broker to which a client is limited is down. Holds the text to report.
-    NoListedBroker(crate::model::BrokerList, String),
+    NoListedBroker(state::BrokerList, String),
     /// No running member of the group subscribes to the topic.
     NoSubscriber { group: String, topic: String },
     /// The group fails to process this record every time.
@@ -474,7 +473,7 @@ impl Cause {
 
     /// Returns the root cause, if this is a permanent outage or a send that failed in an outage.
     pub fn outage(&self) -> Option<OutageCause> {
-        use crate::model::PermanentOutage::{BelowMinIsr, ElectionBlocked, NoQuorum, Offline, ResentWrite};
+        use state::PermanentOutage::{BelowMinIsr, ElectionBlocked, NoQuorum, Offline, ResentWrite};
         match self {
             Cause::SendFailed(failure) => match failure.limit.delay()? {
                 Delay::Outage(root) => Some(root.kind()),

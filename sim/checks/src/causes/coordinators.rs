@@ -11,15 +11,15 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use broker::trace::{AppendRole, Observation, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use engine::history::HistoryEvent;
-use engine::plan::HostId;
-use engine::trace::EventData;
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::EventData;
+use state::{Fork, LogModel, Model};
 
 use super::planned::records_of;
 use super::taint::{Consequence, TaintId};
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
-use crate::model::{Fork, LogModel, Model};
 
 /// State that a coordinator stored in its log, in the batch at `offset` or an earlier one that was committed
 /// with it.

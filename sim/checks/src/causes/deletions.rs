@@ -7,16 +7,17 @@
 use broker::collections::VecMap;
 use broker::ids::{Offset, ProducerId, TopicPartition};
 use broker::trace::{MetadataEvent, Observation, RecordKind};
-use engine::history::{HistoryEvent, MirrorEvent};
-use engine::plan::HostId;
-use engine::trace::{EventData, WorldEvent};
+use plan::HostId;
+use plan::history::{HistoryEvent, MirrorEvent};
+use plan::trace::{EventData, WorldEvent};
+use state::{
+    ContributingEvent, LogModel, LogStartAdvance, Model, RecordStatus, RecordsDeletion, TopicDeletion,
+};
 
 use super::cause::{Carryover, Cause, DeletionTarget, Expiry, RetentionRule, ShareCause};
 use super::planned::records_of;
 use super::{Observed, Taint, Taints};
-use crate::RecordsDeletion;
 use crate::anomaly::Subject;
-use crate::model::{ContributingEvent, LogModel, LogStartAdvance, Model, RecordStatus, TopicDeletion};
 
 /// One `DeleteRecords` of an operator.
 #[derive(Debug)]

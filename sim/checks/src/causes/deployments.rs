@@ -1,13 +1,13 @@
 //! Groups whose members differ: topics that no running member subscribes to.
 
 use broker::collections::VecMap;
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent, WorldEvent};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use state::Model;
 
 use super::Taint;
 use super::cause::{BlockReason, Cause};
 use crate::anomaly::{Reader, Subject};
-use crate::model::Model;
 
 /// The trace event at which each client last stopped.
 #[derive(Debug, Default)]

@@ -8,10 +8,11 @@ use broker::io::ExitReason;
 use broker::metadata::STREAMS_VERSION;
 use broker::time::Instant;
 use broker::trace::{Observation, TransactionState};
-use engine::history::{FENCED_INSTANCE_ID, HistoryEvent, error_codes, error_name};
-use engine::plan::HostId;
-use engine::trace::{EventData, HostState, StopKind, WorldEvent};
+use plan::HostId;
+use plan::history::{FENCED_INSTANCE_ID, HistoryEvent, error_codes, error_name};
+use plan::trace::{EventData, HostState, StopKind, WorldEvent};
 use reports::model::ProcessExit;
+use state::{ContributingEvent, Model};
 use streams::topology::Topology;
 
 use super::aborts::expired_id;
@@ -27,7 +28,6 @@ use super::taint::TaintId;
 use super::text::CauseDescription;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
-use crate::model::{ContributingEvent, Model};
 use crate::{Change, Remedy};
 
 /// The error for a producer id that the transaction coordinator does not know.

@@ -1,12 +1,12 @@
 //! The causes that follow from what external clients have sent, in place of their unknown settings.
 
-use engine::history::{Acks, ExternalEvent, ExternalProducer, HistoryEvent, SentBatch};
-use engine::trace::EventData;
+use plan::history::{Acks, ExternalEvent, ExternalProducer, HistoryEvent, SentBatch};
+use plan::trace::EventData;
+use state::{Model, NotIdempotent};
 
 use super::cause::{Cause, ClientSetting, ResetTrigger};
 use super::{Observed, Taint, Taints};
 use crate::anomaly::{Reader, Scope, Subject};
-use crate::{Model, NotIdempotent};
 
 fn scope(producer: &ExternalProducer, records: &std::ops::Range<i64>) -> Scope {
     Subject::Records(Some(producer.partition.clone())).over(producer.values(records))

@@ -2,11 +2,9 @@
 
 use broker::collections::VecMap;
 use broker::time::Instant;
-use engine::history::{COMMIT_FAILED, FENCED_INSTANCE_ID, REBALANCING};
-use engine::plan::HostId;
-
-use crate::GroupSpec;
-use crate::model::Model;
+use plan::HostId;
+use plan::history::{COMMIT_FAILED, FENCED_INSTANCE_ID, REBALANCING};
+use state::{GroupSpec, Model};
 
 /// The errors of a commit whose member is not in the group's current generation.
 const MEMBERSHIP_ERRORS: [&str; 6] = [

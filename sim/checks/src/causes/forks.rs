@@ -7,17 +7,16 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset};
 use broker::time::Instant;
 use broker::trace::{Election, Observation};
-use engine::history::HistoryEvent;
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent};
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, TraceEvent};
+use state::{EndOfRun, Fork, LogModel, Model, Replica};
 
 use super::budget::{self, LossAllowance};
 use super::cause::{Cause, StaleRole};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
-use crate::EndOfRun;
 use crate::anomaly::{Observer, Scope, Subject};
-use crate::model::{Fork, LogModel, Model, Replica};
 
 /// A leader change after which later commits by the previous leaders may be discarded.
 #[derive(Debug)]

@@ -7,10 +7,13 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use engine::history::{HistoryEvent, PositionReason, StaleAssignments};
-use engine::plan::HostId;
-use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason, StaleAssignments};
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use scenarios::model::OnFailure;
+use state::{
+    ContributingEvent, EventView, GroupPartition, LogModel, Model, OffsetExpiryTracker, TopicDeletion,
+};
 
 use super::cause::{
     BlockReason, Carryover, Cause, ClientSetting, DeletionTarget, Expiry, OffsetChange, ResetOccasion,
@@ -18,9 +21,6 @@ use super::cause::{
 };
 use super::{Observed, Taint, Taints, resets};
 use crate::anomaly::{Reader, Scope, Subject};
-use crate::model::{
-    ContributingEvent, EventView, GroupPartition, LogModel, Model, OffsetExpiryTracker, TopicDeletion,
-};
 
 /// The longest that a coordinator takes to learn of a topic's deletion in a fault-free cluster. Source: ours.
 const PROPAGATION_TIME: Duration = Duration::from_secs(30);

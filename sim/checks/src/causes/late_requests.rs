@@ -9,13 +9,13 @@
 use broker::collections::{VecMap, VecSet};
 use broker::time::Instant;
 use broker::trace::{Observation, TransactionState};
-use engine::plan::HostId;
-use engine::trace::{EventData, WorldEvent};
+use plan::HostId;
+use plan::trace::{EventData, WorldEvent};
+use state::{ContributingEvent, Model};
 
 use super::Observed;
 use super::aborts::may_be_delayed;
 use super::cause::{FencedBy, Fencing};
-use crate::model::{ContributingEvent, Model};
 
 /// A late request that has not changed an epoch yet.
 #[derive(Debug)]

@@ -1,11 +1,11 @@
 //! The breakdowns of a migration from ZooKeeper to KRaft that Kafka allows, and the reasons for its delays.
 
-use engine::trace::MigrationBreakdown;
+use plan::trace::MigrationBreakdown;
+use state::{ContributingEvent, Model};
 
 use super::outages::WriteBehind;
 use super::{Cause, Observed, Taint};
 use crate::anomaly::Subject;
-use crate::model::{ContributingEvent, Model};
 
 /// Returns the cause to record if the migration has broken down. Unless that was unavoidable, an operator must
 /// have deleted a znode.

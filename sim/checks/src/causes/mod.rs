@@ -93,9 +93,8 @@ mod workers;
 mod zk_defects;
 
 use broker::trace::{AppendRole, Observation};
-use engine::history::HistoryEvent;
-use engine::trace::Blocked;
-use engine::trace::{EventData, TraceEvent};
+use plan::history::HistoryEvent;
+use plan::trace::{Blocked, EventData, TraceEvent};
 
 pub use catalogue::{CAUSES, CauseRow};
 pub use cause::Cause;
@@ -106,7 +105,9 @@ pub(crate) use quotas::{CONSUMER_RATE, describe_quota};
 pub use remedies::Remedies;
 pub use taint::{ExplainedPart, Taint, Taints};
 
-use crate::{CheckerConfig, EndOfRun, Measurements, Model, Step};
+use state::{CheckerConfig, EndOfRun, Model, Step};
+
+use crate::Measurements;
 
 /// One event, with what it changed and the model after it.
 #[derive(Clone, Copy)]

@@ -2,15 +2,15 @@
 
 use broker::collections::VecMap;
 use broker::trace::Observation;
-use engine::history::{HistoryEvent, PositionReason};
-use engine::trace::EventData;
+use plan::history::{HistoryEvent, PositionReason};
+use plan::trace::EventData;
 use scenarios::model::OnFailure;
+use state::{GroupRequest, OffsetMove};
 
 use super::cause::{BlockReason, Cause, OffsetChange};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::{Reader, Scope, Subject};
-use crate::model::{GroupRequest, OffsetMove};
 
 #[derive(Debug, Default)]
 pub(super) struct OffsetResets {
@@ -18,11 +18,11 @@ pub(super) struct OffsetResets {
     skips: VecMap<Subject, Vec<TaintId>>,
 }
 
-impl GroupRequest {
-    /// Returns the cause that this request is.
-    pub fn cause(&self) -> Cause {
-        let change = self.to.map_or(OffsetChange::GroupDeleted { reset_policy: None }, OffsetChange::Reset);
-        Cause::OffsetsReset(self.group.clone(), change)
+impl From<&GroupRequest> for Cause {
+    fn from(request: &GroupRequest) -> Cause {
+        let change =
+            request.to.map_or(OffsetChange::GroupDeleted { reset_policy: None }, OffsetChange::Reset);
+        Cause::OffsetsReset(request.group.clone(), change)
     }
 }
 
@@ -33,7 +33,7 @@ fn reads(moved: &OffsetMove) -> Subject {
 impl OffsetResets {
     pub(super) fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let taint = |request: &GroupRequest, scope: Scope| {
-            Taint::new(request.cause(), scope, event.event).with_responsible([request.responsible.clone()])
+            Taint::new(request.into(), scope, event.event).with_responsible([request.responsible.clone()])
         };
         let earlier = 0..event.event as i64;
         for moved in model.offset_moves().iter().rev().take_while(|one| one.event == event.event) {

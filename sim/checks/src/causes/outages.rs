@@ -9,17 +9,17 @@ use broker::time::{Duration, Instant};
 use broker::trace::{Observation, PartitionSnapshot};
 use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
-use engine::history::HistoryEvent;
-use engine::plan::{HostId, MetadataQuorum};
-use engine::trace::{CrashMode, EventData, StopKind, WorldEvent};
+use plan::history::HistoryEvent;
+use plan::trace::{CrashMode, EventData, StopKind, WorldEvent};
+use plan::{HostId, MetadataQuorum};
 use reports::model::OutageCause;
-use scenarios::model::DiskMode;
+use scenarios::model::{DiskMode, FaultType};
+use state::outline::Traffic;
+use state::{ElectionBlock, LogModel, Model};
 
 use super::bootstrap::BootstrapWaits;
 use super::quotas::{PRODUCER_RATE, describe_quota};
 use super::{Observed, migration};
-use crate::model::{ElectionBlock, LogModel, Model};
-use crate::outline::Traffic;
 
 /// An [`OutageCause`] with the details that its text needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,17 +83,6 @@ pub(super) fn no_quorum(quorum: MetadataQuorum) -> OutageCause {
     match quorum {
         MetadataQuorum::KRaft => OutageCause::NoQuorum,
         MetadataQuorum::ZooKeeper => OutageCause::NoZookeeperQuorum,
-    }
-}
-
-impl ElectionBlock {
-    /// Returns the name of this cause in reports.
-    pub(super) fn outage(self) -> OutageCause {
-        match self {
-            ElectionBlock::HighQuorumEpoch => OutageCause::HighQuorumEpoch,
-            ElectionBlock::FencedBeforeCopy => OutageCause::FencedBeforeCopy,
-            ElectionBlock::UnfencedBeforeCopy => OutageCause::UnfencedBeforeCopy,
-        }
     }
 }
 
@@ -161,7 +150,8 @@ impl fmt::Display for RootCause {
 }
 
 /// The fault types that can keep a request from reaching the leader.
-const NETWORK_FAULTS: [&str; 4] = ["partition", "link", "hold", "drop"];
+const NETWORK_FAULTS: [FaultType; 4] =
+    [FaultType::Partition, FaultType::Link, FaultType::Hold, FaultType::Drop];
 
 /// The history of each partition's availability, and how many nodes failed during the run.
 #[derive(Debug, Default)]
@@ -403,7 +393,7 @@ impl Outages {
     fn on_world_event(&mut self, data: &WorldEvent, host: Option<HostId>, model: &Model) {
         match (data, host.filter(|host| model.is_server(*host)).map(|host| (host, model.node_of(host)))) {
             (WorldEvent::FaultFired { id, n, kind, targets, .. }, _) => {
-                if NETWORK_FAULTS.contains(&kind.as_str()) {
+                if NETWORK_FAULTS.contains(kind) {
                     self.network_faults.insert((id.clone(), *n), targets.clone());
                 } else if model.config().outline.slow_disks.contains(id) {
                     self.slow_disks.insert((id.clone(), *n), targets.clone());

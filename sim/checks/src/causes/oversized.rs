@@ -9,13 +9,13 @@ use broker::collections::VecMap;
 use broker::group::OFFSETS_TOPIC;
 use broker::time::Instant;
 use broker::trace::Observation;
-use engine::plan::{Fix, Misconfiguration};
-use engine::trace::EventData;
+use plan::trace::EventData;
+use plan::{Fix, Misconfiguration};
+use state::{ContributingEvent, Model};
 
 use super::cause::{BlockReason, Cause};
 use super::{Observed, Taint};
 use crate::anomaly::Subject;
-use crate::model::{ContributingEvent, Model};
 
 /// The size in bytes and the event of the last rejected batch of each group.
 #[derive(Debug, Default)]

@@ -6,8 +6,8 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use engine::history::HistoryEvent;
-use engine::trace::EventData;
+use plan::history::HistoryEvent;
+use plan::trace::EventData;
 
 use super::Observed;
 

@@ -3,13 +3,13 @@
 use broker::ids::Offset;
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use engine::plan::HostId;
+use plan::HostId;
+use state::{LogModel, Model, PermanentOutage};
 
 use super::blocked::Blocking;
 use super::cause::{BlockReason, Cause, HostLoss};
 use super::{Taint, zk_defects};
 use crate::anomaly::{Reader, Scope, Subject};
-use crate::model::{LogModel, Model, PermanentOutage};
 
 /// The longest `delivery.timeout.ms` that the settle phase waits out for a partition that cannot recover.
 const MAX_AWAITED_DELIVERY: Duration = Duration::from_secs(300);

@@ -2,14 +2,14 @@
 
 use std::ops::Range;
 
-use engine::history::{Acks, Value};
-use engine::plan::HostId;
+use plan::HostId;
+use plan::history::{Acks, Value};
+use state::{CheckerConfig, ProducerSpec};
 use streams::reference::DifferenceCause;
 
 use super::cause::{Cause, ClientSetting, QueryRule};
 use super::{Taint, Taints};
 use crate::anomaly::Subject;
-use crate::{CheckerConfig, ProducerSpec};
 
 /// Returns the identities of all records of a producer, in every incarnation.
 pub(super) fn records_of(producer: &ProducerSpec) -> Range<i64> {

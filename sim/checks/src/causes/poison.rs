@@ -4,17 +4,16 @@ use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
-use engine::history::{HistoryEvent, PositionReason};
-use engine::plan::HostId;
-use engine::trace::{EventData, WorldEvent};
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason};
+use plan::trace::{EventData, WorldEvent};
 use scenarios::model::OnFailure;
+use state::{ContributingEvent, PoisonSpec};
 
 use super::cause::{BlockReason, Cause};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
-use crate::PoisonSpec;
 use crate::anomaly::{Reader, Subject};
-use crate::model::ContributingEvent;
 
 #[derive(Debug, Default)]
 pub(super) struct PoisonRecords {

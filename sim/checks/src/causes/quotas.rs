@@ -1,12 +1,12 @@
 //! The quotas that an operator has set (KIP-13).
 
 use broker::collections::VecMap;
-use engine::history::THROTTLE_GRACE_PERIOD;
-use engine::plan::HostId;
-use engine::trace::{EventData, WorldEvent};
+use plan::HostId;
+use plan::history::THROTTLE_GRACE_PERIOD;
+use plan::trace::{EventData, WorldEvent};
+use state::{ContributingEvent, Model};
 
 use super::Observed;
-use crate::model::{ContributingEvent, Model};
 
 pub(super) const PRODUCER_RATE: &str = "producer_byte_rate";
 pub(crate) const CONSUMER_RATE: &str = "consumer_byte_rate";

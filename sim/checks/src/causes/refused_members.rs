@@ -1,12 +1,12 @@
 //! Members that a coordinator may refuse with an error that is fatal for them.
 
 use broker::time::{Duration, Instant};
-use engine::history::HistoryEvent;
-use engine::plan::HostId;
-use engine::trace::{EventData, StopKind, WorldEvent};
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, StopKind, WorldEvent};
+use state::Model;
 
 use super::Observed;
-use crate::model::Model;
 
 /// The error for a static member whose `group.instance.id` is still in use (KIP-848).
 pub(super) const UNRELEASED_INSTANCE_ID: &str = "UNRELEASED_INSTANCE_ID";

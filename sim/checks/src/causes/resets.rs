@@ -2,10 +2,8 @@
 
 use broker::ids::Offset;
 use broker::time::Duration;
-use engine::plan::HostId;
-
-use crate::model::{AppendedBatch, LogModel};
-use crate::{GroupSpec, Model};
+use plan::HostId;
+use state::{AppendedBatch, GroupSpec, LogModel, Model};
 
 /// The longest that a response or a retried batch is delayed by a fault that has ended.
 pub(super) const RECOVERY_TIME: Duration = Duration::from_secs(120);

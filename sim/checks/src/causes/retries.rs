@@ -2,8 +2,8 @@
 //! succeed.
 
 use broker::ids::TopicPartition;
-use engine::history::{HistoryEvent, Value};
-use engine::trace::EventData;
+use plan::history::{HistoryEvent, Value};
+use plan::trace::EventData;
 
 use super::cause::{Cause, ClientSetting};
 use super::{Observed, Taint, Taints};

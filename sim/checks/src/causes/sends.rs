@@ -6,17 +6,16 @@ use broker::config::TopicConfig;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
 use broker::wire::ErrorCode;
-use engine::history::{Acks, HistoryEvent, QUEUE_FULL, Value, error_name, full_queue};
-use engine::plan::HostId;
-use engine::trace::EventData;
+use plan::HostId;
+use plan::history::{Acks, HistoryEvent, QUEUE_FULL, Value, error_name, full_queue};
+use plan::trace::EventData;
+use state::{Model, ProducerSpec, Rejection, SendLimits};
 
 use super::cause::{Cause, Delay, Limit, SendFailure};
 use super::outages::{Outages, RootCause, idle_connection};
 use super::quotas::{PRODUCER_RATE, Quotas};
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
-use crate::model::{Model, Rejection};
-use crate::{ProducerSpec, SendLimits};
 
 /// Finds and records the cause of each failed send.
 #[derive(Debug, Default)]
@@ -54,7 +53,9 @@ impl Sends {
                     {
                         Some(Limit::Injected)
                     }
-                    Some(rejection) => rejection.limit(limits, model.past_topic_configs(&partition.topic)),
+                    Some(rejection) => {
+                        topic_limit(rejection, limits, model.past_topic_configs(&partition.topic))
+                    }
                     None if limits.is_librdkafka
                         && error == "UNKNOWN_TOPIC_OR_PARTITION"
                         && model.deleted_logs(partition).next().is_some() =>
@@ -147,40 +148,38 @@ fn was_overtaken(
 pub(super) fn can_be_rejected(producer: &ProducerSpec, model: &Model) -> bool {
     // Without a response, a batch that is too large is never split.
     let limits = SendLimits { splits_batches: false, ..producer.limits };
-    Rejection::ALL
-        .iter()
-        .any(|rejection| rejection.limit(&limits, model.past_topic_configs(&producer.topic)).is_some())
+    Rejection::ALL.iter().any(|rejection| {
+        topic_limit(*rejection, &limits, model.past_topic_configs(&producer.topic)).is_some()
+    })
 }
 
-impl Rejection {
-    /// Returns the limit of the topic that this producer's records can exceed.
-    fn limit(self, own: &SendLimits, configs: &[TopicConfig]) -> Option<Limit> {
-        let exceeds = |bytes: u64, limit: i32| bytes > u64::try_from(limit).unwrap_or(0);
-        let is_beyond = |time: Duration, limit: i64| time.as_millis() >= u128::try_from(limit).unwrap_or(0);
-        configs.iter().find_map(|topic| match self {
-            Rejection::MessageTooLarge if exceeds(own.max_record_bytes, topic.max_message_bytes) => {
-                Some(Limit::MessageSize { is_per_batch: !own.splits_batches })
-            }
-            Rejection::MessageTooLarge => (!own.splits_batches
-                && exceeds(own.batch_size, topic.max_message_bytes))
-            .then_some(Limit::MessageSize { is_per_batch: true }),
-            Rejection::RecordListTooLarge => {
-                exceeds(own.max_record_bytes.max(own.batch_size), topic.segment_bytes)
-                    .then_some(Limit::SegmentSize)
-            }
-            Rejection::InvalidTimestamp => {
-                let is_old = is_beyond(
-                    own.timestamps_behind.saturating_add(own.delivery_timeout),
-                    topic.timestamp_before_max_ms,
-                );
-                let is_off = is_old || is_beyond(own.timestamps_ahead, topic.timestamp_after_max_ms);
-                (is_off && !topic.log_append_time).then_some(Limit::Timestamp)
-            }
-            Rejection::InvalidRecord => {
-                (topic.cleanup_policy.compacts && !own.has_keys).then_some(Limit::MissingKey)
-            }
-        })
-    }
+/// Returns the limit of the topic that this producer's records can exceed.
+fn topic_limit(rejection: Rejection, own: &SendLimits, configs: &[TopicConfig]) -> Option<Limit> {
+    let exceeds = |bytes: u64, limit: i32| bytes > u64::try_from(limit).unwrap_or(0);
+    let is_beyond = |time: Duration, limit: i64| time.as_millis() >= u128::try_from(limit).unwrap_or(0);
+    configs.iter().find_map(|topic| match rejection {
+        Rejection::MessageTooLarge if exceeds(own.max_record_bytes, topic.max_message_bytes) => {
+            Some(Limit::MessageSize { is_per_batch: !own.splits_batches })
+        }
+        Rejection::MessageTooLarge => (!own.splits_batches
+            && exceeds(own.batch_size, topic.max_message_bytes))
+        .then_some(Limit::MessageSize { is_per_batch: true }),
+        Rejection::RecordListTooLarge => {
+            exceeds(own.max_record_bytes.max(own.batch_size), topic.segment_bytes)
+                .then_some(Limit::SegmentSize)
+        }
+        Rejection::InvalidTimestamp => {
+            let is_old = is_beyond(
+                own.timestamps_behind.saturating_add(own.delivery_timeout),
+                topic.timestamp_before_max_ms,
+            );
+            let is_off = is_old || is_beyond(own.timestamps_ahead, topic.timestamp_after_max_ms);
+            (is_off && !topic.log_append_time).then_some(Limit::Timestamp)
+        }
+        Rejection::InvalidRecord => {
+            (topic.cleanup_policy.compacts && !own.has_keys).then_some(Limit::MissingKey)
+        }
+    })
 }
 
 /// Returns the limit on time or attempts that a batch has reached.
@@ -237,7 +236,7 @@ fn delay(
     if let Some(list) = outages.bootstrap_waits.longer_than(half, producer.host, period)
         && logs.iter().all(is_served)
     {
-        return Some(Delay::Outage(list.root_cause()));
+        return Some(Delay::Outage(RootCause::from(list)));
     }
     let throttled = || {
         let (rate, _) = quotas.throttling(producer.host, PRODUCER_RATE, model)?;

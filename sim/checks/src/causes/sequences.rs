@@ -8,15 +8,15 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{AppendRole, BatchSummary, Observation};
-use engine::history::{HistoryEvent, Value};
-use engine::plan::HostId;
-use engine::trace::{EventData, WorldEvent};
+use plan::HostId;
+use plan::history::{HistoryEvent, Value};
+use plan::trace::{EventData, WorldEvent};
+use state::Model;
 
 use super::cause::{Carryover, Cause, Expiry, ResetTrigger};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
-use crate::model::Model;
 
 /// A broker recognises a retry of this many of a producer's last batches. Source:
 /// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.

@@ -8,16 +8,15 @@
 use broker::collections::VecMap;
 use broker::ids::{ProducerEpoch, ProducerId};
 use broker::trace::{Observation, TransactionState};
-use engine::history::HistoryEvent;
-use engine::plan::HostId;
-use engine::trace::{EventData, WorldEvent};
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, WorldEvent};
+use state::{ContributingEvent, Model, ProducerSpec};
 
 use super::Observed;
 use super::aborts::may_be_delayed;
 use super::cause::{FencedBy, Fencing};
 use super::late_requests::LateRequests;
-use crate::ProducerSpec;
-use crate::model::{ContributingEvent, Model};
 
 type Identity = (ProducerId, ProducerEpoch);
 

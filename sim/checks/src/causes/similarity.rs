@@ -2,7 +2,7 @@
 
 use std::mem::discriminant;
 
-use engine::plan::Fix;
+use plan::Fix;
 
 use super::cause::{
     AbortReason, BlockReason, Cause, ClientSetting, Delay, HostLoss, LossReason, ResetOccasion, ResetTrigger,
@@ -113,7 +113,7 @@ fn similar_blocks(a: &BlockReason, b: &BlockReason) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use engine::history::Acks;
+    use plan::history::Acks;
 
     use super::super::cause::{CopyLimit, Limit, LossRemedy, StorageFailure};
     use super::super::outages::RootCause;
@@ -140,7 +140,7 @@ mod tests {
             expired(RootCause::NoQuorum {
                 running: n.into(),
                 voters: 5,
-                quorum: engine::plan::MetadataQuorum::KRaft,
+                quorum: plan::MetadataQuorum::KRaft,
             }),
             aborted(expired(RootCause::DiskFull)),
             aborted(expired(RootCause::SlowDisk)),

@@ -2,18 +2,19 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
-use engine::history::{BlockingCall, HistoryEvent, StreamEvent, task_name};
-use engine::plan::HostId;
-use engine::trace::{EventData, StopKind, WorldEvent};
+use plan::HostId;
+use plan::history::{BlockingCall, HistoryEvent, StreamEvent, task_name};
+use plan::trace::{EventData, StopKind, WorldEvent};
 use reports::model::{Notice, NoticeKind};
+use scenarios::model::FaultType;
+use state::outline::InstanceLimits;
+use state::{ContributingEvent, Model};
 use streams::assignor::TaskId;
 
 use super::cause::{BlockReason, Cause};
 use super::outages::Outages;
 use super::{ExplainedExit, Observed, Taint};
 use crate::anomaly::Subject;
-use crate::model::{ContributingEvent, Model};
-use crate::outline::InstanceLimits;
 use crate::{Change, Measurements, Remedy, Suggestion, Symptom};
 
 /// A suggested timeout is a multiple of this many milliseconds.
@@ -54,7 +55,7 @@ impl StreamTimeouts {
         outages: &Outages,
     ) -> Option<Taint> {
         if let EventData::World(WorldEvent::FaultFired { kind, targets, .. }) = &event.data
-            && matches!(kind.as_str(), "shutdown" | "rolling_restart")
+            && matches!(kind, FaultType::Shutdown | FaultType::RollingRestart)
         {
             self.told_to_stop.extend(targets.iter().copied());
         }
@@ -247,7 +248,7 @@ fn delay_reason(
     let waited = model.now() - since;
     let root = outages.root_cause(logs.iter().flatten().copied(), period, true);
     let root =
-        root.or_else(|| Some(outages.bootstrap_waits.longer_than(waited / 2, host, period)?.root_cause()));
+        root.or_else(|| Some(outages.bootstrap_waits.longer_than(waited / 2, host, period)?.into()));
     let text = match root {
         Some(root) => return Some(root.to_string()),
         None if logs.contains(&None) => "no coordinator",

@@ -9,9 +9,10 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
-use engine::history::{HistoryEvent, StreamEvent, Value};
-use engine::plan::HostId;
-use engine::trace::{EventData, StopKind, WorldEvent};
+use plan::HostId;
+use plan::history::{HistoryEvent, StreamEvent, Value};
+use plan::trace::{EventData, StopKind, WorldEvent};
+use state::{ContributingEvent, EndOfRun, Model, StreamSpec};
 use streams::assignor::TaskId;
 
 use super::cause::{Cause, ClientSetting, Expiry, StaleRole};
@@ -19,8 +20,6 @@ use super::forks::Forks;
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
-use crate::model::{ContributingEvent, Model};
-use crate::{EndOfRun, StreamSpec};
 
 /// The events in one stream application that can explain wrong results: re-reads, lost records and zombies.
 #[derive(Debug, Default)]
@@ -318,8 +317,9 @@ impl Application {
 
 #[cfg(test)]
 mod tests {
+    use state::NotIdempotent;
+
     use super::*;
-    use crate::NotIdempotent;
     use crate::anomaly::{Anomaly, AnomalyKind};
     use crate::fixture::{TraceBuilder, partition, transform_config, values};
 

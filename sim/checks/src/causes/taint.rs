@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use broker::collections::{VecMap, sort_by_key};
 use reports::model::Anomaly as Harm;
+use state::ContributingEvent;
 
 use super::{Cause, table};
 use crate::anomaly::{Anomaly, Observer, Scope, Subject};
-use crate::model::ContributingEvent;
 
 /// An indirect effect of a cause, which the cause's description mentions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

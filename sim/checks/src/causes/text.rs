@@ -1,13 +1,13 @@
 //! The text of each cause. Remedies that are settings are in `remedies/`; any other is a suggestion here.
 
-use engine::history::{Acks, STALE_ASSIGNMENT, STAYS_PAUSED};
-use scenarios::model::OnFailure;
-use streams::reference::DifferenceCause;
-
 use broker::defects::TieringDefect;
 use broker::share::DeadLetterDrop;
 use broker::wire::ErrorCode;
-use engine::plan::MetadataQuorum;
+use plan::MetadataQuorum;
+use plan::history::{Acks, STALE_ASSIGNMENT, STAYS_PAUSED};
+use scenarios::model::OnFailure;
+use state::{NotIdempotent, UnnoticedRestart};
+use streams::reference::DifferenceCause;
 
 use super::cause::{
     AbortReason, BlockReason, Carryover, Cause, ClientSetting, CopyLimit, Delay, DeletionTarget, Expiry,
@@ -15,8 +15,6 @@ use super::cause::{
     ResetOccasion, ResetTrigger, RetentionRule, SendFailure, ShareCause, StaleRole, StorageFailure,
 };
 use super::taint::{Consequence, Taint};
-use crate::NotIdempotent;
-use crate::model::UnnoticedRestart;
 
 /// The description of a cause, for reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -198,7 +196,7 @@ fn share_group(cause: &ShareCause) -> CauseDescription {
         ShareCause::DeadLetterDropped { topic, drop: Some(drop) } => CauseDescription {
             reason: format!(
                 "their dead letters in {topic} were dropped: {}",
-                engine::trace::describe_drop(*drop)
+                plan::trace::describe_drop(*drop)
             ),
             suggestion: dead_letter_remedy(topic, *drop),
         },
@@ -597,7 +595,7 @@ fn blocked(block: &BlockReason) -> CauseDescription {
 }
 
 fn host_loss(loss: &HostLoss) -> CauseDescription {
-    use crate::model::PermanentOutage::{BelowMinIsr, ElectionBlocked, NoQuorum, Offline, ResentWrite};
+    use state::PermanentOutage::{BelowMinIsr, ElectionBlocked, NoQuorum, Offline, ResentWrite};
     const REASSIGN: &str = "reassigning the replicas before the brokers stop";
     match loss {
         HostLoss::Failed(failure) if failure.is_probe_kill() => {

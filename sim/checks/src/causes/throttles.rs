@@ -6,13 +6,13 @@ use broker::collections::{VecMap, VecSet};
 use broker::config::ThrottleSide;
 use broker::time::{Duration, Instant};
 use broker::trace::{AppendRole, Observation};
-use engine::plan::HostId;
-use engine::trace::EventData;
+use plan::HostId;
+use plan::trace::EventData;
+use state::{Model, ThrottledFollower};
 
 use super::cause::{BlockReason, Cause};
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
-use crate::model::{Model, ThrottledFollower};
 
 /// How long a replaced config or an exceeded rate still explains a lagging follower. Source: ours.
 const EFFECT_TIME: Duration = Duration::from_secs(30);
@@ -136,9 +136,9 @@ impl Throttles {
 #[cfg(test)]
 mod tests {
     use broker::ids::NodeId;
-    use broker::trace::MetadataEvent;
-    use engine::history::HistoryEvent;
-    use engine::trace::WorldEvent;
+    use broker::trace::{ConfigResource, MetadataEvent};
+    use plan::history::HistoryEvent;
+    use plan::trace::WorldEvent;
     use scenarios::model::{AlterTarget, ConfigMap};
 
     use super::*;
@@ -160,7 +160,7 @@ mod tests {
         }
         let mut trace = TraceBuilder::started(config);
         trace.commit_metadata(MetadataEvent::ConfigChanged {
-            resource: "broker".to_owned(),
+            resource: ConfigResource::Brokers,
             name: side.rate_config().to_owned(),
             value: Some("100".to_owned()),
         });

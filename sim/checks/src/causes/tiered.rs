@@ -10,17 +10,17 @@ use broker::ids::{Offset, TopicPartition};
 use broker::tiered::{REMOTE_METADATA_TOPIC, RemoteSegment, TieredChange, metadata_partition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use engine::history::{HistoryEvent, PositionReason};
-use engine::plan::{Fix, HostId, Misconfiguration};
-use engine::trace::EventData;
+use plan::history::{HistoryEvent, PositionReason};
+use plan::trace::EventData;
+use plan::{Fix, HostId, Misconfiguration};
 use scenarios::model::Correction;
+use state::{ContributingEvent, Model, agreeing};
 
 use super::blocked::Blocking;
 use super::cause::{BlockReason, Cause, DeletionTarget};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::{Reader, Subject};
-use crate::model::{ContributingEvent, Model, agreeing};
 
 /// How long after a timeout a reader still counts as blocked.
 const RECENT: Duration = Duration::from_secs(5);

@@ -3,15 +3,15 @@
 
 use broker::collections::VecMap;
 use broker::time::Instant;
-use engine::history::{Acks, HistoryEvent, Value};
-use engine::plan::HostId;
-use engine::trace::{EventData, WorldEvent};
+use plan::HostId;
+use plan::history::{Acks, HistoryEvent, Value};
+use plan::trace::{EventData, WorldEvent};
+use state::Model;
 
 use super::cause::Cause;
 use super::planned::records_of;
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints, sends};
-use crate::Model;
 use crate::anomaly::Subject;
 
 /// A leader change, tracked until a producer can get no more acknowledgements from the previous leaders.
@@ -169,10 +169,11 @@ impl Failover {
 #[cfg(test)]
 mod tests {
     use broker::ids::TopicPartition;
+    use state::ProducerSpec;
 
     use super::*;
+    use crate::CheckResult;
     use crate::fixture::{PRODUCER, TraceBuilder, config, partition, values};
-    use crate::{CheckResult, ProducerSpec};
 
     #[test]
     fn acks_0_explains_a_loss_only_after_a_fault() {
@@ -182,7 +183,7 @@ mod tests {
             config.settings.changes.clear();
             let (mut trace, mut taints) = (TraceBuilder::started(config), Taints::default());
             if has_fault {
-                trace.crash(1, engine::trace::CrashMode::Process);
+                trace.crash(1, plan::trace::CrashMode::Process);
             }
             finish(trace.model(), &mut taints);
             assert_eq!(taints.all().len(), usize::from(has_fault));

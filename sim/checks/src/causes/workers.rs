@@ -4,14 +4,14 @@ use std::ops::Range;
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
-use engine::history::HistoryEvent;
-use engine::plan::HostId;
-use engine::trace::{EventData, StopKind, WorldEvent};
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, StopKind, WorldEvent};
+use state::ContributingEvent;
 
 use super::cause::{Cause, ClientSetting};
 use super::{Observed, Taint, Taints};
 use crate::anomaly::{Reader, Subject};
-use crate::model::ContributingEvent;
 
 /// The records of one partition that a worker has not finished.
 #[derive(Debug)]

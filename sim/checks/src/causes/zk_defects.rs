@@ -5,14 +5,14 @@ use std::sync::Arc;
 use broker::collections::VecSet;
 use broker::trace::Observation;
 use broker::zk::ZkModeEvent;
-use engine::trace::EventData;
+use plan::trace::EventData;
+use state::{LogModel, Model};
 
 use super::blocked::Blocking;
 use super::deletions::repartition;
 use super::planned::records_of;
 use super::{Cause, Observed, Taint, Taints};
 use crate::anomaly::{Reader, Scope, Subject};
-use crate::model::{LogModel, Model};
 
 /// Records that keys can move once a broker lists only some partitions of their topic.
 #[derive(Debug, Default)]

@@ -5,13 +5,13 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NO_EPOCH, Offset, TopicPartition};
 use broker::time::{Duration, Instant, earliest};
 use broker::trace::PartitionSnapshot;
-use engine::history::{Acks, InFlightRecords, Value, ValueRange};
-use engine::plan::HostId;
+use plan::HostId;
+use plan::history::{Acks, InFlightRecords, Value, ValueRange};
 use reports::model::{Availability, Window};
+use state::Model;
 
 use super::micros;
 use super::producer_waits::ProducerWaits;
-use crate::Model;
 
 /// An event that may delay writes, lasting until the next successful write.
 #[derive(Debug, Clone, Copy)]

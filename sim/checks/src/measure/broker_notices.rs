@@ -9,14 +9,14 @@ use broker::time::{Duration, Instant};
 use broker::trace::{MetadataEvent, Observation};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::zk::ZkModeEvent;
-use engine::plan::{HostId, HostKind, MetadataQuorum};
-use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use plan::{HostId, HostKind, MetadataQuorum};
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
+use state::{Model, Step};
 
 use super::micros;
 use crate::causes::running_voters;
-use crate::{Model, Step};
 
 /// The time within which a broker exits after the failure of a directory that it needs. Source: ours.
 const EXIT_DELAY: Duration = Duration::from_secs(1);

@@ -3,8 +3,9 @@
 
 use broker::collections::VecMap;
 use broker::time::Instant;
-use engine::plan::HostId;
-use engine::trace::WorldEvent;
+use plan::HostId;
+use plan::trace::WorldEvent;
+use scenarios::model::FaultType;
 
 /// One firing of a fault, as it affected one host.
 #[derive(Debug, Clone)]
@@ -30,14 +31,14 @@ pub(super) struct FailoverCauses {
 
 impl FailoverCauses {
     /// The fault types that have no lasting effect, and so cannot cause a later leader change.
-    const INSTANT_FAULTS: [&str; 3] = ["restart", "heal", "reset"];
+    const INSTANT_FAULTS: [FaultType; 3] = [FaultType::Restart, FaultType::Heal, FaultType::Reset];
 
     /// Records a fault that fired or healed.
     pub fn on_world_event(&mut self, event: u64, at: Instant, data: &WorldEvent) {
         match data {
             WorldEvent::FaultFired { id, n, kind, targets, .. } => {
-                let ended = Self::INSTANT_FAULTS.contains(&kind.as_str()).then_some(event);
-                let is_rolling = kind == "rolling_restart";
+                let ended = Self::INSTANT_FAULTS.contains(kind).then_some(event);
+                let is_rolling = *kind == FaultType::RollingRestart;
                 for host in targets {
                     let firing = Firing { name: format!("{id}#{n}"), at, event, is_rolling, ended };
                     self.firings.entry(*host).or_default().push(firing);
@@ -106,15 +107,9 @@ mod tests {
 
     const HOST: HostId = HostId(0);
 
-    fn fired(id: &str, kind: &str) -> WorldEvent {
-        let description = kind.to_owned();
-        WorldEvent::FaultFired {
-            id: id.to_owned(),
-            n: 1,
-            kind: kind.to_owned(),
-            what: description,
-            targets: vec![HOST],
-        }
+    fn fired(id: &str, kind: FaultType) -> WorldEvent {
+        let description = kind.to_string();
+        WorldEvent::FaultFired { id: id.to_owned(), n: 1, kind, what: description, targets: vec![HOST] }
     }
 
     /// Returns the state after these events. Each number is both an event number and a time in microseconds.
@@ -130,7 +125,7 @@ mod tests {
 
     #[test]
     fn only_the_fault_that_took_the_leader_down_is_the_cause() {
-        let (crash, isolation) = (fired("kill", "crash"), fired("cut", "partition"));
+        let (crash, isolation) = (fired("kill", FaultType::Crash), fired("cut", FaultType::Partition));
         let mut later = causes(&[(10, crash.clone()), (30, isolation.clone())]);
         later.mark_down(HOST, 11, Instant(10));
         assert_eq!(later.of(HOST), cause("kill", 10));
@@ -143,16 +138,16 @@ mod tests {
     #[test]
     fn a_healed_fault_causes_no_leader_change() {
         let healed = (20, WorldEvent::FaultHealed { id: "cut".to_owned(), n: 1 });
-        let mut healed = causes(&[(10, fired("cut", "partition")), healed]);
+        let mut healed = causes(&[(10, fired("cut", FaultType::Partition)), healed]);
         assert_eq!((healed.of(HOST), healed.last(HOST)), (None, cause("cut", 10)));
         healed.mark_down(HOST, 30, Instant(30));
         assert_eq!(healed.of(HOST), None);
-        assert_eq!(causes(&[(10, fired("grow", "restart"))]).of(HOST), None);
+        assert_eq!(causes(&[(10, fired("grow", FaultType::Restart))]).of(HOST), None);
     }
 
     #[test]
     fn a_rolling_restart_affects_each_host_in_its_turn() {
-        let mut causes = causes(&[(10, fired("upgrade", "rolling_restart"))]);
+        let mut causes = causes(&[(10, fired("upgrade", FaultType::RollingRestart))]);
         assert_eq!(causes.of(HOST), None, "its turn has not come");
         causes.mark_down(HOST, 500, Instant(500));
         assert_eq!(causes.of(HOST), cause("upgrade", 500));

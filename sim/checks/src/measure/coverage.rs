@@ -3,10 +3,10 @@
 use broker::collections::VecSet;
 use broker::ids::{LeaderEpoch, Offset};
 use broker::trace::{Election, Observation, TruncationReason};
-use engine::history::HistoryEvent;
-use engine::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
-
-use crate::{Model, Step};
+use plan::history::HistoryEvent;
+use plan::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
+use scenarios::model::FaultType;
+use state::{Model, Step};
 
 /// The coverage counters of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -126,7 +126,7 @@ impl Coverage {
             }
             EventData::Client(
                 HistoryEvent::Polled { records, .. }
-                | HistoryEvent::Share(engine::history::ShareMemberEvent::Polled { records, .. }),
+                | HistoryEvent::Share(plan::history::ShareMemberEvent::Polled { records, .. }),
             ) => {
                 self.consumed_records += records.len() as u64;
             }
@@ -152,7 +152,7 @@ impl Coverage {
                 self.shutdowns += 1
             }
             EventData::World(WorldEvent::FaultFired { kind, .. })
-                if matches!(&**kind, "partition" | "partition_sites") =>
+                if matches!(kind, FaultType::Partition | FaultType::PartitionSites) =>
             {
                 self.partitions += 1
             }
@@ -182,7 +182,7 @@ impl Coverage {
 mod tests {
     use broker::ids::NodeId;
     use broker::io::ExitReason;
-    use engine::plan::HostId;
+    use plan::HostId;
 
     use super::*;
     use crate::fixture::*;
@@ -210,7 +210,7 @@ mod tests {
         let fired = WorldEvent::FaultFired {
             id: "f".to_owned(),
             n: 1,
-            kind: "partition".to_owned(),
+            kind: FaultType::Partition,
             what: String::new(),
             targets: vec![HostId(0)],
         };

@@ -3,15 +3,15 @@
 use broker::ids::Offset;
 use broker::time::Duration;
 use broker::trace::{ExpiredSegment, Observation};
-use engine::history::Value;
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent, WorldEvent};
+use plan::HostId;
+use plan::history::Value;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::{DropKind, DroppedRecords};
 use reports::time::seconds;
+use state::Model;
 
 use super::commit_times::CommitTimes;
 use super::micros;
-use crate::Model;
 
 /// The topic, number and reason of the records that one event dropped.
 type Found = (String, u64, String);

@@ -7,17 +7,18 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{MetadataEvent, Observation};
-use engine::history::HistoryEvent;
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent, WorldEvent};
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::Group;
+use state::Model;
+use state::ranges::RangeSet;
 
 use super::micros;
 use super::redeliveries::Redeliveries;
 use super::unread::ReaderTracker;
-use crate::group::ExpectedStarts;
-use crate::ranges::RangeSet;
-use crate::{Model, Symptom};
+use crate::Symptom;
+use crate::properties::group::ExpectedStarts;
 
 /// The current state of one group.
 #[derive(Debug, Clone, Default)]
@@ -269,11 +270,12 @@ impl GroupMeter {
 #[cfg(test)]
 mod tests {
     use broker::time::Duration;
-    use engine::trace::{CrashMode, StopKind};
+    use plan::trace::{CrashMode, StopKind};
+    use scenarios::model::FaultType;
 
     use super::*;
     use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, partition, values};
-    use crate::group::fixture::{GROUP, group_config};
+    use crate::properties::group::fixture::{GROUP, group_config};
 
     #[test]
     fn rebalances_and_records_are_counted() {
@@ -326,7 +328,7 @@ mod tests {
     fn an_isolated_member_keeps_its_assignment_and_reads_nothing() {
         let mut trace = TraceBuilder::started(group_config());
         trace.owns(1, vec![partition()]);
-        let (id, kind, targets) = ("cut".to_owned(), "partition".to_owned(), vec![HostId(CONSUMER)]);
+        let (id, kind, targets) = ("cut".to_owned(), FaultType::Partition, vec![HostId(CONSUMER)]);
         trace
             .world(CONSUMER, WorldEvent::FaultFired { id, n: 1, kind, what: String::new(), targets })
             .wait(9_000);

@@ -2,8 +2,8 @@
 
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use engine::plan::MetadataQuorum;
-use engine::trace::Cluster;
+use plan::MetadataQuorum;
+use plan::trace::Cluster;
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
 

@@ -4,12 +4,10 @@ use broker::time::Instant;
 use broker::trace::Observation;
 use broker::zk::ZkModeEvent;
 use broker::zk::migration::MigrationEvent;
-use engine::trace::{EventData, MigrationBreakdown, TraceEvent};
+use plan::trace::{EventData, MigrationBreakdown, TraceEvent};
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
-
-use crate::Model;
-use crate::model::ElectionBlock;
+use state::{ElectionBlock, Model};
 
 /// The collector of the notices about a migration. It keeps the first of each kind.
 #[derive(Debug, Clone, Default)]

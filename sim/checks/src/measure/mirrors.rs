@@ -4,13 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use broker::time::Instant;
-use engine::history::{HistoryEvent, MirrorEvent};
-use engine::trace::EventData;
+use plan::history::{HistoryEvent, MirrorEvent};
+use plan::trace::EventData;
 use reports::model::{self as m, ConfigDifference, MirrorLag, Mirroring, TranslatedOffset};
-
-use crate::model::sites::{
-    CopiedPartition, Flow, GroupOffsets, MovableGroup, Record, SiteFailover, SiteModel,
-};
+use state::sites::{CopiedPartition, Flow, GroupOffsets, MovableGroup, Record, SiteFailover, SiteModel};
 
 const NEVER: Instant = Instant(u64::MAX);
 

@@ -25,9 +25,9 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, TruncationReason};
-use engine::history::{Acks, HistoryEvent, Value};
-use engine::plan::HostId;
-use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use plan::HostId;
+use plan::history::{Acks, HistoryEvent, Value};
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::model::{
     Availability, ControllerElection, DroppedRecords, Failover, Group, IsrChange, Truncation,
 };
@@ -56,9 +56,9 @@ mod tests;
 mod tiered;
 mod unread;
 
-use super::model::{ACKED_BY_DELETED_TOPIC, PartitionStep, Rejection};
-use super::{EndOfRun, Interest, Model, Step, Symptom};
+use state::{ACKED_BY_DELETED_TOPIC, EndOfRun, Model, PartitionStep, Rejection, Step};
 
+use crate::{Interest, Symptom};
 use availability::AvailabilityTracker;
 use cause::FailoverCauses;
 use groups::GroupMeter;

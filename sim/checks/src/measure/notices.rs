@@ -7,19 +7,19 @@ use broker::ids::TopicPartition;
 use broker::io::DiskError;
 use broker::time::{Duration, Instant};
 use broker::trace::{Observation, TransactionState};
-use engine::history::{HistoryEvent, StreamEvent};
-use engine::plan::{HostId, KeyHash};
-use engine::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
+use plan::history::{HistoryEvent, StreamEvent};
+use plan::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
+use plan::{HostId, KeyHash};
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
+use state::{EndOfRun, Model, StreamSpec};
 use streams::topology::Topic;
 
 use super::commit_times::CommitTimes;
-use super::retention_notices;
-use super::{Measurements, micros};
-use crate::stream::{committed_records, partitions};
+use super::{Measurements, micros, retention_notices};
+use crate::properties::stream::{committed_records, partitions};
 use crate::suggestion::Timer;
-use crate::{Change, EndOfRun, Model, StreamSpec, Suggestion, Symptom};
+use crate::{Change, Suggestion, Symptom};
 
 /// A notice, and its symptom if a setting can reduce it.
 pub(super) type Found = (Notice, Option<Symptom>);

@@ -2,11 +2,11 @@
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
-use engine::plan::HostId;
+use plan::HostId;
 use reports::model::Window;
+use state::Model;
 
 use super::micros;
-use crate::Model;
 
 /// How much longer than a partition's other producers a producer may wait for an acknowledgement before the wait
 /// is reported: twice the default of `retry.backoff.max.ms`. Source: ours.

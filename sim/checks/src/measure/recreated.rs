@@ -1,8 +1,9 @@
 //! Describes the deleted topics that clients created again.
 
 use reports::model::RecreatedTopic;
+use state::Model;
 
-use crate::{Change, Model, Remedy};
+use crate::{Change, Remedy};
 
 /// Returns the topics that a client has re-created, by name.
 pub(super) fn topics(model: &Model) -> Vec<RecreatedTopic> {

@@ -4,15 +4,16 @@
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use engine::history::{HistoryEvent, PositionReason};
-use engine::plan::HostId;
-use engine::trace::HostState;
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason};
+use plan::trace::HostState;
 use reports::model::Group;
+use state::ranges::RangeSet;
+use state::{GroupSpec, Model};
 
 use super::sessions;
-use crate::ranges::RangeSet;
 use crate::suggestion::Timer;
-use crate::{GroupSpec, Model, Suggestion, Symptom};
+use crate::{Suggestion, Symptom};
 
 /// How long after a session has expired a change of position is attributed to that. Source: ours.
 const REBALANCE_TIME: Duration = Duration::from_secs(10);
@@ -166,7 +167,8 @@ impl Redeliveries {
         for offset in offsets.into_iter().filter(is_second) {
             match model.offset_moves_of(group, partition).rfind(|moved| moved.repeated.contains(&offset)) {
                 Some(moved) => {
-                    let replayed = self.replayed.entry(moved.request.cause().text().reason).or_default();
+                    let replayed =
+                        self.replayed.entry(crate::Cause::from(&*moved.request).text().reason).or_default();
                     replayed.entry(partition.clone()).or_default().insert(offset);
                     self.replayed_count += 1;
                 }

@@ -3,11 +3,12 @@
 use broker::time::Duration;
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
+use state::Model;
 
 use super::commit_times::CommitTimes;
 use super::micros;
 use super::notices::{Found, advised};
-use crate::{Change, Model, Symptom};
+use crate::{Change, Symptom};
 
 /// The age from which records in the active segment of a compacted topic are reported. Source: ours.
 const LONG_UNCOMPACTED: Duration = Duration::from_secs(120);

@@ -2,9 +2,10 @@
 
 use broker::time::Duration;
 use scenarios::model::OnFailure;
+use state::{GroupSpec, Model};
 
 use crate::suggestion::Timer;
-use crate::{Change, GroupSpec, Model, Suggestion};
+use crate::{Change, Suggestion};
 
 /// The names of the session timeout of a protocol in which the coordinator sets it, of its bounds, and of the
 /// heartbeat interval.

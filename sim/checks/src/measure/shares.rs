@@ -7,15 +7,14 @@ use broker::collections::VecMap;
 use broker::ids::Offset;
 use broker::share::ShareChange;
 use broker::trace::Observation;
-use engine::history::{HistoryEvent, ShareMemberEvent};
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent, WorldEvent, offset_runs};
+use plan::HostId;
+use plan::history::{HistoryEvent, ShareMemberEvent};
+use plan::trace::{EventData, TraceEvent, WorldEvent, offset_runs};
 use reports::model::ShareGroup;
+use state::ranges::{RangeMap, RangeSet};
+use state::{Model, ShareKey};
 
 use super::commit_times::CommitTimes;
-use crate::Model;
-use crate::model::ShareKey;
-use crate::ranges::{RangeMap, RangeSet};
 
 #[derive(Debug, Clone, Default)]
 struct Deliveries {

@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use broker::collections::VecMap;
 use broker::ids::TopicPartition;
 use broker::time::Instant;
-use engine::history::{HistoryEvent, StreamEvent, task_name};
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent, WorldEvent};
+use plan::HostId;
+use plan::history::{HistoryEvent, StreamEvent, task_name};
+use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::{QueryResult, Stream, TaskMigration};
+use state::{EndOfRun, Model, StreamSpec};
 use streams::assignor::TaskId;
 use streams::format::cells;
 use streams::reference::{Entry, compare};
 use streams::value::Position;
 
-use crate::stream::{PullTracker, committed_records, partitions};
-use crate::{EndOfRun, Model, StreamSpec};
+use crate::properties::stream::{PullTracker, committed_records, partitions};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct StreamMeter {

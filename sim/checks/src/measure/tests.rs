@@ -1,8 +1,9 @@
 //! Tests of the measurements of failovers and availability.
 
+use plan::trace::CrashMode;
+
 use super::super::fixture::*;
 use super::*;
-use engine::trace::CrashMode;
 
 /// Returns a trace in which broker 0 crashes and is fenced, and broker 1 takes over. Each event takes one
 /// millisecond.

@@ -8,12 +8,10 @@ use broker::ids::Offset;
 use broker::tiered::{LocalUsage, SegmentState, TieredChange};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
 use reports::model::{RemoteReadStall, TieredTopic};
-
-use crate::model::agreeing;
-use crate::{Model, Step};
+use state::{Model, Step, agreeing};
 
 /// The shortest stall that is reported, in microseconds.
 const MIN_STALL_US: u64 = 1_000_000;

@@ -6,12 +6,11 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use engine::history::HistoryEvent;
-use engine::plan::HostId;
-use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-
-use crate::model::GroupPartition;
-use crate::{GroupSpec, Model};
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use scenarios::model::FaultType;
+use state::{GroupPartition, GroupSpec, Model};
 
 /// The longest period in which no member of a group read a partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,7 +24,7 @@ pub struct UnreadPeriod {
 }
 
 /// The fault types that isolate a running member from its brokers.
-const ISOLATING_FAULTS: [&str; 3] = ["partition", "half_open", "hold"];
+const ISOLATING_FAULTS: [FaultType; 3] = [FaultType::Partition, FaultType::HalfOpen, FaultType::Hold];
 
 /// The time from which undelivered records show that a partition is not being read. Source: ours.
 const LONG_DELIVERY: Duration = Duration::from_secs(1);
@@ -74,7 +73,7 @@ impl ReaderTracker {
     fn track_records(&mut self, event: &TraceEvent, model: &Model) {
         match &event.data {
             EventData::World(WorldEvent::FaultFired { kind, targets, .. })
-                if ISOLATING_FAULTS.contains(&kind.as_str()) =>
+                if ISOLATING_FAULTS.contains(kind) =>
             {
                 let groups = targets.iter().filter_map(|host| model.config().group_of(*host));
                 self.isolated.extend(groups.map(Arc::from));

@@ -3,8 +3,8 @@
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TruncationReason};
 use broker::zookeeper::ZooKeeperEvent;
-use engine::history::{Acks, ExternalEvent, HistoryEvent, Value};
-use engine::plan::Plan;
+use plan::Plan;
+use plan::history::{Acks, ExternalEvent, HistoryEvent, Value};
 
 /// A formatter for steps, which uses the machine names of one plan.
 #[derive(Debug, Clone, Copy)]
@@ -138,7 +138,7 @@ impl StepFormatter<'_> {
                 (format!("resumes reading {partition} at {offset} ({reason:?})"), Some(*offset))
             }
             HistoryEvent::External(ExternalEvent::Fetched { client, fetched }) => {
-                let place = crate::external::describe(&fetched.partition, &fetched.offsets);
+                let place = crate::properties::external::describe(&fetched.partition, &fetched.offsets);
                 (format!("client {client} receives {place}"), None)
             }
             HistoryEvent::External(ExternalEvent::Positioned { client, partition, offset }) => {

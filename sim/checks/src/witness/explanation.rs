@@ -6,17 +6,18 @@ use broker::share::{ShareChange, ShareEvent};
 use broker::tiered::{TieredChange, TieredEvent};
 use broker::time::Instant;
 use broker::trace::{Observation, PartitionSnapshot, TruncationReason};
-use engine::history::{HistoryEvent, StreamEvent};
-use engine::plan::{HostId, Plan};
-use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent, describe_share, describe_tiered};
+use plan::history::{HistoryEvent, StreamEvent};
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent, describe_share, describe_tiered};
+use plan::{HostId, Plan};
+use state::{EvidenceStep, StepState};
 
+use super::cluster_state::{PartitionState, log_of};
 use super::describe::{StepFormatter, record_name};
 use super::faults::{Firing, firings};
 use super::kind::EvidenceKind;
 use super::query::ExplainQuery;
-use super::state::{PartitionState, log_of};
 use super::window::{self, Window, acks};
-use crate::{CHECKS, EvidenceStep, StepState};
+use crate::CHECKS;
 
 /// The few events that explain a finding.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,21 +1,30 @@
 //! Determines which faults were in effect at a point in the trace, and which machines they affected.
 
 use broker::collections::VecSet;
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent, WorldEvent};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use scenarios::model::FaultType;
 
 /// The fault types whose effect lasts until they are healed. The others act once.
-const LASTING_FAULTS: [&str; 7] = ["partition", "link", "pause", "crash", "disk", "clock", "object_store"];
+const LASTING_FAULTS: [FaultType; 7] = [
+    FaultType::Partition,
+    FaultType::Link,
+    FaultType::Pause,
+    FaultType::Crash,
+    FaultType::Disk,
+    FaultType::Clock,
+    FaultType::ObjectStore,
+];
 
 /// The fault types that only undo an earlier fault.
-const RECOVERY_FAULTS: [&str; 2] = ["heal", "restart"];
+const RECOVERY_FAULTS: [FaultType; 2] = [FaultType::Heal, FaultType::Restart];
 
 /// One firing of a fault.
 #[derive(Debug, Clone)]
 pub(super) struct Firing<'a> {
     pub id: &'a str,
     pub n: u32,
-    pub kind: &'a str,
+    pub kind: FaultType,
     pub targets: &'a [HostId],
     pub at: usize,
     /// The trace index at which the fault ended.
@@ -41,7 +50,7 @@ impl Firing<'_> {
     /// Returns whether the end of the fault deserves its own step. A crash does not, because the restart is
     /// already a step.
     pub fn has_reportable_end(&self) -> bool {
-        LASTING_FAULTS.contains(&self.kind) && self.kind != "crash"
+        LASTING_FAULTS.contains(&self.kind) && self.kind != FaultType::Crash
     }
 }
 
@@ -51,7 +60,7 @@ pub(super) fn firings(trace: &[TraceEvent]) -> Vec<Firing<'_>> {
     for (at, event) in trace.iter().enumerate() {
         match &event.data {
             EventData::World(WorldEvent::FaultFired { id, n, kind, targets, .. }) => {
-                firings.push(Firing { id, n: *n, kind, targets, at, end: None });
+                firings.push(Firing { id, n: *n, kind: *kind, targets, at, end: None });
             }
             EventData::World(WorldEvent::FaultHealed { id, n }) => {
                 let ended = firings.iter_mut().rev().find(|firing| firing.id == id && firing.n == *n);
@@ -61,7 +70,7 @@ pub(super) fn firings(trace: &[TraceEvent]) -> Vec<Firing<'_>> {
             }
             EventData::World(WorldEvent::Started { .. }) => {
                 let Some(host) = event.host else { continue };
-                let crashes = firings.iter_mut().filter(|firing| firing.kind == "crash");
+                let crashes = firings.iter_mut().filter(|firing| firing.kind == FaultType::Crash);
                 for firing in crashes.filter(|firing| firing.targets.contains(&host)) {
                     firing.end.get_or_insert(at);
                 }
@@ -88,8 +97,8 @@ mod tests {
         events.into_iter().enumerate().map(event).collect()
     }
 
-    fn fired(id: &str, kind: &str, target: u32) -> WorldEvent {
-        let (id, kind, description) = (id.to_owned(), kind.to_owned(), String::new());
+    fn fired(id: &str, kind: FaultType, target: u32) -> WorldEvent {
+        let (id, kind, description) = (id.to_owned(), kind, String::new());
         WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: vec![HostId(target)] }
     }
 
@@ -100,7 +109,8 @@ mod tests {
     #[test]
     fn fault_is_in_effect_until_it_is_healed() {
         let healed = WorldEvent::FaultHealed { id: "cut".to_owned(), n: 1 };
-        let trace = trace(vec![(None, fired("cut", "partition", 0)), (None, phase()), (None, healed)]);
+        let trace =
+            trace(vec![(None, fired("cut", FaultType::Partition, 0)), (None, phase()), (None, healed)]);
         let firings = firings(&trace);
         assert!(firings[0].is_in_effect(1) && !firings[0].is_in_effect(2));
     }
@@ -109,10 +119,10 @@ mod tests {
     fn a_crash_is_in_effect_until_the_machine_is_back() {
         let back = WorldEvent::Started { incarnation: 1 };
         let trace = trace(vec![
-            (Some(0), fired("kill", "crash", 0)),
+            (Some(0), fired("kill", FaultType::Crash, 0)),
             (Some(1), back.clone()),
             (Some(0), back),
-            (None, fired("again", "restart", 0)),
+            (None, fired("again", FaultType::Restart, 0)),
         ]);
         let firings = firings(&trace);
         assert!(firings[0].is_in_effect(1) && !firings[0].is_in_effect(2), "only its own machine ends it");
@@ -121,7 +131,7 @@ mod tests {
 
     #[test]
     fn fault_affects_its_targets_or_all_machines() {
-        let firing = |targets| Firing { id: "a", n: 1, kind: "pause", targets, at: 0, end: None };
+        let firing = |targets| Firing { id: "a", n: 1, kind: FaultType::Pause, targets, at: 0, end: None };
         let replicas = VecSet::from_iter([HostId(1)]);
         assert!(firing(&[HostId(1)]).targets_any(&replicas) && firing(&[]).targets_any(&replicas));
         assert!(!firing(&[HostId(2)]).targets_any(&replicas));

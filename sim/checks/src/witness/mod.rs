@@ -10,18 +10,18 @@
 //! |---|---|
 //! | `query.rs` | [`ExplainQuery`]: the finding to explain |
 //! | `kind.rs` | [`EvidenceKind`]: the kinds of events that checks use as evidence |
-//! | `state.rs` | each replica's high watermark, log end offset and epochs, event by event |
+//! | `cluster_state.rs` | each replica's high watermark, log end offset and epochs, event by event |
 //! | `faults.rs` | which faults were in effect, and on which machines |
 //! | `window.rs` | where the explanation starts, and its key events |
 //! | `explanation.rs` | [`explain`]: selects the steps |
 //! | `describe.rs` | the text of each step |
 
+mod cluster_state;
 mod describe;
 mod explanation;
 mod faults;
 mod kind;
 mod query;
-mod state;
 mod window;
 
 pub use describe::record_name;

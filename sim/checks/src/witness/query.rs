@@ -2,7 +2,7 @@
 
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use engine::plan::HostId;
+use plan::HostId;
 
 use crate::{PermittedLoss, Violation};
 

@@ -4,13 +4,13 @@ use broker::collections::{VecSet, sort};
 use broker::ids::{Offset, TopicPartition};
 use broker::trace::{AppendRole, Observation};
 use broker::zookeeper::ZooKeeperEvent;
-use engine::history::{ExternalEvent, HistoryEvent};
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent};
+use plan::HostId;
+use plan::history::{ExternalEvent, HistoryEvent};
+use plan::trace::{EventData, TraceEvent};
 
+use super::cluster_state::PartitionState;
 use super::kind::EvidenceKind;
 use super::query::ExplainQuery;
-use super::state::PartitionState;
 
 /// The trace indexes of an explanation's start and key events.
 #[derive(Debug, Clone, Default)]

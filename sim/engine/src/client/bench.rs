@@ -11,8 +11,8 @@ use broker::ids::NodeId;
 use broker::io::{Address, ConnectionId, Disk, Effect, ExitReason, Input, Listener};
 use broker::node::Node;
 use broker::time::{Duration, Instant};
+use plan::history::HistoryEvent;
 
-use crate::history::HistoryEvent;
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::world::StartError;
 

@@ -11,13 +11,13 @@ use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::messages::MetadataResponse;
 use broker::wire::{Request, Response};
+use plan::config::{Backoff, ConsumerConfig, Rebootstrap};
+use plan::history::HistoryEvent;
+use plan::seed::{ChaCha8Rng, Seed};
 
 use super::metadata::{LeaderHint, Metadata, TopicIdChange};
 use super::network::{Network, NetworkEvent, NetworkSettings, RequestFailure};
-use crate::config::{Backoff, ConsumerConfig, Rebootstrap};
-use crate::history::HistoryEvent;
 use crate::host::Outputs;
-use crate::seed::{ChaCha8Rng, Seed};
 
 /// The connection and metadata settings that every client needs.
 #[derive(Debug, Clone)]

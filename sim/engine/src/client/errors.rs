@@ -2,7 +2,7 @@
 
 use broker::wire::ErrorCode;
 
-pub(super) use crate::history::error_name;
+pub(super) use plan::history::error_name;
 
 /// Returns whether this error means that the client's metadata is stale (`InvalidMetadataException`).
 pub fn means_stale_metadata(error: ErrorCode) -> bool {

@@ -18,10 +18,10 @@ use broker::wire::messages::metadata_request::MetadataRequestTopic;
 use broker::wire::messages::metadata_response::MetadataResponsePartition;
 use broker::wire::messages::{MetadataRequest, MetadataResponse, TopicName};
 use broker::wire::{ErrorCode, NO_ERROR, StrBytes};
+use plan::config::Backoff;
+use plan::seed::ChaCha8Rng;
 
 use super::errors::means_stale_metadata;
-use crate::config::Backoff;
-use crate::seed::ChaCha8Rng;
 
 /// One partition as the client knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

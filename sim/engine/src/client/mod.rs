@@ -41,7 +41,6 @@ mod streams;
 pub(crate) mod testing;
 mod znodes;
 
-pub use crate::config::{AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
 pub use admin::{Admin, AdminStep, AdminTask, ConfigTarget, GroupAction, NewTopic, Operator};
 pub use cluster::{ClientResponse, Cluster, ClusterSettings};
 pub use consumer::{Consumer, Polled};
@@ -50,6 +49,7 @@ pub use group::{Assignor, GroupConsumer, GroupMember, GroupMetadata};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use mirror::{MirrorEndpoint, MirrorLoad, MirrorNode};
 pub use network::{Network, NetworkEvent, NetworkSettings, RequestFailure};
+pub use plan::config::{AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
 pub use producer::{NewRecord, Producer, SendError, TransactionStage};
 pub use reactions::measured_errors;
 pub use share::{ShareConsumer, ShareRecords};

@@ -18,12 +18,12 @@ use broker::io::{Address, ConnectionId, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::{ApiKey, Request, Response, StrBytes, decode_response, encode_request, sent_version};
 use bytes::Bytes;
+use plan::config::Backoff;
+use plan::history::HistoryEvent;
+use plan::seed::ChaCha8Rng;
 use rand::Rng;
 
-use crate::config::Backoff;
-use crate::history::HistoryEvent;
 use crate::host::Outputs;
-use crate::seed::ChaCha8Rng;
 
 /// `socket.connection.setup.timeout.ms` (KIP-601).
 const SETUP_TIMEOUT: Duration = Duration::from_secs(10);

@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::collections::VecSet;
 use broker::ids::Offset;
+use plan::history::{HistoryEvent, Value};
 use scenarios::model::{Micros, Processing};
 
 use super::Polled;
-use crate::history::{HistoryEvent, Value};
 
 /// The slow records with `once` that each group has begun to process. All clients of a run share it, and it
 /// survives their restarts.

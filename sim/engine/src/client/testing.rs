@@ -13,8 +13,8 @@ use broker::wire::messages::metadata_response::{
 };
 use broker::wire::messages::{BrokerId, InitProducerIdResponse, MetadataResponse, ProducerId, TopicName};
 use broker::wire::{ErrorCode, Request, RequestHead, Response, StrBytes, decode_request, encode_response};
+use plan::history::HistoryEvent;
 
-use crate::history::HistoryEvent;
 use crate::host::Outputs;
 
 pub(crate) const TOPIC: &str = "orders";

@@ -7,10 +7,10 @@ use broker::time::{Duration, Instant};
 use broker::zk::znodes::{CONTROLLER, CONTROLLER_EPOCH, MIGRATION};
 use broker::zookeeper::{ANY_VERSION, Client, ClientEvent, KeeperError, Op, Request, Response};
 use bytes::Bytes;
+use plan::history::HistoryEvent;
 use scenarios::model::DeletedZnode;
 use serde::{Deserialize, Serialize};
 
-use crate::history::HistoryEvent;
 use crate::world::Outputs;
 
 /// The session timeout. Source: ours. `zookeeper-shell.sh` has 30 s, and is slower to try another server.

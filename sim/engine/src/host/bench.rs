@@ -9,12 +9,12 @@ use broker::io::{Address, ConnectionId, Disk, Effect, Input};
 use broker::time::Instant;
 use bytes::Bytes;
 use cpu_time::ProcessTime;
+use plan::HostId;
+use plan::seed::Seed;
+use plan::trace::EventData;
 use rand::Rng;
 
 use super::run;
-use crate::plan::HostId;
-use crate::seed::Seed;
-use crate::trace::EventData;
 use crate::world::{
     Boot, ClockSpec, Control, DiskSpec, HostSpec, LatencyDist, Machine, NetSpec, Observer, Outputs, Program,
     StartError, WorldSpec,

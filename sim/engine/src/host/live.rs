@@ -10,10 +10,10 @@ use broker::collections::{VecMap, VecSet};
 use broker::io::{Address, ConnectionId, DiskError, Effect, Input, Peer, SyncToken};
 use broker::time::Instant;
 use bytes::Bytes;
+use plan::HostId;
 
 use super::run::RunEnd;
 use super::step::{flush_events, observe, step_machine};
-use crate::plan::HostId;
 use crate::world::core::{Core, EndReason};
 use crate::world::panics::install_hook;
 use crate::world::plugin::Sim;

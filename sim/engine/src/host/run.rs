@@ -211,8 +211,8 @@ fn message_of(payload: &(dyn Any + Send)) -> String {
 struct NullObserver;
 
 impl Observer for NullObserver {
-    fn input(&mut self, _: Instant, _: crate::plan::HostId, _: &broker::io::Input) {}
-    fn event(&mut self, _: Instant, _: Option<crate::plan::HostId>, _: crate::trace::EventData) {}
+    fn input(&mut self, _: Instant, _: plan::HostId, _: &broker::io::Input) {}
+    fn event(&mut self, _: Instant, _: Option<plan::HostId>, _: plan::trace::EventData) {}
     fn after_step(&mut self, _: &mut dyn crate::world::Control) {}
     fn alarm(&mut self, _: &mut dyn crate::world::Control) {}
 }

@@ -13,9 +13,9 @@ use std::time::Duration;
 use broker::time::Instant;
 use madsim::runtime::Handle;
 use madsim::time::{Sleep, TimeHandle, sleep};
+use plan::trace::StopKind;
 
 use super::step::{flush_events, observe, step_machine};
-use crate::trace::StopKind;
 use crate::world::HostState;
 use crate::world::core::{EndReason, Lifecycle};
 use crate::world::plugin::{Shared, Sim, WorldPlugin};

@@ -5,10 +5,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use broker::io::{Effect, ExitReason, Input};
 use broker::time::Instant;
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, StopKind};
 
-use crate::history::HistoryEvent;
-use crate::plan::HostId;
-use crate::trace::{EventData, StopKind};
 use crate::world::core::EndReason;
 use crate::world::panics::catch_panic;
 use crate::world::plugin::Sim;

@@ -4,9 +4,9 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::TopicPartition;
 use broker::io::Input;
 use broker::time::Instant;
+use plan::trace::WorldEvent;
+use plan::{HostId, Plan};
 
-use crate::plan::{HostId, Plan};
-use crate::trace::WorldEvent;
 use crate::world::{Control, EffectId, HostState};
 
 /// The action that undoes one effect.

@@ -4,12 +4,12 @@
 use broker::collections::sort;
 use broker::ids::TopicPartition;
 use broker::io::Listener;
+use plan::{HostId, HostKind};
 use scenarios::model::{AlterTarget, ElectionKind, Operation, PartitionRef, Replicas, ResetTo, Target};
 
 use super::injection::{Injection, InjectionOutcome};
 use super::target::partitions;
 use crate::client::{AdminStep, AdminTask, ConfigTarget, GroupAction};
-use crate::plan::{HostId, HostKind};
 
 /// An operator task: its description, its steps and the affected hosts.
 struct TaskSpec {

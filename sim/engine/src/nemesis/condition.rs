@@ -2,11 +2,11 @@
 
 use broker::ids::TopicPartition;
 use broker::time::Instant;
+use plan::{HostId, Plan, PlannedPoint};
 use scenarios::model::{Compare, Condition, Measure, NodeState, Operand, PartitionRef, Target};
 
 use super::target::{Bindings, partitions, resolve};
 use super::{Change, ClusterView};
-use crate::plan::{HostId, Plan, PlannedPoint};
 
 /// The value of one operand of a scenario condition, such as `isr_size(orders/0)`. The parser ensures that
 /// only values of the same kind are compared.

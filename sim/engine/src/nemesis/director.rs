@@ -18,9 +18,12 @@ mod unfinished;
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use reports::model::{Operations, UnfiredReason};
-use scenarios::model::{FaultAction, Heal, Operation, PhaseEnd, PhaseKind, SiteAction};
+use scenarios::model::{FaultAction, FaultType, Heal, Operation, PhaseEnd, PhaseKind, SiteAction};
 
 pub use self::requests::FaultStatus;
+use plan::trace::{EventData, WorldEvent};
+use plan::{FaultScope, HostId, Plan, PlannedPhase, PlannedPoint, PlannedTrigger};
+
 use super::active_faults::ActiveFaults;
 use super::condition::{ConditionContext, depends_on, time_marks};
 use super::exits::ExitLog;
@@ -31,8 +34,6 @@ use super::rolling::RollingRestart;
 use super::supervisor::Supervisor;
 use super::trigger::{TriggerInput, TriggerState};
 use super::{Bindings, Change, ClusterView, PhaseRecord, heal, resolve};
-use crate::plan::{FaultScope, HostId, Plan, PlannedPhase, PlannedPoint, PlannedTrigger};
-use crate::trace::{EventData, WorldEvent};
 use crate::world::Control;
 
 /// The fault scheduler: advances a run through its phases, and injects and heals the planned faults.
@@ -418,7 +419,7 @@ impl Director {
                 self.triggers[index].fired += 1;
                 let n = self.triggers[index].fired;
                 self.rolling.push(RollingRestart::new(index, n, &params, &targets));
-                let kind = fault.action.keyword().to_owned();
+                let kind = fault.action.fault_type();
                 self.pending_events.push(WorldEvent::FaultFired { id: fault.id, n, kind, what, targets });
                 self.advance_rolling_restarts(view, now, control);
             }
@@ -453,7 +454,7 @@ impl Director {
                 if let FaultAction::Operate { operation: Operation::Unregister { .. }, .. } = fault.action {
                     self.active_faults.record_unregistered(&fault.id, n, &targets);
                 }
-                let kind = fault.action.keyword().to_owned();
+                let kind = fault.action.fault_type();
                 self.pending_events.push(WorldEvent::FaultFired { id: fault.id, n, kind, what, targets });
             }
         }
@@ -473,7 +474,7 @@ impl Director {
             self.bindings.insert(name.to_owned(), intended_targets);
         }
         self.last_resolved = Some(now);
-        let (id, kind, what) = (fault.id.clone(), "none".to_owned(), "left out".to_owned());
+        let (id, kind, what) = (fault.id.clone(), FaultType::Suppressed, "left out".to_owned());
         self.pending_events.push(WorldEvent::FaultFired {
             id,
             n: watch.fired,

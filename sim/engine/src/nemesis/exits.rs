@@ -2,9 +2,8 @@
 
 use broker::collections::VecMap;
 use broker::time::Instant;
+use plan::HostId;
 use reports::model::ProcessExit;
-
-use crate::plan::HostId;
 
 /// The exits of a run, by host and error.
 #[derive(Debug, Default)]

@@ -3,11 +3,11 @@
 use broker::io::Input;
 use broker::log::LogDir;
 use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::trace::CrashMode;
 use scenarios::model::{DiskMode, Milli};
 
 use crate::client::AdminTask;
-use crate::plan::HostId;
-use crate::trace::CrashMode;
 use crate::world::{
     Control, DiskImpairment, EffectId, HostState, InFlightMessage, Intercept, LinkEffect, NetworkPartition,
 };
@@ -65,7 +65,7 @@ impl Control for FakeControl {
         self.crashed.extend(is_crashed.then_some(host));
         is_crashed || mode == CrashMode::Wipe
     }
-    fn configure(&mut self, _: HostId, _: crate::plan::NodeMode) {}
+    fn configure(&mut self, _: HostId, _: plan::NodeMode) {}
     fn back_up_disk(&mut self, _: HostId) {}
 
     fn delete_log(&mut self, _: HostId, _: &broker::ids::TopicPartition) {}
@@ -126,7 +126,7 @@ impl Control for FakeControl {
     fn wake_at(&mut self, at: Instant) {
         self.wakes.push(at);
     }
-    fn reseed(&mut self, _: crate::seed::Seed) {}
+    fn reseed(&mut self, _: plan::seed::Seed) {}
     fn route_client(&mut self, _: &str, _: HostId) {}
     fn keep_idle_connections(&mut self) {}
 

@@ -2,11 +2,11 @@
 
 use broker::log::LogDir;
 use broker::tiered::StoreOperation;
+use plan::{HostId, Plan};
 use scenarios::model::{ClockFault, DiskFault, DiskMode, Micros, Ppm, StoreCall, StoreFault};
 
 use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
-use crate::plan::{HostId, Plan};
 use crate::world::{DiskImpairment, StoreImpairment};
 
 /// The default delay that a slow disk adds to an operation.

@@ -1,12 +1,12 @@
 //! Undoes the faults that are still active.
 
+use plan::Plan;
+use plan::trace::CrashMode;
 use scenarios::model::Heal;
 
 use super::ClusterView;
 use super::active_faults::{ActiveFaults, Undo};
 use super::injection::{Injection, InjectionOutcome};
-use crate::plan::Plan;
-use crate::trace::CrashMode;
 use crate::world::{Control, HostState};
 
 /// Executes the `heal` action.

@@ -1,14 +1,14 @@
 //! One firing of a fault: dispatch by fault type, and the limits of random faults.
 
 use broker::ids::NodeId;
+use plan::seed::ChaCha8Rng;
+use plan::{HostId, Plan};
 use scenarios::model::FaultAction;
 
 use super::active_faults::{ActiveFaults, Undo};
 use super::rolling::RollingParams;
 use super::target::{Bindings, resolve};
 use super::{ClusterView, cluster, hardware, heal, message, network, process, zookeeper};
-use crate::plan::{HostId, Plan};
-use crate::seed::ChaCha8Rng;
 use crate::world::{Control, InterceptAction};
 
 /// The context for injecting a fault.

@@ -1,11 +1,11 @@
 //! Faults that intercept selected messages: hold, drop, error, metadata lag, fence.
 
 use broker::wire::ApiKey;
+use plan::{HostId, MetadataQuorum, Plan};
 use scenarios::model::{ErrorFault, MessageFilter, Target};
 
 use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
-use crate::plan::{HostId, MetadataQuorum, Plan};
 use crate::world::{EffectId, ErrorRule, Intercept, InterceptAction, NetworkPartition, TrafficClass};
 
 /// Applies an action to the messages that match a filter.

@@ -1,12 +1,12 @@
 //! Network faults: partitions, degraded links and connection resets.
 
+use plan::{HostId, Plan, PlannedFault};
 use scenarios::model::{Direction, Distribution, FaultAction, Halves, LinkScope, Links, PartitionShape, Ppm};
 
 use super::ClusterView;
 use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
 use super::target::{Bindings, resolve, split};
-use crate::plan::{HostId, Plan, PlannedFault};
 use crate::world::{LatencyDist, LinkEffect, NetworkPartition, TrafficClass};
 
 fn classes(links: Links) -> (Vec<TrafficClass>, &'static str) {

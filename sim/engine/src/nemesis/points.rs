@@ -6,12 +6,12 @@ use broker::trace::{AppendRole, CleaningStep, Election, MetadataEvent, Observati
 use broker::zk::ZkModeEvent;
 use broker::zk::migration::{DriverState, MigrationEvent};
 use broker::zookeeper::{ServerRole, ZooKeeperEvent};
+use plan::trace::{EventData, MigrationStep, WorldEvent};
+use plan::{HostId, Plan, PlannedPoint};
 use scenarios::model::{MIGRATION_POINT_PREFIX, PartitionIndex, PartitionRef, Target};
 
 use super::ClusterView;
 use super::target::{Bindings, resolve};
-use crate::plan::{HostId, Plan, PlannedPoint};
-use crate::trace::{EventData, MigrationStep, WorldEvent};
 
 /// Matches a committed metadata record. Every controller reports each record; without `node` only the first
 /// report counts.

@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 
 use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::trace::CrashMode;
 use scenarios::model::{Micros, RollingMode};
 
 use super::ClusterView;
 use super::active_faults::ActiveFaults;
 use super::update::RollingUpdate;
-use crate::plan::HostId;
-use crate::trace::CrashMode;
 use crate::world::{Control, HostState};
 
 /// The state of the machine that is being restarted.

@@ -1,10 +1,10 @@
 //! Faults of whole sites. The observer of all clusters carries out the loss of a site and a failover when it sees them fire.
 
+use plan::HostId;
 use scenarios::model::{MovedClients, SiteAction};
 
 use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
-use crate::plan::HostId;
 use crate::world::NetworkPartition;
 
 /// Injects an action on sites.

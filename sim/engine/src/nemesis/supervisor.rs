@@ -4,10 +4,10 @@
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
+use plan::{HostId, Plan};
 use scenarios::model::{Micros, RestartPolicy};
 
 use super::ClusterView;
-use crate::plan::{HostId, Plan};
 use crate::world::HostState;
 
 /// The number of consecutive failures that make a crash loop. Source: ours.

@@ -3,11 +3,11 @@
 use broker::collections::{VecMap, sort};
 use broker::ids::{NodeId, TopicPartition};
 use broker::trace::PartitionSnapshot;
+use plan::seed::ChaCha8Rng;
+use plan::{HostId, Plan, below};
 use scenarios::model::{PartitionIndex, PartitionRef, Target};
 
 use super::ClusterView;
-use crate::plan::{HostId, Plan, below};
-use crate::seed::ChaCha8Rng;
 
 /// The hosts that earlier faults targeted, by the name that the scenario gave them with `as`.
 pub type Bindings = VecMap<String, Vec<HostId>>;

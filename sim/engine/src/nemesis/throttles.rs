@@ -3,10 +3,10 @@
 use broker::collections::{VecMap, VecSet};
 use broker::config::ThrottleSide;
 use broker::ids::TopicPartition;
+use plan::{HostId, Plan};
 
 use super::view::ClusterView;
 use crate::client::{AdminStep, AdminTask, ConfigTarget};
-use crate::plan::{HostId, Plan};
 use crate::world::Control;
 
 /// The default of the leader and follower replication throttle rates: no limit.

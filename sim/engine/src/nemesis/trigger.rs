@@ -1,13 +1,13 @@
 //! Decides when a fault is due.
 
 use broker::time::{Duration, Instant};
+use plan::seed::ChaCha8Rng;
+use plan::{FaultScope, Plan, PlannedFault, PlannedTrigger, below};
 use reports::model::UnfiredReason;
 
 use super::Change;
 use super::condition::{ConditionContext, depends_on, time_marks};
 use super::points::ObservedEvent;
-use crate::plan::{FaultScope, Plan, PlannedFault, PlannedTrigger, below};
-use crate::seed::ChaCha8Rng;
 
 /// The trigger state of one fault.
 #[derive(Debug, Clone)]

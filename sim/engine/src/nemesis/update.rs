@@ -6,13 +6,13 @@
 use std::collections::VecDeque;
 
 use broker::time::{Duration, Instant};
+use plan::HostId;
 use scenarios::model::{RollingMode, Target};
 
 use super::ClusterView;
 use super::active_faults::ActiveFaults;
 use super::injection::{Injection, InjectionOutcome};
 use super::rolling::{RollingParams, stop};
-use crate::plan::HostId;
 use crate::world::{Control, HostState};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

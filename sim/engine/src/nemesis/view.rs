@@ -37,22 +37,22 @@ use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::node::SHUTTING_DOWN;
 use broker::share::SHARE_STATE_TOPIC;
 use broker::tiered::{REMOTE_METADATA_TOPIC, RemoteSegments, TieredChange};
-
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
+use scenarios::model::FaultType;
 
 pub use self::groups::GroupState;
+use plan::trace::{
+    Blocked, Cluster, Commit, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent,
+};
+use plan::{HostId, Plan};
+
 use self::migration::MigrationLogs;
 use self::settled::LastUnsettled;
 use self::writers::Writer;
 use super::Change;
-use crate::trace::Blocked;
-
-use crate::plan::{HostId, Plan};
-use crate::trace::{Cluster, Commit, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
-
 use crate::world::Control;
 
 /// The committed state of one partition.
@@ -658,7 +658,7 @@ impl ClusterView {
             *self.recovering.entry(node).or_default() |= *mode != CrashMode::Process;
         }
         match (data, host) {
-            (WorldEvent::FaultFired { kind, targets, .. }, _) if kind == "shutdown" => {
+            (WorldEvent::FaultFired { kind, targets, .. }, _) if *kind == FaultType::Shutdown => {
                 self.sent.retain(|host, _| !targets.contains(host))
             }
             // Brokers in migration mode still report the old quorum's log after its removal.

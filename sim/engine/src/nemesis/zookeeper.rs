@@ -3,11 +3,11 @@
 use broker::io::{ConnectionId, Input};
 use broker::zookeeper::SessionId;
 use bytes::Bytes;
+use plan::HostId;
 use scenarios::model::{DeletedZnode, Target, ZnodeEdit};
 
 use super::injection::{Injection, InjectionOutcome};
 use crate::client::ZnodeTask;
-use crate::plan::HostId;
 use crate::world::HostState;
 
 /// The connection on which a server gets requests from the nemesis. The network never uses its id.

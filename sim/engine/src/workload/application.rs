@@ -7,15 +7,15 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::io::{Effect, ExitReason};
 use broker::time::{Duration, Instant, earliest};
+use plan::history::HistoryEvent;
+use plan::seed::ChaCha8Rng;
+use plan::{below, sample};
 use reports::model::ProcessExit;
 use scenarios::model::{Micros, OnCommitFailure, OnFailure, Ppm, Processing};
 
 use super::SubscribeLoad;
 use crate::client::{GroupConsumer, Polled, SlowRecordsSeen, offset_of, records_of};
-use crate::history::HistoryEvent;
 use crate::host::Outputs;
-use crate::plan::{below, sample};
-use crate::seed::ChaCha8Rng;
 
 /// Returns the exit of an application that does not catch its failure to process a record.
 pub(super) fn crash_at(partition: &TopicPartition, offset: Offset) -> Effect {

@@ -9,11 +9,11 @@ use broker::config::BrokerConfig;
 use broker::defects::DefectSet;
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant};
+use plan::history::{HistoryEvent, Value};
 
 use super::{ConsumeLoad, Gauge, Keys, ProduceLoad, Setup};
 use crate::client::bench::{Bench, NodeProgram, address};
 use crate::client::{AdminConfig, ConsumerConfig, NewTopic, OffsetReset, ProducerConfig};
-use crate::history::{HistoryEvent, Value};
 use crate::host::Program;
 
 const NODES: i32 = 3;

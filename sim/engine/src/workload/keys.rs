@@ -1,9 +1,8 @@
 //! Record keys: none, uniform or skewed.
 
 use bytes::Bytes;
+use plan::seed::ChaCha8Rng;
 use rand::Rng;
-
-use crate::seed::ChaCha8Rng;
 
 /// The distribution of record keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,10 +70,10 @@ impl KeySampler {
 #[cfg(test)]
 mod tests {
     use broker::collections::VecMap;
+    use plan::history::key_number;
+    use plan::seed::Seed;
 
     use super::*;
-    use crate::history::key_number;
-    use crate::seed::Seed;
 
     fn samples(keys: &Keys, times: usize) -> VecMap<Bytes, usize> {
         let draw = KeySampler::new(keys);

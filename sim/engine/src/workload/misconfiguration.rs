@@ -2,10 +2,10 @@
 
 use broker::config::BrokerConfig;
 use broker::time::Duration;
+use plan::{Fix, Misconfiguration, Plan, PlannedMember, SlowPoll, usual_range};
 
 use super::timeouts::consumer_misconfiguration;
 use crate::client::{ConsumerConfig, OffsetReset};
-use crate::plan::{Fix, Misconfiguration, Plan, PlannedMember, SlowPoll, usual_range};
 
 /// Returns the config that keeps a group from ever getting past its first records, and a remedy. Returns
 /// `None` if at least one member can make progress.
@@ -202,10 +202,10 @@ fn format_seconds(us: u64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use plan::{HostId, PlannedTransform};
     use scenarios::model::{Distribution, Micros, Ppm, Processing};
 
     use super::*;
-    use crate::plan::{HostId, PlannedTransform};
 
     fn member(reset: &str, interval_ms: u64, work_s: u64, in_background: bool) -> PlannedMember {
         let time = Distribution::constant(Micros(work_s * 1_000_000));
@@ -235,7 +235,7 @@ mod tests {
             }),
             transform: None,
             stream: None,
-            config: crate::config::Configs::parse(config.into()).unwrap(),
+            config: plan::config::Configs::parse(config.into()).unwrap(),
         }
     }
 

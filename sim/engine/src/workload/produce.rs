@@ -8,18 +8,17 @@ use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use bytes::Bytes;
+use plan::history::{HistoryEvent, QUEUE_FULL, Value};
+use plan::seed::{ChaCha8Rng, Seed};
+use plan::{PlannedTransactions, ProducerExit, random_json_value};
 use rand::Rng;
-use scenarios::model::ClientLibrary;
-use scenarios::model::{Field, Ppm, Timestamps};
+use scenarios::model::{ClientLibrary, Field, Ppm, Timestamps};
 
 use super::gauge::Gauge;
 use super::keys::{KeySampler, Keys};
 use super::transactions::{Checkpoint, Transactions};
 use crate::client::{NewRecord, Producer, ProducerConfig, SendError, TransactionStage};
-use crate::history::{HistoryEvent, QUEUE_FULL, Value};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::plan::{PlannedTransactions, ProducerExit, random_json_value};
-use crate::seed::{ChaCha8Rng, Seed};
 use crate::world::StartError;
 
 /// The program of a producer machine.

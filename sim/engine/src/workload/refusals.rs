@@ -1,11 +1,11 @@
 //! Detects configs for which a coordinator refuses a member.
 
 use broker::wire::ErrorCode;
+use plan::history::error_name;
+use plan::{Plan, PlannedMember};
 
 use super::misconfiguration::{invalid_session_timeout, invalid_transaction_timeout};
 use crate::client::GroupProtocol;
-use crate::history::error_name;
-use crate::plan::{Plan, PlannedMember};
 
 /// Returns the names of the errors with which a coordinator may refuse this member because of a config.
 pub fn possible_refusals(plan: &Plan, member: &PlannedMember) -> Vec<String> {

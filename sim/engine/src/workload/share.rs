@@ -6,15 +6,15 @@ use broker::ids::Offset;
 use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::share::acknowledge_type::{ACCEPT, REJECT, RELEASE, RENEW};
+use plan::config::ShareConsumerConfig;
+use plan::history::{HistoryEvent, Outcome, ShareMemberEvent, Value, error_name};
+use plan::seed::{ChaCha8Rng, Seed};
+use plan::{ShareWork, below, sample};
 use scenarios::model::{OnPoison, Ppm};
 
 use super::application::crash_at;
 use crate::client::{GroupMember, ShareConsumer, ShareRecords, SlowRecordsSeen};
-use crate::config::ShareConsumerConfig;
-use crate::history::{HistoryEvent, Outcome, ShareMemberEvent, Value, error_name};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::plan::{ShareWork, below, sample};
-use crate::seed::{ChaCha8Rng, Seed};
 use crate::world::StartError;
 
 /// The program of a share group's member. On shutdown it finishes the records of its poll, closes its consumer and halts.

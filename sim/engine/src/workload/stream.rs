@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use plan::HostId;
+use plan::history::Value;
+
 use crate::client::{Application, PullClient, PullClientConfig, StreamInstance, ThreadSpec};
-use crate::history::Value;
 use crate::host::{Boot, Machine, Program};
-use crate::plan::HostId;
 use crate::world::StartError;
 
 /// The program of a machine with a [`StreamInstance`]. Its disk has the state directory.

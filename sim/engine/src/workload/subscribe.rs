@@ -3,12 +3,12 @@
 use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Effect, Input};
 use broker::time::{Instant, earliest};
+use plan::seed::Seed;
 use scenarios::model::Processing;
 
 use super::application::Application;
 use crate::client::{ConsumerConfig, GroupConsumer, GroupMember, SlowRecordsSeen};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::seed::Seed;
 use crate::world::StartError;
 
 /// The program of a group member's machine. On shutdown it finishes processing, leaves the group and halts.

@@ -1,9 +1,9 @@
 //! Detects timeouts that expire before any response can arrive.
 
 use broker::time::Duration;
+use plan::{HostId, Misconfiguration, Plan, PlannedLink, usual_range};
 
 use crate::client::ConsumerConfig;
-use crate::plan::{HostId, Misconfiguration, Plan, PlannedLink, usual_range};
 
 /// Returns the config that keeps a consumer from ever making progress, and a remedy: its request timeout is
 /// below the round trip to the nearest broker, or below the time that it lets brokers wait for more records.
@@ -78,11 +78,11 @@ fn min_latency(plan: &Plan, from: HostId, to: &[HostId]) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use plan::fixture::scenario;
+    use plan::seed::Seed;
     use scenarios::model::{Distribution, Micros};
 
     use super::*;
-    use crate::plan::tests::scenario;
-    use crate::seed::Seed;
 
     fn plan(latency_ms: u64) -> Plan {
         let mut scenario = scenario();

@@ -11,11 +11,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::ids::{ProducerEpoch, ProducerId};
 use broker::time::{Duration, Instant};
+use plan::PlannedTransactions;
+use plan::history::HistoryEvent;
 
 use crate::client::{Producer, TransactionStage};
-use crate::history::HistoryEvent;
 use crate::host::Outputs;
-use crate::plan::PlannedTransactions;
 
 /// The shortest wait for the coordinator that the history records as blocking the application. Source: ours.
 const NOTABLE_WAIT: Duration = Duration::from_secs(1);

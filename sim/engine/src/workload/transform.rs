@@ -7,6 +7,9 @@ use broker::idle::IdleTimers;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
+use plan::history::{HistoryEvent, Value};
+use plan::sample;
+use plan::seed::{ChaCha8Rng, Seed};
 use scenarios::model::{OnFailure, Processing};
 
 use super::application::crash_at;
@@ -15,10 +18,7 @@ use crate::client::{
     ConsumerConfig, GroupConsumer, GroupMember, Polled, Producer, ProducerConfig, SlowRecordsSeen,
     TransactionStage,
 };
-use crate::history::{HistoryEvent, Value};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::plan::sample;
-use crate::seed::{ChaCha8Rng, Seed};
 use crate::world::StartError;
 
 /// The producer's connections are numbered from here, above those of the consumer.

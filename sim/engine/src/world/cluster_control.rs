@@ -4,14 +4,14 @@ use broker::ids::TopicPartition;
 use broker::io::Input;
 use broker::log::LogDir;
 use broker::time::{Duration, Instant};
+use plan::seed::Seed;
+use plan::trace::{CrashMode, HostState};
+use plan::{HostId, HostIds, NodeMode};
 use scenarios::model::{DiskMode, Milli};
 
 use super::control::{
     Control, DiskImpairment, EffectId, InFlightMessage, Intercept, LinkEffect, NetworkPartition,
 };
-use crate::plan::{HostId, HostIds, NodeMode};
-use crate::seed::Seed;
-use crate::trace::{CrashMode, HostState};
 
 /// A [`Control`] that takes the host ids of one cluster's plan, and has an alarm of its own.
 pub struct ClusterControl<'a> {

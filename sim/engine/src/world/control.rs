@@ -6,13 +6,13 @@ use broker::ids::TopicPartition;
 use broker::io::{Effect, Input};
 use broker::log::LogDir;
 use broker::time::{Duration, Instant};
+use plan::seed::Seed;
+use plan::trace::{CrashMode, EventData, HostState};
+use plan::{HostId, NodeMode};
 use scenarios::model::{DiskMode, Milli};
 
 use super::latency::LatencyDist;
 use super::skip::SkipWindow;
-use crate::plan::{HostId, NodeMode};
-use crate::seed::Seed;
-use crate::trace::{CrashMode, EventData, HostState};
 
 /// Classes of traffic that a fault can pick. A connection belongs to the class of the listener that it
 /// reaches.

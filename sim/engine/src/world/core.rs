@@ -8,6 +8,9 @@ use broker::ids::TopicPartition;
 use broker::io::Input;
 use broker::log::LogDir;
 use broker::time::{Duration, Instant};
+use plan::seed::Seed;
+use plan::trace::{CrashMode, EventData, HostState, StopKind, WorldEvent};
+use plan::{HostId, NodeMode};
 use scenarios::model::{DiskMode, Milli};
 
 use super::clock::SkewedClock;
@@ -23,9 +26,6 @@ use super::panics::catch_panic;
 use super::skip::Skipper;
 use super::spec::WorldSpec;
 use super::task_waker::TaskWaker;
-use crate::plan::{HostId, NodeMode};
-use crate::seed::Seed;
-use crate::trace::{CrashMode, EventData, HostState, StopKind, WorldEvent};
 
 /// The reason why a run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,14 +3,14 @@
 use std::collections::VecDeque;
 
 use broker::io::Input;
+use plan::trace::HostState;
+use plan::{HostId, NodeMode};
 
 use super::clock::SkewedClock;
 use super::disk::SimDisk;
 use super::event_queue::{Event, EventQueue};
 use super::machine::{Machine, Program};
 use super::task_waker::TaskWaker;
-use crate::plan::{HostId, NodeMode};
-use crate::trace::HostState;
 
 /// A machine's timer. Queued events cannot be cancelled, so they are validated when they fire.
 #[derive(Debug, Default)]

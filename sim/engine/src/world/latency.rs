@@ -4,10 +4,9 @@
 //! picks a probability and interpolates. The tables end at a tail probability of about one in a million, so
 //! no sample exceeds that quantile.
 
+use plan::pareto_quantiles;
 use rand::RngCore;
 use scenarios::model::Distribution;
-
-use crate::plan::pareto_quantiles;
 
 /// A latency distribution, in microseconds. Source: ours.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -199,8 +198,9 @@ fn times_power_of_two(x: u64, exponent_q32: i64) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use plan::seed::Seed;
+
     use super::*;
-    use crate::seed::Seed;
 
     fn sorted(dist: LatencyDist) -> Vec<u64> {
         let sampler = Sampler::new(&dist);

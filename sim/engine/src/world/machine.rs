@@ -3,9 +3,8 @@
 use broker::idle::IdleTimers;
 use broker::io::{Disk, Effects, Input};
 use broker::time::{Duration, Instant};
-
-use crate::history::{HistoryEvent, Value};
-use crate::plan::{HostId, NodeMode};
+use plan::history::{HistoryEvent, Value};
+use plan::{HostId, NodeMode};
 
 /// The output of one step of a machine: effects for the world, and history events for the checker.
 #[derive(Debug, Default)]

@@ -45,6 +45,6 @@ pub use self::machine::{Boot, Machine, Outputs, Program, StartError};
 pub use self::spec::{
     ClockSpec, DiskSpec, HostSpec, IdleLimits, IdleSpec, LinkSpec, NetSpec, Timing, WorldSpec,
 };
-pub use crate::trace::HostState;
 pub use net::Traffic;
+pub use plan::trace::HostState;
 pub use skip::SkipWindow;

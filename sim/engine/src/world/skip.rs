@@ -7,10 +7,10 @@
 use broker::collections::sort;
 use broker::idle::IdleTimers;
 use broker::time::Instant;
+use plan::trace::HostState;
 
 use super::core::Core;
 use super::host_slot::HostSlot;
-use crate::trace::HostState;
 
 /// The shortest time that is worth skipping, in microseconds.
 const MIN_SKIP_US: u64 = 40_000;

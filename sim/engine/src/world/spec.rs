@@ -5,12 +5,12 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::config::{Delay, Delays};
 use broker::time::Duration;
+use plan::HostId;
+use plan::seed::Seed;
 use scenarios::model::MachineProfile;
 
 use super::latency::LatencyDist;
 use super::machine::Program;
-use crate::plan::HostId;
-use crate::seed::Seed;
 
 /// The specification of a world, which together with the observer determines a run.
 pub struct WorldSpec {

@@ -2,8 +2,8 @@
 //! Kafka's.
 
 use broker::io::Effect;
-use engine::history::{error_codes, error_name};
 use engine::world::Outputs;
+use plan::history::{error_codes, error_name};
 
 macro_rules! codes {
     ($($name:ident = $code:literal,)+) => {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use broker::config::ConfigError;
 use broker::io::{Address, Listener};
-use engine::config::{ConsumerConfig, ProducerConfig};
+use plan::config::{ConsumerConfig, ProducerConfig};
 use scenarios::catalogue::{Section, librdkafka};
 use scenarios::model::ConfigMap;
 

@@ -11,8 +11,8 @@ use broker::io::{Address, Input};
 use broker::log::{Batch, Record, batches};
 use broker::time::Instant;
 use engine::client::{ConsumerConfig, GroupConsumer, GroupMember, GroupMetadata, Polled};
-use engine::history::HistoryEvent;
 use engine::world::Outputs;
+use plan::history::HistoryEvent;
 use scenarios::catalogue::Section;
 use scenarios::model::ClientLibrary;
 

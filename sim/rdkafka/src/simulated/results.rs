@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::time::{Duration, Instant};
-use engine::history::{ExternalEvent, HistoryEvent, RecordContent};
 use engine::world::Outputs;
+use plan::history::{ExternalEvent, HistoryEvent, RecordContent};
 
 use super::Message;
 use super::error::RDKafkaErrorCode as Code;

@@ -10,8 +10,8 @@ use broker::time::{Duration, Instant, earliest};
 use engine::client::{
     GroupMetadata, NewRecord, Producer, ProducerConfig, SendError, TransactionStage as Stage,
 };
-use engine::history::{HistoryEvent, Value};
 use engine::world::Outputs;
+use plan::history::{HistoryEvent, Value};
 use scenarios::catalogue::Section;
 use scenarios::model::ClientLibrary;
 use tokio::sync::oneshot;

@@ -2,14 +2,14 @@
 
 use broker::io::Input;
 use broker::time::{Duration, Instant};
+use engine::world::{Control, Observer};
+use plan::history::HistoryEvent;
+use plan::trace::{CrashMode, EventData, HostState, TraceEvent, WorldEvent};
+use plan::{HostId, Plan};
 use scenarios::model::{Failover, FaultAction, MovedClients, SiteAction};
+use state::ContributingEvent;
 
 use super::ClusterSet;
-use checks::ContributingEvent;
-use engine::history::HistoryEvent;
-use engine::plan::{HostId, Plan};
-use engine::trace::{CrashMode, EventData, HostState, TraceEvent, WorldEvent};
-use engine::world::{Control, Observer};
 
 /// The kinds of client that move, as indexes of [`Clients`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,7 +68,7 @@ impl ClusterSet {
         let EventData::World(WorldEvent::FaultFired { id, n, kind, what, .. }) = &event.data else { return };
         let mut faults = self.clusters[0].recorder.plan.faults.iter();
         // A suppressed fault fires as another kind.
-        let fault = faults.find(|fault| fault.id == *id && fault.action.keyword() == kind);
+        let fault = faults.find(|fault| fault.id == *id && fault.action.fault_type() == *kind);
         let fired = ContributingEvent::fault(event, id, *n, what);
         match fault.map(|fault| fault.action.clone()) {
             Some(FaultAction::Site(SiteAction::Lose(name))) => {

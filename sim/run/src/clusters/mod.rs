@@ -22,11 +22,12 @@ use broker::time::{Duration, Instant};
 pub(super) use outcome::merge;
 pub(super) use programs::add_other_hosts;
 
-use super::recorder::Recorder;
-use checks::SiteModel;
-use engine::plan::{HostId, HostIds, Plan, PlannedProducer, Site, Sites};
-use engine::trace::{EventData, HostState};
 use engine::world::{ClusterControl, Control, Observer};
+use plan::trace::{EventData, HostState};
+use plan::{HostId, HostIds, Plan, PlannedProducer, Site, Sites};
+use state::SiteModel;
+
+use super::recorder::Recorder;
 
 /// How often a failover and the end of the run look whether the flows and groups have caught up. Source: ours.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

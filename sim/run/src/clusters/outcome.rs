@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use broker::collections::sort_by_key;
 use broker::ids::METADATA_TOPIC;
+use checks::{Finding, Measurements, Remedy, WithinLimits};
+use plan::{MirrorConfig, Site, Sites};
 use reports::model::{CheckResult, EndReason};
 use scenarios::model::FaultAction;
+use state::FinalCluster;
 
 use super::{Cluster, ClusterSet};
 use crate::recorder::{EventLine, Recorder};
 use crate::simulate::{FinalData, SimulationEnd, build_outcome_with, end_reason};
 use crate::{Outcome, RunOptions, final_logs};
-use checks::{FinalCluster, Finding, Measurements, Remedy, WithinLimits};
-use engine::plan::{MirrorConfig, Site, Sites};
 
 impl ClusterSet {
     /// Builds the outcome of the finished run.

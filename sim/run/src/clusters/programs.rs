@@ -1,9 +1,10 @@
 //! The programs of the hosts that the first cluster's plan does not describe.
 
+use engine::world::HostSpec;
+use plan::{Plan, PlannedMember, Sites};
+
 use crate::world_spec::host_specs;
 use crate::{ProgramFactory, RunError};
-use engine::plan::{Plan, PlannedMember, Sites};
-use engine::world::HostSpec;
 
 /// Adds the hosts of the further clusters and the standby clients to those of the first cluster.
 ///

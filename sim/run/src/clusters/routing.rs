@@ -2,12 +2,12 @@
 
 use broker::time::Instant;
 use broker::trace::Observation;
+use engine::world::Observer;
+use plan::HostId;
+use plan::history::{HistoryEvent, MirrorEvent};
+use plan::trace::{EventData, TraceEvent, WorldEvent};
 
 use super::{Cluster, ClusterSet};
-use engine::history::{HistoryEvent, MirrorEvent};
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent, WorldEvent};
-use engine::world::Observer;
 
 impl ClusterSet {
     pub(super) fn route(&mut self, at: Instant, host: Option<HostId>, mut data: EventData) {

@@ -17,7 +17,7 @@ use broker::config::{BrokerConfig, TopicConfig};
 use broker::ids::{LogId, NodeId, TopicPartition};
 use broker::metadata::ResourceType;
 use broker::release::Release;
-use broker::trace::{Election, MetadataEvent, PartitionSnapshot};
+use broker::trace::{ConfigResource, Election, MetadataEvent, PartitionSnapshot};
 use broker::zk::Entity;
 use broker::zk::znodes::{self, EntityConfig, NO_LEADER, PartitionState, ProducerIdBlock, TopicAssignment};
 use broker::zookeeper::{Stat, Zxid};
@@ -86,8 +86,8 @@ fn producer_ids(block: ProducerIdBlock) -> Vec<MetadataEvent> {
 
 fn configs(entity: &Entity, before: &EntityConfig, after: &EntityConfig) -> Vec<MetadataEvent> {
     let resource = match entity {
-        Entity::Resource(kind, name) => format!("{} {name}", kind.name()).trim_end().to_owned(),
-        Entity::Quota(entity) => entity.to_string(),
+        Entity::Resource(kind, name) => ConfigResource::new(*kind, name),
+        Entity::Quota(entity) => ConfigResource::Quota(entity.to_string()),
     };
     let changes = entity.records(before, after).into_iter().filter_map(|record| Entity::changed_by(&record));
     changes

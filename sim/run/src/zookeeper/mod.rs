@@ -9,12 +9,11 @@ use broker::time::Instant;
 use broker::trace::Observation;
 use broker::zk::{ZkModeEvent, ZnodeWrite};
 use broker::zookeeper::Zxid;
-use zookeeper::{Change, DataTree, Server, ServerConfig};
-
 use engine::nemesis::requested_expiry;
-use engine::plan::{HostId, Plan, ZOOKEEPER_TICK};
-use engine::trace::first_offset_of;
 use engine::world::{Boot, Machine, Outputs, Program, StartError};
+use plan::trace::first_offset_of;
+use plan::{HostId, Plan, ZOOKEEPER_TICK};
+use zookeeper::{Change, DataTree, Server, ServerConfig};
 
 struct ServerProgram {
     config: ServerConfig,

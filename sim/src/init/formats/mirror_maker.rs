@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use engine::config::{FromConfigMap, MirrorConfig};
+use plan::config::{FromConfigMap, MirrorConfig};
 use scenarios::catalogue::Section;
 use scenarios::model::ConfigMap;
 

@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
-use engine::history::{Acks, HistoryEvent};
-use engine::trace::EventData;
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate, suite};
 use kafkasim::seed::Seed;
 use kafkasim::soak::{Kind, file};
+use plan::history::{Acks, HistoryEvent};
+use plan::trace::EventData;
 use reports::model::StallKind;
 
 /// The length from which the verdict line names a wait.

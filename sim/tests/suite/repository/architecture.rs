@@ -5,12 +5,10 @@ use std::path::{Path, PathBuf};
 
 /// The modules, from the lowest layer to the highest.
 const MODULES: &[&str] = &[
-    "seed", "config", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "checks",
-    "console", "language", "promises", "remedies", "soak", "explore", "report", "triage", "page", "suite",
-    "sweep", "serve", "remote", "init", "drive", "cli",
+    "world", "host", "client", "workload", "nemesis", "run", "console", "language", "promises", "remedies",
+    "soak", "explore", "report", "triage", "page", "suite", "sweep", "serve", "remote", "init", "drive",
+    "cli",
 ];
-/// The modules that the checker may use. It must also work on saved files.
-const CHECKER_USES: [&str; 3] = ["history", "trace", "plan"];
 /// The modules in which the scheduler's name may appear.
 const SCHEDULED: [&str; 2] = ["world", "host"];
 
@@ -58,14 +56,8 @@ fn broken_rules(module: &str, text: &str) -> Vec<String> {
     let place = MODULES.iter().position(|name| *name == module).expect("the module is in the list");
     let mut broken = Vec::new();
     for used in modules_used(text) {
-        match MODULES.iter().position(|name| *name == used) {
-            Some(other) if other > place => {
-                broken.push(format!("{module} uses {used}, which is in a higher layer"))
-            }
-            Some(other) if other != place && module == "checks" && !CHECKER_USES.contains(&used.as_str()) => {
-                broken.push(format!("check uses {used}: it must work on saved files"));
-            }
-            _ => {}
+        if MODULES[place + 1..].contains(&used.as_str()) {
+            broken.push(format!("{module} uses {used}, which is in a higher layer"));
         }
     }
     let mentions = |line: &str| !line.trim_start().starts_with("//") && line.contains("madsim");
@@ -95,13 +87,13 @@ fn module_of(source: &Path, file: &Path) -> Option<String> {
 #[test]
 fn each_module_uses_only_lower_layers() {
     let mut broken = Vec::new();
-    for (source, whole) in [("engine/src", None), ("checks/src", Some("checks")), ("src", None)] {
+    for source in ["engine/src", "src"] {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(source);
         let mut found = Vec::new();
         files(&source, &mut found);
         assert!(found.len() > MODULES.len(), "the sources were not found");
         for file in &found {
-            let Some(module) = whole.map(str::to_owned).or_else(|| module_of(&source, file)) else {
+            let Some(module) = module_of(&source, file) else {
                 continue;
             };
             let rules = broken_rules(&module, &std::fs::read_to_string(file).unwrap());
@@ -112,9 +104,20 @@ fn each_module_uses_only_lower_layers() {
 }
 
 #[test]
+fn no_property_can_see_the_causes() {
+    let mut found = Vec::new();
+    files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("checks/src/properties"), &mut found);
+    for file in found {
+        let text = std::fs::read_to_string(&file).unwrap();
+        let used = modules_used(text.split("#[cfg(test)]\nmod tests {").next().unwrap());
+        assert!(!used.iter().any(|name| name == "causes" || name == "tolerated"), "{}", file.display());
+    }
+}
+
+#[test]
 fn the_crate_docs_show_the_same_layer_order() {
     for (crate_root, modules) in
-        ["engine/src/lib.rs", "src/lib.rs"].into_iter().zip(MODULES.split(|module| *module == "checks"))
+        ["engine/src/lib.rs", "src/lib.rs"].into_iter().zip(MODULES.split(|module| *module == "run"))
     {
         let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(crate_root)).unwrap();
         assert!(text.contains(&modules.join(" < ")), "{crate_root} shows another order");
@@ -123,13 +126,11 @@ fn the_crate_docs_show_the_same_layer_order() {
 
 #[test]
 fn layering_violations_are_detected() {
-    assert_eq!(broken_rules("plan", "use crate::nemesis::Director;").len(), 1);
-    assert_eq!(broken_rules("plan", "use crate::{seed::Seed, soak::{self, file}};").len(), 1);
-    assert_eq!(broken_rules("checks", "fn f(c: &engine::world::Cut) {}").len(), 1);
-    assert_eq!(broken_rules("checks", "use engine::history::Value; use engine::trace::EventData;"), [""; 0]);
+    assert_eq!(broken_rules("host", "use crate::nemesis::Director;").len(), 1);
+    assert_eq!(broken_rules("host", "use crate::{seed::Seed, soak::{self, file}};").len(), 1);
     assert_eq!(broken_rules("client", "use madsim::time;").len(), 1);
     assert_eq!(broken_rules("world", "use madsim::time;"), [""; 0]);
-    assert_eq!(broken_rules("seed", "// use crate::cli::main;"), [""; 0]);
+    assert_eq!(broken_rules("host", "// use crate::cli::main;"), [""; 0]);
 }
 
 /// Returns the dependencies of a manifest, spelled as they are in code.
@@ -161,7 +162,9 @@ fn every_package_that_is_declared_is_used() {
         "sim/dev",
         "sim/engine",
         "sim/rdkafka",
+        "sim/plan",
         "sim/run",
+        "sim/state",
         "sim/streams",
     ] {
         let mut sources = Vec::new();

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
-use kafkasim::checks::CheckerConfig;
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::run::{KafkaChecker, RunChecker, RunOptions, RunSetup, simulate, suite};
 use kafkasim::seed::Seed;
 use kafkasim::soak::{Kind, file};
+use kafkasim::state::CheckerConfig;
 use reports::model::{CheckResult, Verdict};
 use scenarios::Overrides;
 

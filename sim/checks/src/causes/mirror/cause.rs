@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use engine::plan::ShorterRetention;
+use plan::ShorterRetention;
 use reports::model::CauseKind;
+use state::sites::MissingOffset;
 
 use crate::causes::text::CauseDescription;
-use crate::model::sites::MissingOffset;
 use crate::{Change, Remedy};
 
 /// A documented behaviour of a deployment with several clusters.

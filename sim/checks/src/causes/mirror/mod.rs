@@ -8,17 +8,18 @@ use std::sync::Arc;
 use broker::ids::Offset;
 use broker::time::{Duration, Instant};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use engine::history::Acks;
-use engine::plan::OffsetReset;
+use plan::OffsetReset;
+use plan::history::Acks;
 
 pub use cause::MirrorCause;
 
-use super::{Cause, Taint, Taints};
-use crate::ContributingEvent;
-use crate::anomaly::Subject;
-use crate::model::sites::{
+use state::ContributingEvent;
+use state::sites::{
     CopiedPartition, Flow, FlowPartition, Jump, MissingOffset, MovableGroup, Read, Record, SiteLog, SiteModel,
 };
+
+use super::{Cause, Taint, Taints};
+use crate::anomaly::Subject;
 
 /// The time after which a write to the target is no longer part of a flow's ordinary lag. Source: ours.
 const STALLED_WRITE: Duration = Duration::from_secs(5);

@@ -1,14 +1,14 @@
 //! Remedies for outages and failed sends.
 
 use broker::time::{Duration, Instant};
-use engine::plan::MetadataQuorum;
+use plan::MetadataQuorum;
 use reports::model::{NoticeKind, OutageCause};
+use state::{BrokerList, LogModel};
 
 use super::{Remedies, brokers, clients, topics};
 use crate::causes::cause::{Delay, Limit};
 use crate::causes::outages;
 use crate::causes::quotas::PRODUCER_RATE;
-use crate::model::{BrokerList, LogModel};
 use crate::{Change, Measurements, OutageRemedy, Remedy, Suggestion, Symptom};
 
 /// The default of `delivery.timeout.ms`. Suggested timeouts are multiples of it.
@@ -247,9 +247,9 @@ impl Remedies<'_> {
                 "faster disks for the controllers, or a controller.quorum.fetch.timeout.ms and \
                  controller.quorum.election.timeout.ms well above their fsync time",
             ),
-            OutageCause::NoTransactionCoordinator => {
-                self.if_applicable(self.model.config().transaction_log_advice()?).map(Remedy::Suggestion)
-            }
+            OutageCause::NoTransactionCoordinator => self
+                .if_applicable(crate::suggestion::transaction_log_advice(self.model)?)
+                .map(Remedy::Suggestion),
             OutageCause::NoEligibleReplica | OutageCause::BelowMinIsr
                 if self.model.config().outline.crowded_topics.contains(topic) =>
             {
@@ -292,8 +292,8 @@ impl Remedies<'_> {
             ),
             OutageCause::SlowDisk => suggest("stopping its broker, or moving the replicas off the slow disk"),
             OutageCause::Throttled => Some(Remedy::of([self.sufficient_quota(PRODUCER_RATE)])),
-            OutageCause::NoBootstrapBroker => Some(Remedy::of([BrokerList::Bootstrap.remedy()])),
-            OutageCause::NoKnownBroker => Some(Remedy::of([BrokerList::Known.remedy()])),
+            OutageCause::NoBootstrapBroker => Some(Remedy::of([Change::to_connect(BrokerList::Bootstrap)])),
+            OutageCause::NoKnownBroker => Some(Remedy::of([Change::to_connect(BrokerList::Known)])),
             OutageCause::FormerLeader => self.shorter_request(topic).map(Remedy::Suggestion),
             OutageCause::ProducerIsolated => {
                 let outline = &self.model.config().outline;

@@ -27,7 +27,7 @@ impl Remedies<'_> {
                     spec.members.iter().find_map(|host| Some((*host, list_of(*host)?)))
             {
                 let reason = list.describe(member, self.model);
-                group.unconsumed_reason = Some(format!("{reason}; try {}", list.remedy()));
+                group.unconsumed_reason = Some(format!("{reason}; try {}", crate::Change::to_connect(list)));
             }
         }
     }

@@ -2,13 +2,14 @@
 
 use broker::collections::{VecMap, sort_by_key};
 use broker::time::{Duration, Instant};
-use engine::history::Acks;
+use plan::history::Acks;
 use reports::model::{Availability, Window};
+use state::ProducerSpec;
 
 use super::Remedies;
+use crate::Symptom;
 use crate::causes::outages::{RootCause, idle_connection, main_cause};
 use crate::causes::quotas::PRODUCER_RATE;
-use crate::{ProducerSpec, Symptom};
 
 /// The time from which a cause is named beside the main one.
 const NOTABLE: Duration = Duration::from_secs(5);
@@ -100,7 +101,7 @@ impl Remedies<'_> {
         let waits_for_follower =
             needs_isr && rest >= NOTABLE && waits.time_until_first_commit(partition, last) > rest * 3 / 4;
         let in_producer = match self.lowest_quota(&producers, from) {
-            _ if unconnected.is_some() && !rest.is_zero() => unconnected.map(|list| list.root_cause()),
+            _ if unconnected.is_some() && !rest.is_zero() => unconnected.map(|list| RootCause::from(list)),
             _ if paused > rest / 2 => Some(RootCause::ProducerPaused),
             _ if dropped.is_some() => dropped,
             Some(quota) => main_cause(&times, to - from).is_none().then_some(quota),

@@ -4,7 +4,7 @@ use broker::group::OFFSETS_TOPIC;
 use broker::ids::NodeId;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use engine::history::Acks;
+use plan::history::Acks;
 
 use super::{Remedies, clients, topics};
 use crate::anomaly::Subject;

@@ -17,9 +17,11 @@ mod procedures;
 
 use broker::defects::TieringDefect;
 use broker::time::{Duration, Instant};
-use engine::history::Acks;
-use engine::plan::{Fix, MetadataQuorum};
+use plan::history::Acks;
+use plan::{Fix, MetadataQuorum};
 use reports::model::{OutageCause, Window};
+use state::outline::Overload;
+use state::{EndOfRun, Model, NotIdempotent, SendLimits};
 use streams::reference::DifferenceCause;
 
 use super::Causes;
@@ -28,8 +30,7 @@ use super::cause::{
     OffsetChange, QueryRule, ResetOccasion, ResetTrigger, RetentionRule, SendFailure, ShareCause, StaleRole,
 };
 use super::quotas::CONSUMER_RATE;
-use crate::outline::Overload;
-use crate::{Change, EndOfRun, Measurements, Model, NotIdempotent, Remedy, SendLimits};
+use crate::{Change, Measurements, Remedy};
 
 const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
 
@@ -297,7 +298,7 @@ impl<'a> Remedies<'a> {
                 Fix::Broker(name, value) => brokers(name, value),
                 Fix::Other(_) => return None,
             },
-            Cause::Blocked(BlockReason::NoListedBroker(list, _)) => list.remedy(),
+            Cause::Blocked(BlockReason::NoListedBroker(list, _)) => Change::to_connect(*list),
             Cause::Blocked(BlockReason::FeatureOff(name)) => Change::Feature(name),
             Cause::Blocked(BlockReason::ReplicationThrottle { .. }) => Change::NoThrottle,
             Cause::Blocked(BlockReason::Quota(name, _)) => self.sufficient_quota(name),

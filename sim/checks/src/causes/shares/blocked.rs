@@ -1,18 +1,17 @@
 //! The members of share groups that exit, and the share-partitions that cannot make progress.
 
 use broker::metadata::SHARE_VERSION;
-use engine::plan::HostId;
-use engine::trace::{EventData, StopKind, WorldEvent};
+use plan::HostId;
+use plan::trace::{EventData, StopKind, WorldEvent};
 use scenarios::model::{OnFailure, OnPoison};
+use state::{ContributingEvent, Model, ShareKey};
 
-use super::state::lost_group;
+use super::stored_state::lost_group;
 use super::{Shares, reads};
-use crate::Model;
 use crate::anomaly::Subject;
 use crate::causes::blocked::Blocking;
 use crate::causes::cause::{BlockReason, Cause};
 use crate::causes::{Observed, Taint, Taints, permanent};
-use crate::model::{ContributingEvent, ShareKey};
 
 impl Shares {
     /// Returns the cause if this event is the exit of a member: at the poison record, with share groups turned off, or because

@@ -9,17 +9,16 @@ use broker::metadata::SHARE_VERSION;
 use broker::share::{DeadLetterDrop, ShareChange, Trigger};
 use broker::time::Instant;
 use broker::wire::share::RecordState;
-use engine::history::{Outcome, ShareMemberEvent};
-use engine::plan::HostId;
-use engine::trace::offset_runs;
+use plan::HostId;
+use plan::history::{Outcome, ShareMemberEvent};
+use plan::trace::offset_runs;
 use scenarios::model::OnPoison;
+use state::ranges::RangeSet;
+use state::{ContributingEvent, Model, ShareKey, batch_offsets};
 
 use super::reads;
-use crate::Model;
 use crate::causes::cause::{Cause, FailedAttempts, ShareCause};
 use crate::causes::{Observed, Taint, Taints};
-use crate::model::{ContributingEvent, ShareKey, batch_offsets};
-use crate::ranges::RangeSet;
 
 /// The records of one share-partition whose deliveries have failed.
 #[derive(Debug, Default)]

@@ -2,24 +2,23 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `state.rs` | state that was never stored, was lost or is stale, and offsets that are reused |
+//! | `stored_state.rs` | state that was never stored, was lost or is stale, and offsets that are reused |
 //! | `discards.rs` | records that reach the delivery limit, and dead letters that are dropped |
 //! | `blocked.rs` | members that exit, and groups that cannot make progress |
 
 mod blocked;
 mod discards;
-mod state;
+mod stored_state;
 
 use broker::trace::Observation;
-use engine::history::HistoryEvent;
-use engine::trace::EventData;
+use plan::history::HistoryEvent;
+use plan::trace::EventData;
 
 use super::cause::{Cause, ShareCause};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
-use crate::Model;
 use crate::anomaly::{Reader, Subject};
-use crate::model::ShareKey;
+use state::{Model, ShareKey};
 
 /// The offsets of a share-partition that its group does not get.
 fn reads((group, log): &ShareKey) -> Subject {
@@ -28,7 +27,7 @@ fn reads((group, log): &ShareKey) -> Subject {
 
 #[derive(Debug, Default)]
 pub(super) struct Shares {
-    state: state::StoredState,
+    state: stored_state::StoredState,
     discards: discards::Discards,
 }
 

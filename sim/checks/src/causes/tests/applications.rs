@@ -7,17 +7,17 @@ use broker::ids::TopicPartition;
 use broker::io::ExitReason;
 use broker::time::Duration;
 use broker::trace::Observation;
-use engine::history::{HistoryEvent, Value};
-use engine::plan::{HostId, KeyHash, PlannedTransactions};
-use engine::trace::WorldEvent;
+use plan::history::{HistoryEvent, Value};
+use plan::trace::WorldEvent;
+use plan::{HostId, KeyHash, PlannedTransactions};
 use reports::model::CauseKind;
 use scenarios::model::OnFailure;
+use state::{EndOfRun, FinalRecord, PoisonSpec, ProducerSpec, StreamSpec};
 use streams::topology::Topology;
 
 use super::{assert_explained, assert_violated};
 use crate::fixture::*;
-use crate::group::fixture::{GROUP, group_config};
-use crate::{EndOfRun, FinalRecord, PoisonSpec, ProducerSpec, StreamSpec};
+use crate::properties::group::fixture::{GROUP, group_config};
 
 #[test]
 fn only_different_hashes_explain_a_key_in_two_partitions() {
@@ -164,7 +164,7 @@ fn a_poison_record_explains_no_earlier_record_and_none_once_the_group_is_past_it
             HistoryEvent::Positioned {
                 partition: partition(),
                 offset: next,
-                reason: engine::history::PositionReason::Sought,
+                reason: plan::history::PositionReason::Sought,
             },
         );
         trace.verdict("group-reads-all")
@@ -296,11 +296,11 @@ fn an_added_partition_explains_only_that_the_assignor_refuses_a_topology_that_ca
 
 #[test]
 fn a_stream_thread_may_fail_only_after_task_timeout_ms_and_a_fault() {
-    use engine::history::{BlockingCall, StreamEvent};
-    use engine::trace::WorldEvent::{Paused, Resumed};
+    use plan::history::{BlockingCall, StreamEvent};
+    use plan::trace::WorldEvent::{Paused, Resumed};
     let finding = |has_fault: bool, ms: u64, error: &str| {
         let mut config = transform_config();
-        let limits = crate::outline::InstanceLimits {
+        let limits = state::outline::InstanceLimits {
             task_timeout: Some(Duration::from_secs(20)),
             ..Default::default()
         };
@@ -340,9 +340,9 @@ fn only_a_request_that_timed_out_during_a_fault_lets_a_producer_fence_itself() {
         };
         let mut trace = TraceBuilder::started(config);
         trace
-            .world(0, engine::trace::WorldEvent::Paused)
+            .world(0, plan::trace::WorldEvent::Paused)
             .wait(1_000)
-            .world(0, engine::trace::WorldEvent::Resumed);
+            .world(0, plan::trace::WorldEvent::Resumed);
         let request =
             if has_timed_out { HistoryEvent::EpochRequestTimedOut } else { HistoryEvent::EpochRequested };
         trace.client(PRODUCER, request).node(0, epoch(0));

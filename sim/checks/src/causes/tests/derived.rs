@@ -7,14 +7,15 @@ use broker::trace::{
     TransactionState,
 };
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use engine::history::HistoryEvent;
-use engine::trace::{CrashMode, WorldEvent};
+use plan::history::HistoryEvent;
+use plan::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind::CommittedSuffixLost;
+use state::CheckerConfig;
 
 use super::{assert_explained, assert_violated};
+use crate::Finding;
 use crate::fixture::*;
-use crate::group::fixture::{GROUP, group_config};
-use crate::{CheckerConfig, Finding};
+use crate::properties::group::fixture::{GROUP, group_config};
 
 /// A trace with a coordinator: broker 0 leads the only partition of an internal topic until broker 1 is
 /// elected uncleanly.

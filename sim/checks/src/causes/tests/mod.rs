@@ -15,7 +15,7 @@ mod rules;
 mod scopes;
 mod tiered;
 
-use engine::trace::CrashMode;
+use plan::trace::CrashMode;
 use reports::model::CauseKind;
 
 use crate::fixture::{TraceBuilder, batch, config, values};

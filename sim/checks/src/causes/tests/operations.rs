@@ -6,15 +6,17 @@ use broker::io::ExitReason;
 use broker::time::Duration;
 use broker::trace::{Load, Observation};
 use broker::wire::ApiKey;
-use engine::history::{HistoryEvent, PositionReason};
-use engine::plan::HostId;
-use engine::trace::{CrashMode, EventData, WorldEvent};
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason};
+use plan::trace::{CrashMode, EventData, WorldEvent};
 use reports::model::CauseKind;
+use scenarios::model::FaultType;
+use state::Impairment;
 
 use super::{assert_explained, assert_violated};
+use crate::CheckResult;
 use crate::fixture::*;
-use crate::group::fixture::{GROUP, group_config};
-use crate::{CheckResult, Impairment};
+use crate::properties::group::fixture::{GROUP, group_config};
 
 fn injected(api: ApiKey, error: &str) -> WorldEvent {
     let (fault, error) = ("error".to_owned(), error.to_owned());
@@ -62,7 +64,7 @@ fn a_permanent_network_fault_explains_only_the_partitions_that_it_can_disturb() 
         let mut config = config();
         config.permanent_faults.extend(effect.map(|effect| ("cut".to_owned(), effect)));
         let mut trace = TraceBuilder::started(config);
-        let (id, kind, what) = ("cut".to_owned(), "partition".to_owned(), String::new());
+        let (id, kind, what) = ("cut".to_owned(), FaultType::Partition, String::new());
         let fired = WorldEvent::FaultFired { id, n: 1, kind, what, targets: vec![HostId(target)] };
         trace.event(None, EventData::World(fired)).elect(Some(0), 0, &[0]);
         trace.verdict("isr-full")

@@ -3,8 +3,8 @@
 use broker::ids::NodeId;
 use broker::time::Instant;
 use broker::trace::Observation;
-use engine::history::HistoryEvent;
-use engine::trace::CrashMode;
+use plan::history::HistoryEvent;
+use plan::trace::CrashMode;
 use reports::model::CauseKind;
 
 use super::{assert_explained, assert_violated, under_replicated};

@@ -7,23 +7,24 @@ use broker::ids::{LogId, NodeId, TopicId};
 use broker::metadata::GROUP_VERSION;
 use broker::share::DeadLetterDrop;
 use broker::time::Duration;
-use broker::trace::{AppendRole, MetadataEvent, Observation, QuorumRole};
+use broker::trace::{AppendRole, ConfigResource, MetadataEvent, Observation, QuorumRole};
 use broker::wire::share::RecordState;
-use engine::history::{Acks, HistoryEvent, PositionReason, Value};
-use engine::trace::{CrashMode, WorldEvent};
+use plan::history::{Acks, HistoryEvent, PositionReason, Value};
+use plan::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind;
+use state::{CheckerConfig, EndOfRun, ProducerSpec, StreamContents, StreamSpec};
 use streams::format::RawRecord;
 use streams::topology::Topology;
 
 use self::Case::{After, Inside, Outside};
 use super::tiered::{divergent_remote_read, stale_upload_offset, tiering_reenabled};
 use super::{assert_explained, assert_violated, under_replicated};
+use crate::Finding;
 use crate::fixture::*;
-use crate::group::fixture::{GROUP, group_config};
-use crate::mirror::fixture::Trace as MirrorTrace;
-use crate::share::fixture::{DEAD_LETTERS, DELIVERS_ALL, Trace};
-use crate::zk_mode::tests as zk_mode;
-use crate::{CheckerConfig, EndOfRun, Finding, ProducerSpec, StreamContents, StreamSpec};
+use crate::properties::group::fixture::{GROUP, group_config};
+use crate::properties::mirror::fixture::Trace as MirrorTrace;
+use crate::properties::share::fixture::{DEAD_LETTERS, DELIVERS_ALL, Trace};
+use crate::properties::zk_mode::tests as zk_mode;
 
 /// Where the anomaly of a trace is, relative to the taint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -304,7 +305,8 @@ fn no_eligible_leader(case: Case) -> Finding {
         (state.leader, state.leader_epoch, state.isr, state.elr) = (None, 1, vec![], nodes(&[0]));
     });
     let name = if case == Outside { "retention.ms" } else { "min.insync.replicas" };
-    let (resource, name, value) = ("topic orders".to_owned(), name.to_owned(), Some("2".to_owned()));
+    let (resource, name, value) =
+        (ConfigResource::Topic("orders".into()), name.to_owned(), Some("2".to_owned()));
     trace.wait(10).commit_metadata(MetadataEvent::ConfigChanged { resource, name, value });
     trace.at_same_time().register_partition(|state| state.elr = vec![]);
     if case == After {

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use broker::ids::{Offset, Uuid};
-use broker::tiered::TieredChange::{self, *};
-use broker::tiered::{RemoteSegment, SegmentState, TieredEvent};
+use broker::tiered::TieredChange::*;
+use broker::tiered::{RemoteSegment, SegmentState, TieredChange, TieredEvent};
 use broker::trace::Observation;
-use engine::trace::CrashMode;
+use plan::trace::CrashMode;
 use scenarios::model::{Correction, TieredStorage};
 
 use super::scopes::Case::{self, After, Outside};

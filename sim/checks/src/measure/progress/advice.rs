@@ -2,13 +2,14 @@
 
 use broker::group::OFFSETS_TOPIC;
 use broker::time::Duration;
-use engine::plan::HostId;
+use plan::HostId;
+use state::ProducerSpec;
 
 use super::text::Subject;
 use crate::causes::CONSUMER_RATE;
 use crate::measure::sessions;
 use crate::suggestion::Timer;
-use crate::{Change, ProducerSpec, Suggestion};
+use crate::{Change, Suggestion};
 
 /// The config that selects the assignors of a classic group.
 pub(super) const ASSIGNORS: &str = "partition.assignment.strategy";
@@ -20,12 +21,19 @@ impl Subject<'_> {
     }
 
     /// Returns the change that gives a stream application its first standby replica, if its tasks take time to restore.
-    fn missing_standby(&self) -> Option<&Change> {
-        let outline = &self.model.config().outline;
-        outline
-            .first_standbys
-            .get(self.reader.group.as_ref()?)
-            .filter(|_| outline.has_task_state && self.reader.hosts.len() > 1)
+    fn missing_standby(&self) -> Option<Change> {
+        self.first_standby()
+            .filter(|_| self.model.config().outline.has_task_state && self.reader.hosts.len() > 1)
+    }
+
+    fn first_standby(&self) -> Option<Change> {
+        if !self.model.config().outline.without_standbys.contains(self.reader.group.as_ref()?) {
+            return None;
+        }
+        Some(match self.spec()?.feature {
+            Some(_) => Change::Brokers("group.streams.num.standby.replicas", "1".to_owned()),
+            None => Change::Clients("num.standby.replicas", "1".to_owned()),
+        })
     }
 
     /// Returns a shorter session timeout for a group that has waited for the session of a former member.
@@ -56,9 +64,7 @@ impl Subject<'_> {
         let stays = model.config().outline.staying_instances.contains(&host);
         match stays && !spec.is_static && model.was_shut_down(host) {
             // Tasks that move sooner are no faster if they have to restore their state.
-            true => {
-                Some(Suggestion::of([Change::LeaveGroup].into_iter().chain(self.missing_standby().cloned())))
-            }
+            true => Some(Suggestion::of([Change::LeaveGroup].into_iter().chain(self.missing_standby()))),
             false => sessions::shorter(spec, self.time, model),
         }
     }
@@ -107,14 +113,14 @@ impl Subject<'_> {
             !self.reader.is_transactional && hosts.iter().any(|host| model.was_disk_replaced(*host));
         // A standby helps if its instance keeps running while another one stops.
         let stopped = hosts.iter().filter(|host| model.has_stopped(**host)).count();
-        let standby = model.config().outline.first_standbys.get(self.reader.group.as_ref()?);
+        let standby = self.first_standby();
         // A static member that returns within its session gets its tasks back.
         let standby = standby.filter(|_| {
             !self.spec().is_some_and(|spec| spec.is_static) || self.reader.session_expired_at.is_some()
         });
         let standby = match hosts.len() {
             1 => (stopped > 0).then(|| "a second instance with a standby replica".into()),
-            count => standby.filter(|_| (1..count).contains(&stopped)).cloned().map(Suggestion::from),
+            count => standby.filter(|_| (1..count).contains(&stopped)).map(Suggestion::from),
         };
         match standby {
             Some(standby) if is_wiped => Some(standby.and(", or a persistent state directory")),

@@ -2,9 +2,9 @@
 
 use broker::ids::Offset;
 use broker::time::{Duration, Instant};
+use state::LogModel;
 
 use super::reason::Reason;
-use crate::model::LogModel;
 
 /// A period in which records wait and a cursor does not advance.
 #[derive(Debug, Clone)]

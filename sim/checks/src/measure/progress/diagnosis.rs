@@ -3,15 +3,14 @@
 use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset};
 use broker::time::Duration;
-use engine::plan::{HostId, SlowPoll};
-use engine::trace::{HostFailure, HostState};
+use plan::trace::{HostFailure, HostState};
+use plan::{HostId, SlowPoll};
 use reports::model::StallKind;
+use state::{LogModel, Model, ProducerSpec};
 
 use super::reader::{Partition, Reader};
 use super::reason::{Reason, StateLoss};
 use crate::measure::tiered::MAX_RETRY_PAUSE;
-use crate::model::LogModel;
-use crate::{Model, ProducerSpec};
 
 /// The targets and the description of each active network fault, by its id and firing number.
 pub(super) type NetworkFaults = VecMap<(String, u32), (Vec<HostId>, String)>;

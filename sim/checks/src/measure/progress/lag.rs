@@ -3,8 +3,7 @@
 use broker::ids::Offset;
 use broker::time::Instant;
 use reports::model::Lag;
-
-use crate::model::LogModel;
+use state::LogModel;
 
 /// The initial sampling interval. It doubles whenever there are more than [`MAX_SAMPLES`] samples.
 const INITIAL_INTERVAL_US: u64 = 10_000_000;

@@ -24,14 +24,15 @@ use broker::collections::VecMap;
 use broker::tiered::TieredChange;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use engine::plan::HostId;
-use engine::trace::{EventData, TraceEvent, WorldEvent};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::Group;
+use scenarios::model::FaultType;
+use state::outline::Traffic;
+use state::{Model, Step};
 
 use super::Measurements;
 use super::commit_times::CommitTimes;
-use crate::outline::Traffic;
-use crate::{Model, Step};
 use diagnosis::NetworkFaults;
 use reader::Reader;
 
@@ -39,7 +40,7 @@ use reader::Reader;
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The fault types that delay a client's requests until they are healed.
-const NETWORK_FAULTS: [&str; 3] = ["partition", "link", "hold"];
+const NETWORK_FAULTS: [FaultType; 3] = [FaultType::Partition, FaultType::Link, FaultType::Hold];
 
 /// The collector of the progress of every reader.
 #[derive(Debug, Clone, Default)]
@@ -85,7 +86,7 @@ impl ProgressMeter {
                 None => self.on_first_start(host, model),
             },
             (EventData::World(WorldEvent::FaultFired { id, n, kind, what, targets }), _)
-                if NETWORK_FAULTS.contains(&kind.as_str())
+                if NETWORK_FAULTS.contains(kind)
                     && model.config().outline.may_affect(id, Traffic::Clients) =>
             {
                 self.faults.insert((id.clone(), *n), (targets.clone(), what.clone()));

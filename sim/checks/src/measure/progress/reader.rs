@@ -3,11 +3,12 @@
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use engine::history::{HistoryEvent, PositionReason, StreamEvent};
-use engine::plan::{HostId, SlowPoll};
-use engine::trace::HostState;
+use plan::history::{HistoryEvent, PositionReason, StreamEvent};
+use plan::trace::HostState;
+use plan::{HostId, SlowPoll};
 use reports::model::{Group, Stall, StallKind};
 use scenarios::model::OnFailure;
+use state::{ConsumerSpec, GroupSpec, Model};
 use streams::assignor::TaskId;
 
 use super::cursor::{Cursor, Wait};
@@ -16,9 +17,9 @@ use super::lag::{GroupLag, PartitionLag};
 use super::reason::Reason;
 use super::stalls::Stalls;
 use super::text::{Subject, Text};
+use crate::Symptom;
 use crate::measure::commit_times::CommitTimes;
 use crate::measure::micros;
-use crate::{ConsumerSpec, GroupSpec, Model, Symptom};
 
 /// The shortest wait that is a stall. Source: ours.
 const MIN_STALL: Duration = Duration::from_secs(1);

@@ -2,10 +2,10 @@
 
 use broker::ids::NodeId;
 use broker::time::Duration;
-use engine::plan::HostId;
+use plan::HostId;
+use state::BrokerList;
 
 use crate::Suggestion;
-use crate::model::BrokerList;
 
 /// Why an exactly-once stream instance has discarded its local state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

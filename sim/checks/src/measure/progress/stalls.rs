@@ -5,13 +5,14 @@ use std::mem::{Discriminant, discriminant};
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
 use reports::model::{Group, Stall, StallKind};
+use state::Model;
 
 use super::cursor::Wait;
 use super::reader::{GRACE, Reader};
 use super::reason::Reason;
 use super::text::{Subject, Text, session};
+use crate::Symptom;
 use crate::measure::micros;
-use crate::{Model, Symptom};
 
 /// The shortest stall for which the summary gives a suggestion. Source: ours.
 const MIN_ADVISED: Duration = Duration::from_secs(15);

@@ -3,7 +3,7 @@
 use reports::model::{Group, StallKind};
 
 use crate::fixture::{TraceBuilder, batch, partition, values};
-use crate::group::fixture::{GROUP, group_config};
+use crate::properties::group::fixture::{GROUP, group_config};
 
 /// Returns a trace in which the group owns a partition with ten committed records.
 fn ten_records() -> TraceBuilder {

@@ -2,16 +2,17 @@
 
 use broker::ids::NodeId;
 use broker::time::Duration;
-use engine::history::STAYS_PAUSED;
-use engine::plan::HostId;
+use plan::HostId;
+use plan::history::STAYS_PAUSED;
 use reports::model::OutageCause;
+use state::{GroupSpec, Model};
 
 use super::advice::ASSIGNORS;
 use super::reader::Reader;
 use super::reason::{Reason, StateLoss};
 use crate::causes::CONSUMER_RATE;
 use crate::suggestion::Timer;
-use crate::{Change, GroupSpec, Model, Suggestion};
+use crate::{Change, Suggestion};
 
 /// A description, and a suggestion if a setting or a procedure decides the length of the wait.
 pub(super) type Text = (String, Option<Suggestion>);
@@ -46,7 +47,9 @@ impl Subject<'_> {
             Reason::Paused(host) => {
                 plain(format!("{} was paused, and no other consumer was running", model.name(*host)))
             }
-            Reason::NoListedBroker(host, list) => advised(list.describe(*host, model), list.remedy()),
+            Reason::NoListedBroker(host, list) => {
+                advised(list.describe(*host, model), Change::to_connect(*list))
+            }
             Reason::OwnerDown(host) => self.absent_owner(*host, false),
             Reason::OwnerPaused(host) => self.absent_owner(*host, true),
             Reason::OwnerIsolated(host, fault) => self.isolated_owner(*host, fault),
@@ -140,7 +143,7 @@ impl Subject<'_> {
             ),
             Reason::NoTransactionCoordinator => (
                 "an open transaction whose coordinator was unavailable".to_owned(),
-                model.config().transaction_log_advice(),
+                crate::suggestion::transaction_log_advice(model),
             ),
             Reason::StaleLeader(broker) => advised(
                 format!(

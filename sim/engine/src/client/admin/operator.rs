@@ -8,6 +8,9 @@ use broker::ids::NodeId;
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::{ErrorCode, Request, Response};
+use plan::config::{AdminConfig, Backoff};
+use plan::history::HistoryEvent;
+use plan::seed::{ChaCha8Rng, Seed};
 
 use super::groups::{GroupCall, Offsets};
 use super::step::{Destination, StepOutcome};
@@ -16,11 +19,7 @@ use super::topics::NewTopic;
 use crate::client::cluster::{Cluster, ClusterSettings};
 use crate::client::errors::error_name;
 use crate::client::network::{NetworkSettings, RequestFailure};
-use crate::config::AdminConfig;
-use crate::config::Backoff;
-use crate::history::HistoryEvent;
 use crate::host::Outputs;
-use crate::seed::{ChaCha8Rng, Seed};
 
 /// The admin task that is being executed, with its retry state.
 #[derive(Debug)]
@@ -115,7 +114,7 @@ impl Operator {
             },
             retry,
             metadata_max_age: config.metadata_max_age,
-            rebootstrap: Some(crate::config::Rebootstrap::ADMIN),
+            rebootstrap: Some(plan::config::Rebootstrap::ADMIN),
         };
         Operator {
             cluster: Cluster::new(settings, bootstrap, seed),

@@ -17,15 +17,14 @@ use broker::wire::messages::create_topics_request::{
 };
 use broker::wire::messages::{BrokerId, CreateTopicsRequest, IncrementalAlterConfigsRequest, TopicName};
 use broker::wire::{ErrorCode, NO_ERROR, Request, Response, StrBytes};
+use plan::config::{AdminConfig, Backoff};
+use plan::seed::{ChaCha8Rng, Seed};
 use scenarios::model::ConfigMap;
 
 use super::step::set_configs;
 use crate::client::cluster::{Cluster, ClusterSettings};
 use crate::client::network::{NetworkSettings, RequestFailure};
-use crate::config::AdminConfig;
-use crate::config::Backoff;
 use crate::host::Outputs;
-use crate::seed::{ChaCha8Rng, Seed};
 
 /// A topic to be created.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,7 +117,7 @@ impl Admin {
             },
             retry,
             metadata_max_age: config.metadata_max_age,
-            rebootstrap: Some(crate::config::Rebootstrap::ADMIN),
+            rebootstrap: Some(plan::config::Rebootstrap::ADMIN),
         };
         let mut cluster = Cluster::new(settings, bootstrap, seed);
         topics.iter().for_each(|topic| cluster.add_topic(&topic.name));

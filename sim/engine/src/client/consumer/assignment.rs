@@ -1,11 +1,11 @@
 //! Assignment, seek and pause operations, used when a group decides what the consumer reads.
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use plan::config::OffsetReset;
+use plan::history::{HistoryEvent, PositionReason};
 
 use super::fetcher::Consumer;
 use super::position::{Position, Stage};
-use crate::config::OffsetReset;
-use crate::history::{HistoryEvent, PositionReason};
 use crate::host::Outputs;
 
 impl Consumer {

@@ -3,11 +3,11 @@
 use broker::defects::Defect;
 use broker::ids::{LeaderEpoch, NO_EPOCH, Offset, TopicPartition};
 use broker::time::Instant;
+use plan::history::HistoryEvent;
 
 use super::fetcher::Consumer;
 use super::position::Stage;
 use super::reader::read;
-use crate::history::HistoryEvent;
 use crate::host::Outputs;
 
 /// Records of one partition that one poll returned.

@@ -17,17 +17,16 @@ use broker::wire::messages::offset_for_leader_epoch_request::{
 use broker::wire::messages::{
     BrokerId, ListOffsetsRequest, MetadataResponse, OffsetForLeaderEpochRequest, TopicName,
 };
+use plan::config::{Backoff, ConsumerConfig, OffsetReset};
+use plan::history::{HistoryEvent, PositionReason};
+use plan::seed::{ChaCha8Rng, Seed};
 use scenarios::model::ClientLibrary;
 
 use super::fetches::NodeFetchState;
 use super::position::{Leader, Position, Stage};
 use crate::client::cluster::{Cluster, ClusterSettings};
 use crate::client::network::NetworkSettings;
-use crate::config::Backoff;
-use crate::config::{ConsumerConfig, OffsetReset};
-use crate::history::{HistoryEvent, PositionReason};
 use crate::host::Outputs;
-use crate::seed::{ChaCha8Rng, Seed};
 
 /// `ListOffsetsRequest.EARLIEST_TIMESTAMP`.
 const EARLIEST: i64 = -2;
@@ -94,7 +93,7 @@ impl Consumer {
         seed: u64,
     ) -> Self {
         let retry = config.retry();
-        let settings = config.cluster_settings(name);
+        let settings = ClusterSettings::of_consumer(&config, name);
         let mut cluster = Cluster::new(settings, bootstrap, seed);
         cluster.allow_topic_creation(config.allow_auto_create_topics);
         cluster.report_bootstrap(config.bootstrap_servers.is_some());
@@ -380,20 +379,20 @@ impl Consumer {
     }
 }
 
-impl ConsumerConfig {
+impl ClusterSettings {
     /// Returns the connection and metadata settings for a consumer with this name.
-    pub fn cluster_settings(&self, name: &str) -> ClusterSettings {
+    pub fn of_consumer(config: &ConsumerConfig, name: &str) -> ClusterSettings {
         ClusterSettings {
             network: NetworkSettings {
-                client_id: self.client_id_of(name),
-                request_timeout: self.response_timeout(),
-                reconnect: Backoff { initial: self.reconnect_backoff, max: self.reconnect_backoff_max },
+                client_id: config.client_id_of(name),
+                request_timeout: config.response_timeout(),
+                reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
                 max_in_flight: MAX_IN_FLIGHT,
-                is_librdkafka: self.socket_timeout.is_some(),
+                is_librdkafka: config.socket_timeout.is_some(),
             },
-            retry: self.retry(),
-            metadata_max_age: self.metadata_max_age,
-            rebootstrap: self.rebootstrap(),
+            retry: config.retry(),
+            metadata_max_age: config.metadata_max_age,
+            rebootstrap: config.rebootstrap(),
         }
     }
 }

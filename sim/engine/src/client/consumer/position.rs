@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 
 use broker::ids::{LeaderEpoch, NO_EPOCH, NodeId, Offset};
 use broker::time::Instant;
+use plan::history::PositionReason;
 
 use super::reader::CompletedFetch;
-use crate::history::PositionReason;
 
 /// A partition's leader and leader epoch.
 pub(super) type Leader = (NodeId, LeaderEpoch);

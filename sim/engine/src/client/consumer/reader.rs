@@ -3,11 +3,11 @@
 use broker::ids::{Offset, TopicId};
 use broker::log::{BatchError, batches};
 use bytes::Bytes;
+use plan::history::Value;
+use plan::history::aborted::{AbortedFilter, AbortedTransactions};
 
 use super::position::Position;
 use super::prefetch::QueueMark;
-use crate::history::Value;
-use crate::history::aborted::{AbortedFilter, AbortedTransactions};
 
 /// The value reported for a record that is too short to contain an id.
 const NO_VALUE: Value = Value(u64::MAX);

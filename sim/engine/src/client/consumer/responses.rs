@@ -7,6 +7,9 @@ use broker::time::Instant;
 use broker::wire::messages::FetchResponse;
 use broker::wire::messages::fetch_response::PartitionData;
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
+use plan::config::OffsetReset;
+use plan::history::aborted::aborted_in;
+use plan::history::{HistoryEvent, PositionReason};
 
 use super::fetcher::{Consumer, RequestedPosition};
 use super::position::{Position, Stage};
@@ -14,9 +17,6 @@ use super::reader::CompletedFetch;
 use crate::client::metadata::LeaderHint;
 use crate::client::network::RequestFailure;
 use crate::client::reactions::{ClientKind, Reaction, exit};
-use crate::config::OffsetReset;
-use crate::history::aborted::aborted_in;
-use crate::history::{HistoryEvent, PositionReason};
 use crate::host::Outputs;
 
 impl Consumer {

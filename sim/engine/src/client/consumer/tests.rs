@@ -13,11 +13,11 @@ use broker::wire::messages::offset_for_leader_epoch_response::{
 use broker::wire::messages::{FetchResponse, ListOffsetsResponse, OffsetForLeaderEpochResponse};
 use broker::wire::{ErrorCode, Request, StrBytes};
 use bytes::{Bytes, BytesMut};
+use plan::history::{HistoryEvent, PositionReason, Value};
 
 use super::Consumer;
 use crate::client::ConsumerConfig;
 use crate::client::testing::{FakeCluster, ReceivedRequest, TOPIC_ID, bootstrap, topic, values};
-use crate::history::{HistoryEvent, PositionReason, Value};
 
 type Fake = FakeCluster<Consumer>;
 

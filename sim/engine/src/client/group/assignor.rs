@@ -7,61 +7,57 @@ use broker::ids::TopicPartition;
 
 use super::sticky::{self, Claims};
 use super::subscription::Subscriber;
-pub use crate::config::Assignor;
+pub use plan::config::Assignor;
 
 /// The assignment of each member, by `member.id`.
 pub type MemberAssignments = VecMap<Arc<str>, VecSet<TopicPartition>>;
 
-impl Assignor {
-    /// Assigns all partitions of the subscribed topics; `partitions` has each topic's partition count. Every
-    /// member gets an entry, with partitions only from topics that it subscribes to. `accepts_stale_claims`
-    /// enables an injected bug: sticky assignors accept ownership claims from old generations.
-    pub fn assign(
-        self,
-        members: &[Subscriber],
-        partitions: &VecMap<Arc<str>, i32>,
-        accepts_stale_claims: bool,
-    ) -> MemberAssignments {
-        let mut members = members.to_vec();
-        sort_by(&mut members, |one, other| (&one.order, &one.id).cmp(&(&other.order, &other.id)));
-        let assignments = match self {
-            Assignor::Range | Assignor::RoundRobin => self.assign_stateless(&members, partitions),
-            Assignor::Sticky => sticky::assign(&Claims::of(&members, accepts_stale_claims), partitions),
-            Assignor::CooperativeSticky => {
-                let claims = Claims::of(&members, accepts_stale_claims);
-                let mut assignments = sticky::assign(&claims, partitions);
-                claims.withhold(&mut assignments);
-                assignments
-            }
-        };
-        let assignments = members.iter().zip(assignments);
-        assignments
-            .map(|(member, assignment)| (member.id.clone(), assignment.into_iter().collect()))
-            .collect()
-    }
-
-    /// Assigns without regard to current ownership. The result is in member order.
-    fn assign_stateless(
-        self,
-        members: &[Subscriber],
-        partitions: &VecMap<Arc<str>, i32>,
-    ) -> Vec<Vec<TopicPartition>> {
-        let mut assignments = vec![Vec::new(); members.len()];
-        let mut turn = 0;
-        for (topic, count) in partitions {
-            let readers: Vec<usize> =
-                (0..members.len()).filter(|member| members[*member].topics.contains(topic)).collect();
-            for partition in 0..*count {
-                let reader = match self {
-                    _ if readers.is_empty() => break,
-                    Assignor::RoundRobin => next_reader(members, topic, &mut turn),
-                    _ => readers[range_owner(partition as usize, *count as usize, readers.len())],
-                };
-                assignments[reader].push(TopicPartition::new(topic.clone(), partition));
-            }
+/// Assigns all partitions of the subscribed topics; `partitions` has each topic's partition count. Every
+/// member gets an entry, with partitions only from topics that it subscribes to. `accepts_stale_claims`
+/// enables an injected bug: sticky assignors accept ownership claims from old generations.
+pub fn assign(
+    assignor: Assignor,
+    members: &[Subscriber],
+    partitions: &VecMap<Arc<str>, i32>,
+    accepts_stale_claims: bool,
+) -> MemberAssignments {
+    let mut members = members.to_vec();
+    sort_by(&mut members, |one, other| (&one.order, &one.id).cmp(&(&other.order, &other.id)));
+    let assignments = match assignor {
+        Assignor::Range | Assignor::RoundRobin => assign_stateless(assignor, &members, partitions),
+        Assignor::Sticky => sticky::assign(&Claims::of(&members, accepts_stale_claims), partitions),
+        Assignor::CooperativeSticky => {
+            let claims = Claims::of(&members, accepts_stale_claims);
+            let mut assignments = sticky::assign(&claims, partitions);
+            claims.withhold(&mut assignments);
+            assignments
         }
-        assignments
+    };
+    let assignments = members.iter().zip(assignments);
+    assignments.map(|(member, assignment)| (member.id.clone(), assignment.into_iter().collect())).collect()
+}
+
+/// Assigns without regard to current ownership. The result is in member order.
+fn assign_stateless(
+    assignor: Assignor,
+    members: &[Subscriber],
+    partitions: &VecMap<Arc<str>, i32>,
+) -> Vec<Vec<TopicPartition>> {
+    let mut assignments = vec![Vec::new(); members.len()];
+    let mut turn = 0;
+    for (topic, count) in partitions {
+        let readers: Vec<usize> =
+            (0..members.len()).filter(|member| members[*member].topics.contains(topic)).collect();
+        for partition in 0..*count {
+            let reader = match assignor {
+                _ if readers.is_empty() => break,
+                Assignor::RoundRobin => next_reader(members, topic, &mut turn),
+                _ => readers[range_owner(partition as usize, *count as usize, readers.len())],
+            };
+            assignments[reader].push(TopicPartition::new(topic.clone(), partition));
+        }
     }
+    assignments
 }
 
 /// Returns the index of the reader that gets `partition` when `count` partitions are split into consecutive
@@ -109,7 +105,7 @@ mod tests {
     }
 
     fn assignments(assignor: Assignor, topics: &[&[&str]], partitions: &[(&str, i32)]) -> Vec<String> {
-        let assignments = assignor.assign(&members(topics), &counts(partitions), false);
+        let assignments = super::assign(assignor, &members(topics), &counts(partitions), false);
         let message = |assignment: &VecSet<TopicPartition>| {
             assignment.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
         };
@@ -189,10 +185,10 @@ mod tests {
                 .flat_map(|(topic, count)| (0..*count).map(|n| TopicPartition::new(topic.clone(), n)))
                 .collect();
             for assignor in Assignor::ALL {
-                let mut rounds = vec![assignor.assign(&members, &counts, false)];
+                let mut rounds = vec![super::assign(assignor, &members, &counts, false)];
                 // A cooperative group needs further rounds for partitions that change owner.
                 while assignor == Assignor::CooperativeSticky && rounds.len() < 8 {
-                    rounds.push(assignor.assign(&after(&members, &rounds[rounds.len() - 1]), &counts, false));
+                    rounds.push(super::assign(assignor, &after(&members, &rounds[rounds.len() - 1]), &counts, false));
                 }
                 for (round, assignments) in rounds.iter().enumerate() {
                     let is_last = round + 1 == rounds.len();
@@ -210,7 +206,7 @@ mod tests {
 
         #[test]
         fn no_partition_is_assigned_while_another_member_may_own_it((members, counts) in group()) {
-            let assignments = Assignor::CooperativeSticky.assign(&members, &counts, false);
+            let assignments = super::assign(Assignor::CooperativeSticky, &members, &counts, false);
             for member in &members {
                 let new = assignments[&member.id].difference(&member.claim.partitions);
                 let others = || members.iter().filter(|other| other.id != member.id);
@@ -232,7 +228,7 @@ mod tests {
                     member.claim.partitions.insert(TopicPartition::new("a", n as i32));
                 }
             }
-            let assignments = Assignor::Sticky.assign(&members, &counts(&[("a", owners.len() as i32)]), false);
+            let assignments = super::assign(Assignor::Sticky, &members, &counts(&[("a", owners.len() as i32)]), false);
             let (least, most) = (owners.len() / size, owners.len().div_ceil(size));
             prop_assert!(assignments.values().all(|assignment| (least..=most).contains(&assignment.len())), "{assignments:?}");
             // Partitions above the largest quota must move, as must those needed beyond the unowned ones to
@@ -251,8 +247,8 @@ mod tests {
             let mut reversed = members.clone();
             reversed.reverse();
             for assignor in Assignor::ALL {
-                let assignments = assignor.assign(&members, &counts, false);
-                prop_assert_eq!(&assignments, &assignor.assign(&reversed, &counts, false));
+                let assignments = super::assign(assignor, &members, &counts, false);
+                prop_assert_eq!(&assignments, &super::assign(assignor, &reversed, &counts, false));
             }
         }
     }

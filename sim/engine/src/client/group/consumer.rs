@@ -11,6 +11,8 @@ use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::{ApiKey, ErrorCode, Response};
+use plan::config::{ConsumerConfig, GroupProtocol};
+use plan::history::{COMMIT_FAILED, HistoryEvent, REBALANCING, error_name};
 use scenarios::model::ClientLibrary;
 
 use super::coordinator::{Coordinator, RequestTag};
@@ -20,8 +22,6 @@ use super::offsets::Offsets;
 use crate::client::cluster::ClientResponse;
 use crate::client::consumer::{Consumer, Polled};
 use crate::client::reactions::exit;
-use crate::config::{ConsumerConfig, GroupProtocol};
-use crate::history::{COMMIT_FAILED, HistoryEvent, REBALANCING, error_name};
 use crate::host::Outputs;
 
 /// The size of the range of connection ids that is reserved for each subscribed topic.

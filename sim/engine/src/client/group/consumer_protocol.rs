@@ -21,6 +21,8 @@ use broker::wire::messages::consumer_group_heartbeat_response::Assignment;
 use broker::wire::messages::{ConsumerGroupHeartbeatRequest, GroupId, TopicName};
 use broker::wire::streams::StreamsGroupHeartbeatRequest;
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
+use plan::history::{HistoryEvent, error_name};
+use plan::seed::Seed;
 use rand::RngCore;
 
 use super::coordinator::{Coordinator, RequestTag};
@@ -28,9 +30,7 @@ use super::membership::{Membership, Stage, millis};
 use super::streams_protocol::StreamsMembership;
 use super::subscription::{MemberAssignment, text};
 use crate::client::network::RequestFailure;
-use crate::history::{HistoryEvent, error_name};
 use crate::host::Outputs;
-use crate::seed::Seed;
 
 /// The epoch with which a member joins.
 const JOIN: i32 = 0;

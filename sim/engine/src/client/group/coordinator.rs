@@ -9,15 +9,14 @@ use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse, MetadataResponse};
 use broker::wire::{NO_ERROR, Request, Response};
+use plan::config::{Backoff, ConsumerConfig};
+use plan::seed::{ChaCha8Rng, Seed};
 
 use super::consumer::GroupMember;
 use super::subscription::text;
 use crate::client::cluster::{ClientResponse, Cluster, ClusterSettings};
 use crate::client::network::RequestFailure;
-use crate::config::Backoff;
-use crate::config::ConsumerConfig;
 use crate::host::Outputs;
-use crate::seed::{ChaCha8Rng, Seed};
 
 /// The tag of a request to the coordinator. `attempt` distinguishes responses to the current join attempt
 /// from earlier ones.

@@ -14,6 +14,7 @@ use broker::wire::messages::{
 };
 use broker::wire::{ErrorCode, StrBytes};
 use bytes::Bytes;
+use plan::config::ConsumerConfig;
 
 use super::consumer::GroupMember;
 use super::consumer_protocol::HeartbeatState;
@@ -21,7 +22,6 @@ use super::coordinator::{Coordinator, RequestTag};
 use super::custom_assignor::CustomAssignor;
 use super::responses::DeferredAssignment;
 use super::subscription::{MemberAssignment, subscription, text};
-use crate::config::ConsumerConfig;
 use crate::host::Outputs;
 
 /// The margin added to the rebalance timeout for a JoinGroup request (`JOIN_GROUP_TIMEOUT_LAPSE`).

@@ -11,11 +11,11 @@ use broker::wire::messages::{
     GroupId, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, TopicName,
 };
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR};
+use plan::history::{HistoryEvent, error_name};
 
 use super::coordinator::{Coordinator, RequestTag};
 use super::membership::{Membership, Stage};
 use super::subscription::text;
-use crate::history::{HistoryEvent, error_name};
 use crate::host::Outputs;
 
 /// An offset, and the leader epoch of the record before it.

@@ -7,6 +7,7 @@ use broker::defects::Defect;
 use broker::time::Instant;
 use broker::wire::messages::{JoinGroupResponse, SyncGroupResponse};
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
+use plan::history::{HistoryEvent, error_name};
 
 use super::Assignor;
 use super::assignor::MemberAssignments;
@@ -15,7 +16,6 @@ use super::membership::{Membership, Stage};
 use super::subscription::{MemberAssignment, assigned, assignment, subscriber};
 use crate::client::cluster::ClientResponse;
 use crate::client::reactions::{ClientKind, Reaction};
-use crate::history::{HistoryEvent, error_name};
 use crate::host::Outputs;
 
 /// A JoinGroup response that made this member the leader while it lacked the metadata of a subscribed topic.
@@ -177,7 +177,7 @@ impl Membership {
     ) -> MemberAssignments {
         let members: Vec<_> = response.members.iter().map(|member| subscriber(assignor, member)).collect();
         let accepts_stale_claims = self.member.defects.has(Defect::OldClaimsBelieved);
-        assignor.assign(&members, &coordinator.partition_counts(), accepts_stale_claims)
+        super::assignor::assign(assignor, &members, &coordinator.partition_counts(), accepts_stale_claims)
     }
 
     fn on_sync_response(

@@ -24,6 +24,7 @@ use broker::wire::messages::{
     LeaveGroupResponse, OffsetCommitResponse, OffsetFetchResponse, SyncGroupResponse, TopicName,
 };
 use broker::wire::{ErrorCode, NO_ERROR, Request};
+use plan::history::HistoryEvent;
 
 use super::subscription::{assigned, assignment, subscriber, text};
 use super::{Assignor, GroupConsumer, GroupMember};
@@ -31,7 +32,6 @@ use crate::client::ConsumerConfig;
 use crate::client::testing::{
     Client, FakeCluster, ReceivedRequest, TOPIC, TOPIC_ID, bootstrap, topic, values,
 };
-use crate::history::HistoryEvent;
 use crate::host::Outputs;
 
 type Fake = FakeCluster<GroupConsumer>;

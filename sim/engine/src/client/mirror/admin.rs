@@ -15,6 +15,7 @@ use scenarios::model::ConfigMap;
 use super::MirrorEndpoint;
 use super::node::{Client, Context};
 use crate::client::admin::{LATEST, commit, list_offsets};
+use crate::client::cluster::ClusterSettings;
 use crate::client::{Cluster, ConsumerConfig, NewTopic};
 
 /// `default.api.timeout.ms`.
@@ -76,7 +77,7 @@ pub(super) struct AdminClient {
 impl AdminClient {
     pub fn new(context: &Context, endpoint: &MirrorEndpoint) -> AdminClient {
         let cluster = context.client(|seed, first_connection| {
-            let settings = ConsumerConfig::default().cluster_settings(&context.name);
+            let settings = ClusterSettings::of_consumer(&ConsumerConfig::default(), &context.name);
             let mut cluster = Cluster::new(settings, &endpoint.bootstrap, seed);
             cluster.set_first_connection_id(first_connection);
             cluster

@@ -5,10 +5,10 @@
 //! - Tasks are dealt round robin to the nodes in the order of their names, so more of them may move.
 
 use broker::time::Duration;
+use plan::config::MirrorConfig;
 use serde::{Deserialize, Serialize};
 
 use super::internal_topics::PartitionKey;
-use crate::config::MirrorConfig;
 
 /// A node's name and incarnation.
 pub(super) type NodeKey = (String, u32);

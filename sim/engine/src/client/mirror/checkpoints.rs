@@ -9,6 +9,7 @@ use broker::wire::messages::{
 };
 use broker::wire::{ErrorCode, Response};
 use broker::zk::Shared;
+use plan::history::MirrorEvent;
 
 use super::admin::{AdminClient, AdminResult, MAX_BACKOFF, To, body, check, only, text};
 use super::internal_topics::{
@@ -17,7 +18,6 @@ use super::internal_topics::{
 use super::node::Context;
 use super::translation::{KeptSyncs, OffsetPair};
 use super::worker::WorkerHandle;
-use crate::history::MirrorEvent;
 
 /// A group and a source partition.
 type CheckpointKey = (String, PartitionKey);

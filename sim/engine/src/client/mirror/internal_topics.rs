@@ -9,14 +9,14 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::log::{Header, batches};
 use broker::time::{Duration, Instant, earliest};
+use plan::config::MirrorTopic;
+use plan::history::{HistoryEvent, Value};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::admin::{AdminClient, MAX_BACKOFF};
 use super::node::{Client, Context};
 use crate::client::{Consumer, ConsumerConfig, NewRecord, OffsetReset, Producer, ProducerConfig, records_of};
-use crate::config::MirrorTopic;
-use crate::history::{HistoryEvent, Value};
 
 /// The headers of a record that has no [`Value`].
 const NO_ID: &[Header<'static>] = &[(b"id", None)];

@@ -35,7 +35,7 @@ use broker::io::Address;
 
 pub use node::MirrorNode;
 
-use crate::config::{MirrorConfig, MirrorTopic};
+use plan::config::{MirrorConfig, MirrorTopic};
 
 /// One of the two clusters of a flow.
 #[derive(Debug, Clone)]

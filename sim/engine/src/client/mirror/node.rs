@@ -14,10 +14,10 @@ use broker::collections::{VecMap, VecSet};
 use broker::io::{ConnectionId, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::zk::{Shared, Task};
+use plan::history::{HistoryEvent, MirrorEvent};
 
 use super::{MirrorEndpoint, MirrorLoad, worker};
 use crate::client::{Consumer, ConsumerConfig, Producer, ProducerConfig};
-use crate::history::{HistoryEvent, MirrorEvent};
 use crate::host::{Machine, Outputs};
 
 /// The number of a thread or a client, unique within an incarnation.

@@ -9,6 +9,7 @@ use broker::wire::messages::{
     CreatePartitionsRequest, DescribeConfigsRequest, IncrementalAlterConfigsRequest, TopicName,
 };
 use broker::wire::{ErrorCode, Response};
+use plan::history::{MirrorEvent, error_name};
 use scenarios::model::ConfigMap;
 
 use super::admin::{AdminClient, AdminResult, MAX_BACKOFF, REQUEST_TIMEOUT_MS, To, body, check, only, text};
@@ -16,7 +17,6 @@ use super::internal_topics::{self, PartitionKey};
 use super::node::Context;
 use super::worker::WorkerHandle;
 use crate::client::admin::set_configs;
-use crate::history::{MirrorEvent, error_name};
 
 /// `ConfigResource.Type.TOPIC`.
 const TOPIC_RESOURCE: i8 = 2;

@@ -12,6 +12,8 @@ use broker::ids::{NO_EPOCH, Offset, TopicPartition};
 use broker::log::batches;
 use broker::time::{Instant, earliest};
 use bytes::Bytes;
+use plan::config::MirrorConfig;
+use plan::history::{CopiedRecord, HistoryEvent, MirrorEvent, Value};
 
 use super::admin::MAX_BACKOFF;
 use super::internal_topics::{
@@ -22,8 +24,6 @@ use super::syncs::SyncWriter;
 use super::translation::OffsetPair;
 use super::worker::WorkerHandle;
 use crate::client::{Consumer, NewRecord, Producer, SendError, TransactionStage};
-use crate::config::MirrorConfig;
-use crate::history::{CopiedRecord, HistoryEvent, MirrorEvent, Value};
 
 /// What a consumer reports as the id of a record that has none.
 const NO_VALUE: Value = Value(u64::MAX);

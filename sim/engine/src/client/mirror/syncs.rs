@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 
 use broker::defects::Defect;
 use broker::ids::{Offset, TopicPartition};
+use plan::history::MirrorEvent;
 
 use super::internal_topics::{PartitionKey, TopicWriter, key_of};
 use super::node::Context;
 use super::translation::OffsetPair;
 use crate::client::ProducerConfig;
-use crate::history::MirrorEvent;
 
 /// The maximum number of unacknowledged syncs of one task.
 const MAX_IN_FLIGHT: usize = 10;

@@ -8,9 +8,9 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, TopicPartition};
 use broker::log::HEADER_BYTES;
 use broker::time::{Duration, Instant, earliest};
+use plan::history::Value;
 
 use super::batch::{BATCH_ID_STEP, BatchId, NewRecord, ProducerBatch};
-use crate::history::Value;
 
 #[derive(Debug, Default)]
 struct PartitionQueue {

@@ -4,9 +4,9 @@ use broker::ids::{LeaderEpoch, NO_EPOCH, ProducerEpoch, ProducerId, TopicPartiti
 use broker::log::{Batch, BatchBuilder, HEADER_BYTES, Header, Record};
 use broker::time::{Duration, Instant};
 use bytes::Bytes;
+use plan::history::Value;
 
 use super::sequences::advance;
-use crate::history::Value;
 
 /// A batch's id. Ids increase in creation order, with gaps for the parts of a split batch.
 pub(super) type BatchId = u64;

@@ -6,6 +6,7 @@ use broker::time::Instant;
 use broker::wire::messages::ProduceResponse;
 use broker::wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
+use plan::history::{HistoryEvent, UNCOUNTED_ERRORS, UNLIMITED_RETRIES};
 
 use super::batch::{BatchId, ProducerBatch};
 use super::sender::{InFlightBatch, Producer};
@@ -14,7 +15,6 @@ use crate::client::errors::{error_name, is_config_error, is_rejected_before_appe
 use crate::client::metadata::LeaderHint;
 use crate::client::network::RequestFailure;
 use crate::client::reactions::{ClientKind, Reaction, exit};
-use crate::history::{HistoryEvent, UNCOUNTED_ERRORS, UNLIMITED_RETRIES};
 use crate::host::Outputs;
 
 impl Producer {

@@ -11,11 +11,11 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
+use plan::config::{KeyHash, ProducerConfig, murmur2};
+use plan::seed::ChaCha8Rng;
 use rand::Rng;
 
 use crate::client::metadata::TopicMetadata;
-use crate::config::{KeyHash, ProducerConfig, murmur2};
-use crate::seed::ChaCha8Rng;
 
 #[derive(Debug)]
 struct Sticky {
@@ -105,10 +105,11 @@ impl Partitioner {
 
 #[cfg(test)]
 mod tests {
+    use broker::ids::{NodeId, TopicId};
+    use plan::seed::Seed;
+
     use super::*;
     use crate::client::metadata::PartitionMetadata;
-    use crate::seed::Seed;
-    use broker::ids::{NodeId, TopicId};
 
     fn topic(partitions: i32) -> TopicMetadata {
         let known = PartitionMetadata { leader: Some(NodeId(1)), leader_epoch: 0 };

@@ -10,6 +10,9 @@ use broker::time::{Duration, Instant, earliest};
 use broker::wire::StrBytes;
 use broker::wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use broker::wire::messages::{InitProducerIdRequest, ProduceRequest, ProducerId, TopicName};
+use plan::config::{Backoff, ProducerConfig};
+use plan::history::{Acks, HistoryEvent, Value};
+use plan::seed::{ChaCha8Rng, Seed};
 use scenarios::model::ClientLibrary;
 
 use super::accumulator::Accumulator;
@@ -20,11 +23,7 @@ use super::sequences::Sequences;
 use super::transaction::{TransactionManager, TransactionStage, TransactionTag};
 use crate::client::cluster::{Cluster, ClusterSettings};
 use crate::client::network::NetworkSettings;
-use crate::config::Backoff;
-use crate::config::ProducerConfig;
-use crate::history::{Acks, HistoryEvent, Value};
 use crate::host::Outputs;
-use crate::seed::{ChaCha8Rng, Seed};
 
 /// The reason why `send` rejected a record. Nothing was queued; the application may try again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -340,7 +339,7 @@ impl Producer {
         }
         let (records, bytes) = self.accumulator.queued();
         let limits = (self.config.queue_max_messages, self.config.buffer_memory);
-        let full = crate::history::full_queue((records as u64, bytes as u64), limits);
+        let full = plan::history::full_queue((records as u64, bytes as u64), limits);
         full.map_or(Ok(()), |(name, value)| Err(SendError::QueueFull { name, value }))
     }
 

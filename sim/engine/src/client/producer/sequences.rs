@@ -253,10 +253,10 @@ impl Sequences {
 #[cfg(test)]
 mod tests {
     use broker::time::{Duration, Instant};
+    use plan::history::Value;
 
     use super::super::batch::NewRecord;
     use super::*;
-    use crate::history::Value;
 
     /// Sets up two batches in flight: the epoch is bumped, the first is acknowledged under the old epoch, and
     /// the second is retried as sequence 1 of an epoch that the broker has not seen.

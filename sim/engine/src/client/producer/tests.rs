@@ -6,12 +6,12 @@ use broker::wire::messages::produce_response::{
 };
 use broker::wire::messages::{ProduceRequest, ProduceResponse};
 use broker::wire::{ErrorCode, Request, StrBytes};
+use plan::history::{Acks, HistoryEvent, Value};
 use scenarios::model::ClientLibrary;
 
 use super::{Producer, SendError};
 use crate::client::ProducerConfig;
 use crate::client::testing::{FakeCluster, ReceivedRequest, TOPIC_ID, bootstrap, topic, values};
-use crate::history::{Acks, HistoryEvent, Value};
 
 type Fake = FakeCluster<Producer>;
 

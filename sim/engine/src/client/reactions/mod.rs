@@ -9,10 +9,10 @@ use std::sync::LazyLock;
 
 use broker::io::{Effect, ExitReason};
 use broker::wire::{ApiKey, ErrorCode, REJECTABLE};
+use plan::history::error_codes;
 use scenarios::model::ClientLibrary;
 
 use super::errors::{error_name, means_stale_metadata};
-use crate::history::error_codes;
 use crate::host::Outputs;
 
 const MEASURED: &str = include_str!("measured.tsv");

@@ -14,13 +14,13 @@ use broker::time::{Duration, Instant, earliest};
 use broker::wire::share::acknowledge_type::{GAP, RENEW};
 use broker::wire::share::*;
 use broker::wire::{ErrorCode, Request, Response};
+use plan::config::ShareConsumerConfig;
+use plan::history::{ShareMemberEvent, error_name};
 
 use super::record;
 use super::records::{Acknowledgements, ShareRecords, encode, read};
 use crate::client::metadata::LeaderHint;
 use crate::client::{ClientResponse, Cluster, ClusterSettings, GroupMember};
-use crate::config::ShareConsumerConfig;
-use crate::history::{ShareMemberEvent, error_name};
 use crate::host::Outputs;
 
 /// The first id of the connections to leaders. Lower ones belong to the coordinator's connections.

@@ -8,15 +8,15 @@ use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::share::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use broker::wire::{ErrorCode, Response};
+use plan::config::ConsumerConfig;
+use plan::history::ShareMemberEvent;
+use plan::seed::Seed;
 use rand::RngCore;
 
 use super::record;
 use crate::client::GroupMember;
 use crate::client::group::coordinator::{Coordinator, RequestTag};
-use crate::config::ConsumerConfig;
-use crate::history::ShareMemberEvent;
 use crate::host::Outputs;
-use crate::seed::Seed;
 
 /// The epoch with which a member joins.
 const JOIN: i32 = 0;

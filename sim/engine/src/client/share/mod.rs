@@ -18,9 +18,10 @@ use broker::wire::ErrorCode;
 
 pub use records::ShareRecords;
 
+use plan::config::ShareConsumerConfig;
+use plan::history::{HistoryEvent, ShareMemberEvent};
+
 use super::GroupMember;
-use crate::config::ShareConsumerConfig;
-use crate::history::{HistoryEvent, ShareMemberEvent};
 use crate::host::Outputs;
 use fetcher::Fetcher;
 use membership::Membership;

@@ -4,8 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::{LogId, Offset};
 use broker::log::batches;
 use broker::wire::share::{AcknowledgementBatch, FetchedPartition};
-
-use crate::history::Value;
+use plan::history::Value;
 
 /// The id of a record that has none.
 const NO_VALUE: Value = Value(u64::MAX);

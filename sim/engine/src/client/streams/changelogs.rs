@@ -6,14 +6,14 @@ use broker::defects::Defect;
 use broker::ids::{NO_EPOCH, Offset, TopicPartition};
 use broker::io::Input;
 use broker::time::{Instant, earliest};
+use plan::history::HistoryEvent;
+use plan::history::PositionReason::{Reset, TruncationDetected};
 use streams::topology::TopicId;
 
 use super::Application;
 use super::end_offsets::EndOffsets;
 use super::inputs::{Delivery, decode_polled};
 use crate::client::{Consumer, ConsumerConfig, OffsetReset};
-use crate::history::HistoryEvent;
-use crate::history::PositionReason::{Reset, TruncationDetected};
 use crate::host::Outputs;
 
 /// The first connection id, distinct from those of the instance's other clients.

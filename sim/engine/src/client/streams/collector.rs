@@ -3,14 +3,14 @@
 use std::collections::VecDeque;
 
 use broker::time::Instant;
+use plan::config::KeyHash;
+use plan::history::Value;
 use streams::format::{Codec, RawRecord, key_bytes};
 use streams::topology::TopicId;
 use streams::value::Record;
 
 use super::Application;
 use crate::client::{NewRecord, Producer, SendError};
-use crate::config::KeyHash;
-use crate::history::Value;
 use crate::host::Outputs;
 
 /// The first connection id, distinct from those of the instance's other clients.

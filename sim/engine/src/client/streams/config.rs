@@ -3,10 +3,9 @@
 use broker::defects::DefectSet;
 use broker::ids::TopicPartition;
 use broker::io::Address;
+use plan::config::{ConsumerConfig, ProducerConfig, StreamsConfig};
 use streams::assignor::TaskId;
 use streams::topology::{TopicId, Topology};
-
-use crate::config::{ConsumerConfig, ProducerConfig, StreamsConfig};
 
 /// A deployed streams application: its topology and configs.
 #[derive(Debug)]

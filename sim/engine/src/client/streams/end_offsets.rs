@@ -12,6 +12,7 @@ use broker::wire::{NO_ERROR, Response, StrBytes};
 
 use super::Application;
 use crate::client::Cluster;
+use crate::client::cluster::ClusterSettings;
 use crate::host::Outputs;
 
 /// `ListOffsetsRequest.LATEST_TIMESTAMP`.
@@ -37,8 +38,11 @@ pub(super) struct EndOffsets {
 
 impl EndOffsets {
     pub fn new(application: &Application, name: &str, seed: u64) -> EndOffsets {
-        let mut cluster =
-            Cluster::new(application.consumer.cluster_settings(name), &application.brokers, seed);
+        let mut cluster = Cluster::new(
+            ClusterSettings::of_consumer(&application.consumer, name),
+            &application.brokers,
+            seed,
+        );
         cluster.set_first_connection_id(CONNECTIONS);
         EndOffsets {
             cluster,

@@ -9,6 +9,7 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::io::Input;
 use broker::time::Instant;
+use plan::history::{HistoryEvent, StreamEvent};
 use streams::format::RawRecord;
 use streams::store::Store;
 use streams::task::GlobalStores;
@@ -18,7 +19,6 @@ use streams::value::Position;
 use super::Application;
 use super::changelogs::ChangelogReader;
 use super::tasks::{REPORT_INTERVAL, record_event};
-use crate::history::{HistoryEvent, StreamEvent};
 use crate::host::Outputs;
 
 /// The progress in one partition of a global table.

@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::log::batches;
+use plan::history::{HistoryEvent, raw};
 use streams::format::RawRecord;
 use streams::topology::TopicId;
 use streams::value::{Position, Record};
 
 use crate::client::{GroupConsumer, Polled};
-use crate::history::{HistoryEvent, raw};
 
 /// The offset and leader epoch to commit once a record is processed.
 pub(super) type OffsetAndEpoch = (Offset, LeaderEpoch);

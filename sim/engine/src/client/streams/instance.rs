@@ -9,6 +9,7 @@ use std::sync::Arc;
 use broker::defects::Defect;
 use broker::io::{ConnectionId, Disk, Effect, ExitReason, Input};
 use broker::time::{Instant, earliest};
+use plan::HostId;
 use streams::task::GlobalStores;
 
 use super::directory::StateDirectory;
@@ -17,7 +18,6 @@ use super::thread::StreamThread;
 use super::{Application, queries};
 use crate::client::GroupMember;
 use crate::host::{Boot, Machine, Outputs};
-use crate::plan::HostId;
 
 /// The tag of the global thread's connections. Those of a stream thread have its index.
 const GLOBAL_TAG: u8 = u8::MAX;

@@ -41,7 +41,7 @@ mod tasks;
 mod thread;
 mod timer;
 
-pub use crate::config::StreamsConfig;
 pub use config::{Application, QueryAccess};
 pub use instance::{StreamInstance, ThreadSpec};
+pub use plan::config::StreamsConfig;
 pub use pull_client::{PullClient, PullClientConfig};

@@ -26,7 +26,7 @@ fn subtopology(application: &Application, n: usize, part: &SubTopology) -> Subto
         name: topics[*id].name.clone(),
         partitions: if own.contains(id) { application.partitions[*id] as i32 } else { 0 },
         replication_factor: application.config.replication_factor.max(0) as i16,
-        topic_configs: crate::plan::topic_configs(&topics[*id])
+        topic_configs: plan::topic_configs(&topics[*id])
             .into_iter()
             .map(|(name, value)| (name.into(), value.into()))
             .collect(),

@@ -10,15 +10,15 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::Offset;
 use broker::io::{Address, ConnectionId, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::config::KeyHash;
+use plan::history::{PullFailure, StoreRole, StreamEvent};
 use streams::format::key_bytes;
 use streams::topology::Topology;
 
 use super::queries::{Request, Response, decode, encode};
 use super::tasks::record_event;
-use crate::config::KeyHash;
-use crate::history::{PullFailure, StoreRole, StreamEvent};
 use crate::host::{Machine, Outputs};
-use crate::plan::HostId;
 
 /// The settings of a [`PullClient`].
 #[derive(Debug, Clone)]

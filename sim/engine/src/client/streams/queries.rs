@@ -6,14 +6,14 @@ use broker::defects::Defect;
 use broker::ids::{Offset, TopicPartition};
 use broker::io::{Effect, Input};
 use bytes::Bytes;
+use plan::HostId;
+use plan::history::{HistoryEvent, ServedQuery, StoreRole, StreamEvent};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::tasks::TaskManager;
 use super::{Application, QueryAccess};
-use crate::history::{HistoryEvent, ServedQuery, StoreRole, StreamEvent};
 use crate::host::Outputs;
-use crate::plan::HostId;
 
 /// What a frame has in the place of a Kafka API key.
 const NO_API_KEY: [u8; 2] = (-1_i16).to_be_bytes();

@@ -13,13 +13,13 @@ use broker::defects::Defect;
 use broker::ids::Offset;
 use broker::io::{Disk, FileId};
 use broker::log::{BatchBuilder, batches};
+use plan::history::{raw, task_name};
 use streams::assignor::TaskId;
 use streams::format::RawRecord;
 use streams::task::Task;
 use streams::topology::TopicId;
 
 use super::Application;
-use crate::history::{raw, task_name};
 
 /// For each store the next offset of its changelog.
 pub(super) type Offsets = BTreeMap<TopicId, Offset>;

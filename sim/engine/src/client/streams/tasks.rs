@@ -12,6 +12,7 @@ use broker::defects::Defect;
 use broker::ids::{Offset, TopicPartition};
 use broker::io::{Disk, Input};
 use broker::time::{Duration, Instant};
+use plan::history::{BlockingCall, HistoryEvent, StoreRole, StreamEvent};
 use streams::assignor::{RUNNING, TaskId};
 use streams::format::Codec;
 use streams::task::{GlobalStores, Task};
@@ -28,7 +29,6 @@ use super::instance::Shared;
 use super::state::{Offsets, TaskState};
 use super::timer::TaskTimer;
 use crate::client::GroupConsumer;
-use crate::history::{BlockingCall, HistoryEvent, StoreRole, StreamEvent};
 use crate::host::Outputs;
 
 /// The minimum interval between two reports of the contents of a store that follows its topic. Source: ours.

@@ -11,18 +11,17 @@ use broker::defects::Defect;
 use broker::ids::TopicPartition;
 use broker::io::{Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
+use plan::history::{BlockingCall, HistoryEvent, StreamEvent};
 
 use self::rounds::Rounds;
-use super::Application;
 use super::assignment::{Assignment, PendingAssignment, Subscription, decode_user_data, encode_user_data};
 use super::changelogs::ChangelogReader;
 use super::collector::RecordCollector;
 use super::inputs::decode_polled;
 use super::instance::{Shared, ThreadSpec};
-use super::protocol;
 use super::tasks::{TaskManager, record_event};
+use super::{Application, protocol};
 use crate::client::{GroupConsumer, GroupMetadata, GroupProtocol, SendError, TransactionStage};
-use crate::history::{BlockingCall, HistoryEvent, StreamEvent};
 use crate::host::Outputs;
 
 /// How long a new instance waits for its topics before it joins the group, where a missing source topic is fatal.

@@ -1,8 +1,7 @@
 //! A task's timer for `task.timeout.ms` (KIP-572, `AbstractTask.maybeInitTaskTimeoutOrThrow`).
 
 use broker::time::{Duration, Instant};
-
-use crate::history::BlockingCall;
+use plan::history::BlockingCall;
 
 /// Starts at a task's first timeout, and is reset when the task makes progress. Only a later timeout ends the
 /// thread, so a task that is idle, or blocked in a call without a timeout, never does.

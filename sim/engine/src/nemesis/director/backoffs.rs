@@ -5,10 +5,10 @@
 
 use broker::collections::VecMap;
 use broker::time::Instant;
+use plan::{HostId, Plan};
 
 use super::Director;
 use crate::nemesis::ClusterView;
-use crate::plan::{HostId, Plan};
 
 /// The backoffs that consumers have taken, and the resulting deadline.
 pub(super) struct LongBackoffs {

@@ -1,11 +1,11 @@
 //! The director of one of several clusters. It leaves the end of each phase to the observer of all clusters.
 
 use broker::time::{Duration, Instant};
+use plan::HostId;
 use scenarios::model::PhaseKind;
 
 use super::Director;
 use crate::nemesis::ClusterView;
-use crate::plan::HostId;
 use crate::world::Control;
 
 /// How long a cluster that has settled, and waits for the others, may be busy with the traffic of MirrorMaker.

@@ -1,6 +1,7 @@
 //! Passes `migrate` actions to the operator of the migration, and records its progress.
 
 use broker::time::Instant;
+use plan::trace::EventData;
 use reports::model::{MigrationMilestone, StuckOperation, UnfiredReason};
 use scenarios::model::FaultAction;
 
@@ -8,7 +9,6 @@ use super::Director;
 use crate::nemesis::ClusterView;
 use crate::nemesis::migration::{Context, Migration, Request};
 use crate::nemesis::points::milestone;
-use crate::trace::EventData;
 use crate::world::Control;
 
 impl Director {

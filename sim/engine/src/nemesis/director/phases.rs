@@ -1,13 +1,13 @@
 //! The start and the end of each phase of a run.
 
 use broker::time::{Duration, Instant};
+use plan::trace::WorldEvent;
+use plan::{FaultScope, PlannedPhase};
 use scenarios::model::{Condition, PhaseEnd, PhaseKind};
 
 use super::Director;
 use crate::nemesis::condition::ConditionContext;
 use crate::nemesis::{ClusterView, PhaseRecord, heal};
-use crate::plan::{FaultScope, PlannedPhase};
-use crate::trace::WorldEvent;
 use crate::world::Control;
 
 impl Director {

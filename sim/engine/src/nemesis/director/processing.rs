@@ -4,9 +4,8 @@
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-
-use crate::history::HistoryEvent;
-use crate::plan::{HostId, Plan, PlannedMember};
+use plan::history::HistoryEvent;
+use plan::{HostId, Plan, PlannedMember};
 
 /// The time that is allowed for a rebalance between two polls. Source: ours.
 const REBALANCE_TIME: Duration = Duration::from_secs(30);

@@ -2,14 +2,15 @@
 
 use broker::io::Input;
 use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::history::{HistoryEvent, ShareMemberEvent, StreamEvent};
+use plan::trace::{CrashMode, EventData, StopKind, WorldEvent};
 use reports::model::ProcessExit;
+use scenarios::model::FaultType;
 
 use super::Director;
-use crate::history::{HistoryEvent, ShareMemberEvent, StreamEvent};
 use crate::nemesis::ClusterView;
 use crate::nemesis::supervisor::Action;
-use crate::plan::HostId;
-use crate::trace::{CrashMode, EventData, StopKind, WorldEvent};
 use crate::world::{Control, HostState};
 
 /// The errors with which a broker in ZooKeeper mode exits at startup, where one with KRaft would keep trying:
@@ -144,7 +145,7 @@ impl Director {
         self.pending_events.push(WorldEvent::FaultFired {
             id: ProcessExit::PROBE.to_owned(),
             n,
-            kind: "crash".to_owned(),
+            kind: FaultType::Crash,
             what: format!("the liveness probe kills {name}"),
             targets: vec![host],
         });

@@ -100,7 +100,8 @@ impl Director {
                 UnfiredReason::NoTarget => "the fault was due, but no host matched its target".to_owned(),
                 UnfiredReason::NoEffect => "the fault was due, but changed nothing".to_owned(),
             };
-            let (kind, trigger) = (fault.action.keyword().to_owned(), Some(fault.trigger.to_string()));
+            let (kind, trigger) =
+                (fault.action.fault_type().key().to_owned(), Some(fault.trigger.to_string()));
             unfired.push(UnfiredFault { id: fault.id.clone(), kind, trigger, reason, detail });
         }
         unfired
@@ -132,7 +133,7 @@ impl Director {
 }
 
 /// Returns whether this fault type only intercepts messages and has no effect otherwise.
-fn only_intercepts(action: &FaultAction, plan: &crate::plan::Plan) -> bool {
+fn only_intercepts(action: &FaultAction, plan: &plan::Plan) -> bool {
     matches!(
         action,
         FaultAction::Hold { .. }

@@ -3,12 +3,12 @@
 use broker::io::Input;
 use broker::node::CONTROLLED_SHUTDOWN_TIMEOUT;
 use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::trace::{HostFailure, WorldEvent};
 use scenarios::model::{FaultAction, Heal, PhaseKind};
 
 use super::Director;
 use crate::nemesis::{ClusterView, heal};
-use crate::plan::HostId;
-use crate::trace::{HostFailure, WorldEvent};
 use crate::world::Control;
 
 /// How long after the last progress a client or replica still counts as making progress. Source: ours.

@@ -2,13 +2,13 @@
 
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
+use plan::history::HistoryEvent;
+use plan::trace::EventData;
+use plan::{Plan, PlannedTrigger};
 use scenarios::model::PhaseKind;
 
 use super::Director;
 use super::timeouts::{may_time_out, may_wait_for_fetch};
-use crate::history::HistoryEvent;
-use crate::plan::{Plan, PlannedTrigger};
-use crate::trace::EventData;
 use crate::world::SkipWindow;
 
 /// How long before a fault or the end of a phase skipping stops, so that the fault can meet heartbeats in flight.

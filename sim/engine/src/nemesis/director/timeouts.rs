@@ -3,9 +3,9 @@
 use broker::config::BrokerConfig;
 use broker::raft::MAX_FETCH_WAIT;
 use broker::time::Duration;
+use plan::Plan;
+use plan::config::ConsumerConfig;
 
-use crate::config::ConsumerConfig;
-use crate::plan::Plan;
 use crate::world::LatencyDist;
 
 /// How many of the highest latencies must fit between a heartbeat or fetch and its timeout.

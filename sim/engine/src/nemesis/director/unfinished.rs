@@ -1,6 +1,7 @@
 //! What the scenario asks for and is not done yet: the default phase waits for it, and other phases report it.
 
 use broker::time::Instant;
+use plan::{HostId, PlannedProducer, PlannedTrigger};
 use reports::model::StuckOperation;
 use reports::time::seconds;
 use scenarios::model::Micros;
@@ -8,7 +9,6 @@ use scenarios::model::Micros;
 use super::Director;
 use crate::nemesis::ClusterView;
 use crate::nemesis::rolling::RollingRestart;
-use crate::plan::{HostId, PlannedProducer, PlannedTrigger};
 
 /// A producer may take twice the time that its rate implies to send its `records`, plus this margin in
 /// microseconds. Source: ours.

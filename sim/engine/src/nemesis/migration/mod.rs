@@ -12,13 +12,13 @@ use broker::collections::VecMap;
 use broker::metadata::ZkMigrationState;
 use broker::time::{Duration, Instant};
 use broker::zk::migration::DriverState;
-use scenarios::model::{DeletedZnode, Migrate, MigrationPhase};
+use plan::trace::{CrashMode, MigrationStep, WorldEvent};
+use plan::{HostId, NodeMode, Plan};
+use scenarios::model::{DeletedZnode, FaultType, Migrate, MigrationPhase};
 
 use self::roll::{DOWN_TIME, Roll};
 use super::{ActiveFaults, ClusterView};
 use crate::client::ZnodeTask;
-use crate::plan::{HostId, NodeMode, Plan};
-use crate::trace::{CrashMode, MigrationStep, WorldEvent};
 use crate::world::{Control, HostState};
 
 /// How long the operator waits for a quorum without a leader, or for a cluster that has lost its metadata.
@@ -218,7 +218,7 @@ impl Migration {
         let (kind, what, targets) = describe(step, &of.action, cx.plan);
         let what = format!("{}: {what}", if of.is_rollback() { "rollback" } else { "migration" });
         cx.events.push(WorldEvent::MigrationStep { step });
-        cx.events.push(WorldEvent::FaultFired { id: id.clone(), n, kind: kind.to_owned(), what, targets });
+        cx.events.push(WorldEvent::FaultFired { id: id.clone(), n, kind, what, targets });
         (of.firing, of.roll) = (Some(n), roll);
         self.begun = if of.is_rollback() { self.begun } else { Some(step) };
         match step {
@@ -419,26 +419,28 @@ fn names(plan: &Plan, hosts: &[HostId]) -> String {
 }
 
 /// Returns the type of fault that a step resembles, a description, and the nodes that it affects.
-fn describe(step: MigrationStep, action: &Migrate, plan: &Plan) -> (&'static str, &'static str, Vec<HostId>) {
+fn describe(step: MigrationStep, action: &Migrate, plan: &Plan) -> (FaultType, &'static str, Vec<HostId>) {
     let (brokers, controllers) = (plan.brokers(), plan.controllers());
     match step {
-        MigrationStep::Provision => ("restart", "start of the KRaft controllers", controllers),
+        MigrationStep::Provision => (FaultType::Restart, "start of the KRaft controllers", controllers),
         MigrationStep::RollMigrating => {
-            ("rolling_restart", "rolling restart of the brokers into migration mode", brokers)
+            (FaultType::RollingRestart, "rolling restart of the brokers into migration mode", brokers)
         }
         MigrationStep::RollKRaft => {
-            ("rolling_restart", "rolling restart of the brokers into KRaft mode", brokers)
+            (FaultType::RollingRestart, "rolling restart of the brokers into KRaft mode", brokers)
         }
         MigrationStep::Finalize => {
-            ("rolling_restart", "rolling restart of the controllers without ZooKeeper", controllers)
+            (FaultType::RollingRestart, "rolling restart of the controllers without ZooKeeper", controllers)
         }
-        MigrationStep::RemoveQuorum => ("shutdown", "removal of the KRaft controllers", controllers),
+        MigrationStep::RemoveQuorum => (FaultType::Shutdown, "removal of the KRaft controllers", controllers),
         MigrationStep::DeleteZnodes if action.keep_migration_znode => {
-            ("znode", "deletion of /controller", Vec::new())
+            (FaultType::Znode, "deletion of /controller", Vec::new())
         }
-        MigrationStep::DeleteZnodes => ("znode", "deletion of /controller and /migration", Vec::new()),
+        MigrationStep::DeleteZnodes => {
+            (FaultType::Znode, "deletion of /controller and /migration", Vec::new())
+        }
         MigrationStep::RollZooKeeper => {
-            ("rolling_restart", "rolling restart of the brokers into ZooKeeper mode", brokers)
+            (FaultType::RollingRestart, "rolling restart of the brokers into ZooKeeper mode", brokers)
         }
     }
 }

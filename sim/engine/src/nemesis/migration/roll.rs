@@ -1,9 +1,10 @@
 //! A rolling restart that changes the mode of nodes, and the health checks between its restarts.
 
 use broker::time::{Duration, Instant};
+use plan::{HostId, NodeMode};
+use scenarios::model::FaultType;
 
 use super::{Context, Wait};
-use crate::plan::{HostId, NodeMode};
 use crate::world::HostState;
 
 /// How long a node is down before the operator starts it. Source: ours, as in a `rolling_restart`.
@@ -32,7 +33,9 @@ impl Context<'_> {
         let mut endless = faults.iter().filter(|fault| !fault.is_chaos && fault.hold_us.is_none());
         endless.any(|fault| self.active_faults.stopped_by(&fault.id).any(|stopped| stopped == host))
             && phases.iter().all(|phase| phase.heal.is_none())
-            && faults.iter().all(|fault| !matches!(fault.action.keyword(), "heal" | "restart"))
+            && faults
+                .iter()
+                .all(|fault| !matches!(fault.action.fault_type(), FaultType::Heal | FaultType::Restart))
     }
 
     /// Checks that no broker is in a controlled shutdown, which needs the controller.

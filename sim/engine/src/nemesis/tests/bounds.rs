@@ -45,8 +45,8 @@ fn a_random_crash_spares_the_second_while_the_first_may_have_lost_something() {
         fixture.lead(0, 0, &[0, 1, 2]);
         fixture.wait(11);
         let mode = match first {
-            CrashMode::Process => crate::trace::CrashMode::Process,
-            _ => crate::trace::CrashMode::Power,
+            CrashMode::Process => plan::trace::CrashMode::Process,
+            _ => plan::trace::CrashMode::Power,
         };
         let stopped = WorldEvent::Stopped { kind: StopKind::Crash(mode) };
         fixture.observe(Some(HostId(1)), EventData::World(stopped));
@@ -190,11 +190,11 @@ fn only_an_unwritable_partition_of_its_own_keeps_the_transaction_of_a_mirror_fro
     let is_awaited = |state, topic, unwritable| {
         let mut fixture = Fixture::new(Vec::new());
         (0..2).for_each(|partition| fixture.lead_in(TRANSACTION_STATE_TOPIC, partition, 1, &[1]));
-        let mut blocked = crate::trace::Blocked::default();
+        let mut blocked = plan::trace::Blocked::default();
         blocked.unwritable.insert(TopicPartition::new(topic, unwritable));
         fixture.view.set_blocked([blocked.clone(), blocked]);
         let data = Observation::TransactionChanged {
-            transactional_id: crate::config::MirrorConfig::transactional_id("a", 0).into(),
+            transactional_id: plan::config::MirrorConfig::transactional_id("a", 0).into(),
             producer_id: 1,
             producer_epoch: 0,
             state,
@@ -221,7 +221,7 @@ fn is_explained_if_healthy_before_the_end(seconds: u64) -> bool {
             // The phase never ends early.
             *condition = Condition::And(vec![condition.clone(), Condition::Or(Vec::new())]);
         });
-        let mut blocked = crate::trace::Blocked::default();
+        let mut blocked = plan::trace::Blocked::default();
         blocked.clients.insert(HostId(4));
         fixture.view.set_blocked([Default::default(), blocked]);
         fixture.has_controller();
@@ -263,7 +263,7 @@ fn reads_of_a_former_member_do_not_count_for_settling() {
         processing,
         transform,
         stream: None,
-        config: crate::config::Configs::parse(config).unwrap(),
+        config: plan::config::Configs::parse(config).unwrap(),
     };
     let mut fixture = Fixture::planned(Vec::new(), |plan| plan.members = vec![planned]);
     let (log, leader) = (log(0), None);

@@ -17,18 +17,16 @@ mod triggers;
 use broker::ids::{LogId, NodeId, TopicId, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
+use plan::fixture::scenario;
+use plan::history::{Acks, HistoryEvent, Value as RecordValue};
+use plan::seed::Seed;
+use plan::trace::{EventData, StopKind, WorldEvent};
+use plan::{FaultScope, HostId, HostKind, Plan, PlannedFault, PlannedHost, PlannedMember, PlannedTrigger};
 use reports::model::UnfiredReason;
 use scenarios::model::*;
 
 use super::fake::FakeControl;
 use super::*;
-use crate::history::{Acks, HistoryEvent, Value as RecordValue};
-use crate::plan::{
-    FaultScope, HostId, HostKind, Plan, PlannedFault, PlannedHost, PlannedMember, PlannedTrigger,
-    tests::scenario,
-};
-use crate::seed::Seed;
-use crate::trace::{EventData, StopKind, WorldEvent};
 use crate::world::{Control, HostState};
 
 const SECOND: u64 = 1_000_000;
@@ -117,7 +115,7 @@ impl Fixture {
                 name: "operator".into(),
                 kind,
                 rack: None,
-                config: crate::config::Configs::defaults().clone(),
+                config: plan::config::Configs::defaults().clone(),
             };
             plan.operator = Some(HostId(plan.hosts.len() as u32));
             plan.hosts.push(operator);

@@ -2,12 +2,12 @@
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
+use plan::history::{ExternalEvent, HistoryEvent};
+use plan::trace::{Blocked, EventData, StopKind, WorldEvent};
+use plan::{HostId, PlannedApplication};
 
 use super::ClusterView;
-use crate::history::{ExternalEvent, HistoryEvent};
 use crate::nemesis::Change;
-use crate::plan::{HostId, PlannedApplication};
-use crate::trace::{Blocked, EventData, StopKind, WorldEvent};
 
 /// The state of one instance of an application.
 #[derive(Debug, Clone)]

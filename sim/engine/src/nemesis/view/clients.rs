@@ -2,11 +2,11 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
+use plan::HostId;
+use plan::history::{ExternalEvent, HistoryEvent, StreamEvent};
 
 use super::{ClusterView, OperatorResult};
-use crate::history::{ExternalEvent, HistoryEvent, StreamEvent};
 use crate::nemesis::Change;
-use crate::plan::HostId;
 
 impl ClusterView {
     /// Returns whether an external client has sent a request with this `client.id`.

@@ -2,10 +2,10 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::trace::{Load, Observation};
+use plan::HostId;
+use plan::trace::{EventData, WorldEvent};
 
 use crate::nemesis::Change;
-use crate::plan::HostId;
-use crate::trace::{EventData, WorldEvent};
 
 /// The loads in progress, and the use of replication throttles.
 #[derive(Debug, Clone, Default)]

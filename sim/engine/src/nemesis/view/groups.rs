@@ -5,13 +5,13 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, ProducerId, TopicPartition};
 use broker::trace::{AppendRole, MetadataEvent, Observation};
+use plan::Plan;
+use plan::history::{ExternalEvent, HistoryEvent};
+use plan::trace::EventData;
 use scenarios::model::Measure;
 
 use super::ClusterView;
-use crate::history::{ExternalEvent, HistoryEvent};
 use crate::nemesis::Change;
-use crate::plan::Plan;
-use crate::trace::EventData;
 
 /// The state of one group, as its coordinator has committed it and its clients have seen it.
 #[derive(Debug, Clone, Default)]

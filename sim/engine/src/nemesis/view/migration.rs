@@ -6,11 +6,11 @@ use broker::metadata::ZkMigrationState;
 use broker::trace::Observation;
 use broker::zk::ZkModeEvent;
 use broker::zk::migration::{DriverState, MigrationEvent};
+use plan::trace::{EventData, Migration, StopKind, WorldEvent};
+use plan::{HostId, Plan};
 
 use super::ClusterView;
 use crate::nemesis::Change;
-use crate::plan::{HostId, Plan};
-use crate::trace::{EventData, Migration, StopKind, WorldEvent};
 
 /// What the processes of a migration have logged. It stays empty in a run without one.
 #[derive(Debug, Clone, Default)]

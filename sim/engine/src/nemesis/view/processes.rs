@@ -2,11 +2,11 @@
 
 use broker::ids::{NodeId, TopicPartition};
 use broker::trace::PartitionSnapshot;
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason};
+use plan::trace::HostState;
 
 use super::ClusterView;
-use crate::history::{HistoryEvent, PositionReason};
-use crate::plan::HostId;
-use crate::trace::HostState;
 
 fn is_completing_reassignment(state: &PartitionSnapshot) -> bool {
     !(state.adding.is_empty() && state.removing.is_empty()) && state.has_targets_in_sync()

@@ -5,11 +5,11 @@ use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::trace::PartitionSnapshot;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use plan::trace::{Ensemble, HostState};
+use plan::{HostId, MetadataQuorum, Plan};
 use scenarios::model::NodeState;
 
 use super::{ClusterView, Replica};
-use crate::plan::{HostId, MetadataQuorum, Plan};
-use crate::trace::{Ensemble, HostState};
 
 impl ClusterView {
     /// Returns the node on a host, if it is not a client.

@@ -6,13 +6,12 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{NodeId, Offset, TopicPartition};
-
+use plan::HostId;
+use plan::trace::Blocked;
 use scenarios::model::NodeState;
 
 use super::{ClusterView, GroupReads};
 use crate::nemesis::Change;
-use crate::plan::HostId;
-use crate::trace::Blocked;
 
 /// The first item that failed each check last time (ISR, high watermark, consumers, each group), to be
 /// checked first next time.

@@ -3,12 +3,12 @@
 use broker::collections::VecMap;
 use broker::ids::{LogId, Offset, TopicPartition};
 use broker::share::{ShareChange, ShareEvent};
+use plan::history::ShareMemberEvent;
+use plan::trace::Blocked;
+use plan::{HostId, PlannedShareGroup};
 
 use super::ClusterView;
-use crate::history::ShareMemberEvent;
 use crate::nemesis::Change;
-use crate::plan::{HostId, PlannedShareGroup};
-use crate::trace::Blocked;
 
 /// A share group. One of external clients has no planned members.
 #[derive(Debug, Clone, Default)]

@@ -2,8 +2,9 @@
 
 use std::hash::{Hash, Hasher};
 
+use plan::HostId;
+
 use super::ClusterView;
-use crate::plan::HostId;
 
 /// The cap on record counts and lags in the state hash; larger values hash the same.
 const MAX_COUNT: i64 = 3;

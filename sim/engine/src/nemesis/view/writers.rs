@@ -1,11 +1,11 @@
 //! The read-process-write applications and the transactional producers of a plan.
 
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use plan::config::MirrorConfig;
+use plan::trace::Blocked;
+use plan::{HostId, Plan};
 
 use super::ClusterView;
-use crate::config::MirrorConfig;
-use crate::plan::{HostId, Plan};
-use crate::trace::Blocked;
 
 /// One member of a group or one transactional producer, with one topic that it writes.
 #[derive(Debug, Clone)]

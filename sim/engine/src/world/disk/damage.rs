@@ -6,12 +6,11 @@ use broker::ids::LogId;
 use broker::log::{Batch, LogDir, batches, directory, find_logs};
 use broker::replica::CLEAN_SHUTDOWN;
 use bytes::BytesMut;
+use plan::seed::ChaCha8Rng;
+use plan::trace::WorldEvent;
 use rand::Rng;
 use rand::seq::SliceRandom;
 use scenarios::model::DiskMode;
-
-use crate::seed::ChaCha8Rng;
-use crate::trace::WorldEvent;
 
 /// The first byte of a batch that its checksum covers. Corruption of its offset or epoch would be
 /// undetectable.

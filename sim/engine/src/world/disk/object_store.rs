@@ -8,9 +8,9 @@ use broker::collections::VecMap;
 use broker::tiered::{ObjectStore, StoreError, StoreOperation};
 use broker::time::Duration;
 use bytes::Bytes;
+use plan::below;
+use plan::seed::{ChaCha8Rng, Seed};
 
-use crate::plan::below;
-use crate::seed::{ChaCha8Rng, Seed};
 use crate::world::latency::Sampler;
 use crate::world::{EffectId, LatencyDist};
 

@@ -11,12 +11,12 @@ use broker::log::{LogDir, find_logs};
 use broker::tiered::ObjectStore;
 use broker::time::Duration;
 use bytes::Bytes;
+use plan::seed::{ChaCha8Rng, Seed};
+use plan::trace::WorldEvent;
 use scenarios::model::DiskMode;
 
 use super::backend::{BackendFiles, DiskBackend, StoredFiles};
 use super::object_store::{SharedStore, StoreClient};
-use crate::seed::{ChaCha8Rng, Seed};
-use crate::trace::WorldEvent;
 use crate::world::latency::Sampler;
 use crate::world::{DiskImpairment, EffectId};
 

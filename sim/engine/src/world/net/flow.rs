@@ -4,11 +4,11 @@
 use broker::io::{ConnectionId, Input};
 use broker::wire::{Request, decode_request};
 use bytes::Bytes;
+use plan::HostId;
+use plan::trace::{EventData, HostState, WorldEvent};
 
 use super::connection::{Connection, EndState, Segment};
 use super::sim_net::{NetContext, RTO_MIN_US, SimNet};
-use crate::plan::HostId;
-use crate::trace::{EventData, HostState, WorldEvent};
 use crate::world::control::{EffectId, TrafficClass};
 use crate::world::event_queue::{Event, NetEvent};
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use broker::io::{Address, ConnectionId, Input, Listener, Peer};
+use plan::trace::HostState;
 
 use super::connection::{Connection, End, EndState, Flow, Phase, Segment, class_of};
 use super::sim_net::{NetContext, RTO_MIN_US, SimNet};
-use crate::trace::HostState;
 use crate::world::control::TrafficClass;
 use crate::world::event_queue::{Event, NetEvent};
 

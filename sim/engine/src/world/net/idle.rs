@@ -12,11 +12,11 @@ use broker::io::ConnectionId;
 use broker::time::Duration;
 use broker::wire::{Request, decode_request};
 use bytes::Bytes;
+use plan::HostId;
+use plan::trace::{EventData, HostState, WorldEvent};
 
 use super::connection::{Connection, EndState};
 use super::sim_net::{NetContext, SimNet};
-use crate::plan::HostId;
-use crate::trace::{EventData, HostState, WorldEvent};
 use crate::world::control::TrafficClass;
 use crate::world::event_queue::{Event, NetEvent};
 use crate::world::spec::IdleLimits;

@@ -6,10 +6,10 @@
 use broker::wire::messages::ApiVersionsRequest;
 use broker::wire::{ErrorCode, decode_request, encode_request, encode_response, error_response};
 use bytes::Bytes;
+use plan::HostId;
+use plan::history::error_name;
+use plan::trace::WorldEvent;
 
-use crate::history::error_name;
-use crate::plan::HostId;
-use crate::trace::WorldEvent;
 use crate::world::control::ErrorRule;
 
 /// The log target of the requests that clients send while a message fault is active, and of injected errors.

@@ -6,13 +6,14 @@
 
 use std::collections::VecDeque;
 
+use broker::collections::{VecMap, sort};
+use plan::HostId;
+use plan::trace::{EventData, WorldEvent};
+
 use super::connection::{Connection, Phase, Segment};
 use super::injected_errors::{Replacement, log_request};
 use super::sim_net::{NetContext, SimNet};
-use crate::plan::HostId;
-use crate::trace::{EventData, WorldEvent};
 use crate::world::control::{EffectId, InFlightMessage, Intercept, InterceptAction, TrafficClass};
-use broker::collections::{VecMap, sort};
 
 /// The requests of one connection without a response, oldest first. Needed because a response does not carry
 /// its API key.

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
+use plan::seed::{ChaCha8Rng, Seed};
 use rand::RngCore;
 
-use crate::seed::{ChaCha8Rng, Seed};
 use crate::world::control::{EffectId, LinkEffect, NetworkPartition, TrafficClass};
 use crate::world::event_queue::EventQueue;
 use crate::world::latency::Sampler;
@@ -220,8 +220,8 @@ fn either_ppm(p: u32, q: u32) -> u32 {
 }
 
 fn pairs<'a>(
-    from: &'a [crate::plan::HostId],
-    to: &'a [crate::plan::HostId],
+    from: &'a [plan::HostId],
+    to: &'a [plan::HostId],
     hosts: usize,
 ) -> impl Iterator<Item = (usize, usize)> + 'a {
     from.iter()
@@ -231,8 +231,9 @@ fn pairs<'a>(
 
 #[cfg(test)]
 mod tests {
+    use plan::HostId;
+
     use super::*;
-    use crate::plan::HostId;
     use crate::world::latency::LatencyDist;
 
     fn links() -> Links {

@@ -1,8 +1,9 @@
 //! Connection resets between running machines.
 
+use plan::HostId;
+
 use super::connection::{EndState, Phase};
 use super::sim_net::{NetContext, SimNet};
-use crate::plan::HostId;
 use crate::world::event_queue::{Event, NetEvent};
 
 impl SimNet {

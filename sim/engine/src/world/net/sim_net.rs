@@ -5,13 +5,13 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::io::{Address, ConnectionId, Input};
 use bytes::Bytes;
+use plan::HostId;
+use plan::trace::EventData;
 
 use super::connection::{Connection, EndState, Flow, Phase, Segment};
 use super::external::ExternalRoutes;
 use super::intercept::Intercepts;
 use super::links::Links;
-use crate::plan::HostId;
-use crate::trace::EventData;
 use crate::world::event_queue::{ConnectionHandle, EventQueue, NetEvent};
 use crate::world::host_slot::HostSlot;
 use crate::world::{IdleSpec, Timing, TrafficClass};

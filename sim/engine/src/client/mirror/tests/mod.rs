@@ -16,6 +16,8 @@ use broker::wire::messages::delete_records_request::{DeleteRecordsPartition, Del
 use broker::wire::messages::delete_topics_request::DeleteTopicState;
 use broker::wire::messages::{DeleteRecordsRequest, DeleteTopicsRequest, TopicName};
 use broker::zk::Shared;
+use plan::config::{FromConfigMap, MirrorConfig};
+use plan::history::{HistoryEvent, MirrorEvent, Value};
 use scenarios::model::ConfigMap;
 
 use super::admin::{AdminClient, BACKOFF, To, text};
@@ -25,8 +27,6 @@ use crate::client::bench::{Bench, NodeProgram, address};
 use crate::client::{
     Consumer, ConsumerConfig, NewRecord, OffsetReset, Producer, ProducerConfig, TransactionStage, records_of,
 };
-use crate::config::{FromConfigMap, MirrorConfig};
-use crate::history::{HistoryEvent, MirrorEvent, Value};
 use crate::host::Program;
 
 // The machines: two clusters, two nodes of the flow from A to B, one of the flow back, and the test's client.

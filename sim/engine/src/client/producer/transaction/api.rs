@@ -2,6 +2,7 @@
 
 use broker::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition};
 use broker::time::Instant;
+use plan::history::HistoryEvent;
 
 use super::state::{Coordinator, PendingOffsets};
 use super::{TransactionManager, TransactionStage};
@@ -9,7 +10,6 @@ use crate::client::errors::error_name;
 use crate::client::group::GroupMetadata;
 use crate::client::producer::Producer;
 use crate::client::producer::sequences::Sequences;
-use crate::history::HistoryEvent;
 use crate::host::Outputs;
 
 impl Producer {

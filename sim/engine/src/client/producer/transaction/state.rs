@@ -5,15 +5,14 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-
 use broker::wire::ErrorCode;
 use broker::wire::messages::TransactionalId;
+use plan::config::Backoff;
+use plan::seed::ChaCha8Rng;
 
 use crate::client::group::GroupMetadata;
 use crate::client::network::LEADERS_ADD_VERSION;
 use crate::client::producer::sender::text;
-use crate::config::Backoff;
-use crate::seed::ChaCha8Rng;
 
 /// The state of a transactional producer, as its application sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

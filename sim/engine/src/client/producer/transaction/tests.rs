@@ -18,11 +18,11 @@ use broker::wire::messages::{
     InitProducerIdResponse, ProduceResponse, ProducerId, TopicName, TxnOffsetCommitResponse,
 };
 use broker::wire::{ErrorCode, NO_ERROR, Request, StrBytes};
+use plan::history::{HistoryEvent, Value};
 
 use super::TransactionStage;
 use crate::client::testing::{FakeCluster, ReceivedRequest, TOPIC, bootstrap, topic, values};
 use crate::client::{GroupMetadata, Producer, ProducerConfig, SendError};
-use crate::history::{HistoryEvent, Value};
 
 type Fake = FakeCluster<Producer>;
 

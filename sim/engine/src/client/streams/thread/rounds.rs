@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use broker::defects::Defect;
 use broker::time::{Duration, Instant};
+use plan::history::{HistoryEvent, StreamEvent};
 use streams::assignor::TaskId;
 use streams::topology::TopicId;
 use streams::value::Position;
@@ -19,7 +20,6 @@ use super::super::instance::Shared;
 use super::super::tasks::record_event;
 use super::{Stage, StreamThread};
 use crate::client::{Polled, offset_of};
-use crate::history::{HistoryEvent, StreamEvent};
 use crate::host::Outputs;
 
 /// The state of a thread's processing loop.

@@ -3,6 +3,7 @@
 
 use broker::io::ExitReason;
 use broker::time::{Duration, Instant};
+use plan::history::{BlockingCall, StreamEvent};
 use scenarios::model::ExceptionHandler;
 use streams::assignor::TaskId;
 
@@ -10,7 +11,6 @@ use super::super::instance::Shared;
 use super::super::tasks::record_event;
 use super::{Stage, StreamThread};
 use crate::client::{GroupProtocol, TransactionStage};
-use crate::history::{BlockingCall, StreamEvent};
 use crate::host::Outputs;
 
 /// The shortest time between two attempts to initialise a task (`TaskManager.BackoffRecord`).

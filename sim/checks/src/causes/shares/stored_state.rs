@@ -1,0 +1,205 @@
+//! What follows when the stored state of a share-partition is missing, lost or stale, or refers to other records.
+
+use std::ops::Range;
+
+use broker::collections::VecMap;
+use broker::ids::Offset;
+use broker::share::ShareChange;
+use plan::HostId;
+use plan::trace::describe_share;
+use state::{ContributingEvent, Model, ShareKey, SharePartition, batch_offsets};
+
+use super::reads;
+use crate::anomaly::Subject;
+use crate::causes::cause::{Cause, ShareCause};
+use crate::causes::taint::Consequence;
+use crate::causes::{Observed, Taint, Taints};
+
+/// The writes of one share-partition.
+#[derive(Debug, Default)]
+struct Writes {
+    /// The event at which each write began, and an offset of the state topic that is at least that of its record.
+    all: Vec<(u64, Offset)>,
+    /// The state epoch and the event of the last initialization.
+    initialized: Option<(i32, u64)>,
+    /// The event at which the first successful write with a start offset began.
+    first_with_start: Option<u64>,
+    /// The highest offset that `share.auto.offset.reset` has chosen before any start offset was stored.
+    reset_to: Option<Offset>,
+    /// The brokers whose loads began before a fork of the partition, with its offset and its cause.
+    stale_loads: VecMap<HostId, (Offset, Taint)>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct StoredState(VecMap<ShareKey, Writes>);
+
+fn subject((group, log): &ShareKey) -> Subject {
+    Subject::ShareState(*log, group.clone())
+}
+
+fn events(range: Range<u64>) -> Range<i64> {
+    range.start as i64..range.end as i64
+}
+
+fn step(observed: Observed<'_>) -> ContributingEvent {
+    let description = match &observed.event.data {
+        plan::trace::EventData::Node(broker::trace::Observation::Share(event)) => describe_share(event),
+        _ => String::new(),
+    };
+    ContributingEvent::event(observed.event, description)
+}
+
+impl StoredState {
+    /// Derives what a discarded branch means for the share-partitions that read its log, or are stored in it.
+    pub fn on_fork(
+        &mut self,
+        branch: Taint,
+        Observed { event, step, model }: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let Some((log, from)) = step.log.zip(step.fork.as_ref().map(|fork| fork.offsets.start)) else {
+            return;
+        };
+        for (key, partition) in model.shares().partitions.iter() {
+            let writes = self.0.entry(key.clone()).or_default();
+            if key.1 == log {
+                let reused =
+                    branch.derive_as(Consequence::ReusedOffsets, reads(key).over(from..partition.max_start));
+                let completed = partition.completed.overlaps(from, Offset::MAX);
+                completed
+                    .into_iter()
+                    .for_each(|(from, to)| _ = taints.add(reused.derive(reads(key).over(from..to))));
+                for host in partition.loads.keys() {
+                    let earlier = writes.stale_loads.get(host).map_or(from, |(earlier, _)| *earlier);
+                    writes.stale_loads.insert(*host, (from.min(earlier), reused.clone()));
+                }
+                taints.add(reused);
+            } else if model.share_state_log(key) == Some(log) {
+                let lost = writes.all.iter().filter(|(_, offset)| *offset >= from).map(|(began, _)| *began);
+                if let Some(first) = lost.chain(partition.pending.values().map(|one| one.event)).min() {
+                    let scope = subject(key).over(events(first..event.event));
+                    taints.add(branch.derive_as(Consequence::ShareState, scope));
+                }
+            }
+        }
+    }
+
+    /// Processes an event of a share-partition.
+    pub fn observe(
+        &mut self,
+        (key, partition): (&ShareKey, &SharePartition),
+        (broker, change): (HostId, &ShareChange),
+        observed @ Observed { event, model, .. }: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let writes = self.0.get_or_insert_with(key, Writes::default);
+        let committed = || model.share_state_log(key).map_or(0, |log| model.log(log).committed.end());
+        match change {
+            ShareChange::Initialized { state_epoch, .. } => {
+                // Its record is not appended yet.
+                writes.all.push((event.event, committed()));
+                writes.on_initialized(key, *state_epoch, observed, taints);
+            }
+            ShareChange::Loaded { start_offset, is_reset, .. } => {
+                writes.all.push((event.event, committed() - 1));
+                writes.stale_loads.remove(&broker);
+                if *is_reset {
+                    writes.on_reset(key, *start_offset, observed, taints);
+                }
+            }
+            ShareChange::NoStartOffset { end } => writes.on_reset(key, *end, observed, taints),
+            ShareChange::Written { .. } => {
+                let Some(began) = model.shares().step.stored.as_ref().map(|stored| stored.event) else {
+                    return;
+                };
+                writes.all.push((began, committed() - 1));
+                // The write that follows a loss of the start offset stores it again.
+                writes.first_with_start.take_if(|first| {
+                    taints.at(&subject(key), *first as i64).is_some_and(|lost| lost.opened < began)
+                });
+                writes.first_with_start.get_or_insert(began);
+            }
+            ShareChange::Acquired { records, .. } => {
+                let epoch = partition.loads.get(&broker).map(|load| load.leader_epoch);
+                let known = records
+                    .iter()
+                    .flat_map(|one| partition.acknowledgements_of(one.first_offset..one.last_offset + 1));
+                for (later, _) in known.filter(|(other, _)| Some(other.leader_epoch) > epoch) {
+                    let (cause, scope) =
+                        (Cause::ShareGroup(ShareCause::StaleLeader), subject(key).at(later.event as i64));
+                    taints.add_for_current_event(Taint::caused_by(cause, scope, step(observed)));
+                }
+            }
+            ShareChange::Changed { records, .. } => {
+                let Some((from, reused)) = writes.stale_loads.get(&broker) else { return };
+                let completed =
+                    records.iter().filter(|(_, one)| one.state > broker::wire::share::RecordState::Acquired);
+                for offsets in completed.map(|(_, batch)| batch_offsets(batch)) {
+                    taints.add(reused.derive(reads(key).over(offsets.start.max(*from)..offsets.end)));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the cause if the initialization of a share-partition was lost. Kafka does not repeat it, so every load fails.
+    pub fn lost_initialization<'a>(&self, key: &ShareKey, taints: &'a Taints) -> Option<&'a Taint> {
+        taints.at(&subject(key), self.0.get(key)?.initialized?.1 as i64)
+    }
+}
+
+impl Writes {
+    /// Records why the state is replaced, if it is: the request was sent twice, or the group coordinator has lost the group.
+    fn on_initialized(
+        &mut self,
+        key: &ShareKey,
+        state_epoch: i32,
+        observed: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let (model, now) = (observed.model, observed.event.event);
+        let Some((earlier_epoch, _)) = self.initialized.replace((state_epoch, now)) else { return };
+        let scope = subject(key).over(events(0..now));
+        let lost_group = lost_group(&key.0, model, taints)
+            .map(|lost| lost.derive_as(Consequence::ShareState, scope.clone()));
+        let repeated = (earlier_epoch == state_epoch)
+            .then(|| Taint::caused_by(Cause::ShareGroup(ShareCause::Reinitialized), scope, step(observed)));
+        lost_group.or(repeated).into_iter().for_each(|taint| _ = taints.add(taint));
+    }
+
+    /// Records what `share.auto.offset.reset` skips, if no start offset was stored or all that were are lost.
+    fn on_reset(&mut self, key: &ShareKey, start: Offset, observed: Observed<'_>, taints: &mut Taints) {
+        let model = observed.model;
+        let Some(policy) = model.config().share_groups.get(&key.0).map(|group| group.reset_policy()) else {
+            return;
+        };
+        // An added partition has the start offset 0 from its initialization on (KAFKA-20742).
+        if policy == "earliest" || model.is_added_share_partition(key) {
+            return;
+        }
+        let start = start.min(model.log(key.1).max_high_watermark);
+        let reset =
+            |is_first| Cause::ShareGroup(ShareCause::StartReset { policy: policy.to_owned(), is_first });
+        let taint = match self.first_with_start {
+            None => {
+                let (is_first, from) = (self.reset_to.is_none(), self.reset_to.unwrap_or(0));
+                self.reset_to = Some(from.max(start));
+                (from < start)
+                    .then(|| Taint::caused_by(reset(is_first), reads(key).over(from..start), step(observed)))
+            }
+            Some(began) => taints.at(&subject(key), began as i64).map(|lost| {
+                let cause = match lost.cause {
+                    Cause::CommittedSuffixLost(_) => lost.cause.clone(),
+                    _ => reset(false),
+                };
+                Taint { cause, ..lost.derive(reads(key).over(0..start)) }
+            }),
+        };
+        taint.into_iter().for_each(|taint| _ = taints.add(taint));
+    }
+}
+
+/// Returns the cause if the partition of `__consumer_offsets` that stores a group has lost committed records.
+pub(super) fn lost_group<'a>(group: &str, model: &Model, taints: &'a Taints) -> Option<&'a Taint> {
+    taints.of(&Subject::Branch(model.offsets_log(group)?)).next_back()
+}

@@ -1,0 +1,163 @@
+//! `offsets-consistent` (H-4, P-14): all clients see the same record at an offset, at all times.
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use plan::history::{Acks, HistoryEvent, Value};
+use plan::trace::{EventData, TraceEvent};
+use state::{LogModel, Model, SUMMARISED, Step, TopicDeletion};
+
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::dense_map::DenseMap;
+use crate::{Check, Findings, Interest};
+
+/// Checks that every `acks=all` acknowledgement and every delivery of an offset refers to the same record.
+/// Source: H-4, P-14, Jepsen's `inconsistent-offsets`.
+#[derive(Debug, Default)]
+pub struct OffsetsConsistent {
+    values: VecMap<TopicPartition, DenseMap>,
+    /// By log index and offset, the number of the last trace event at which a client got an acknowledgement or a
+    /// delivery of that offset. Tracks only offsets that one leader committed and a later leader lacked, as after
+    /// an unclean election.
+    last_seen_at: VecMap<usize, DenseMap>,
+}
+
+impl OffsetsConsistent {
+    fn observe_offsets(
+        &mut self,
+        event: &TraceEvent,
+        partition: &TopicPartition,
+        records: impl Iterator<Item = (Offset, Value)>,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        if !self.values.contains_key(partition) {
+            self.values.insert(partition.clone(), DenseMap::default());
+        }
+        let Some(table) = self.values.get_mut(partition) else { return };
+        let log = model.log_of(partition);
+        let forked = log.filter(|log| !model.log(*log).forks.is_empty());
+        let summarised = log.map_or(0, |log| model.log(log).summary.end);
+        for (offset, value) in records {
+            if offset < summarised {
+                findings.skip(1, SUMMARISED);
+                continue;
+            }
+            findings.examined += 1;
+            let forked = forked.filter(|log| model.log(*log).is_forked_at(offset));
+            let since = forked
+                .and_then(|log| self.last_seen_at.entry(log).or_default().set(offset as u64, event.event));
+            let Some(old) = table.set(offset as u64, value.0).map(Value) else { continue };
+            findings.evaluations += 1;
+            if old == value {
+                continue;
+            }
+            let summary = format!(
+                "clients saw two different records at offset {offset} of {partition}: record {} of producer {} and record {} of producer {}",
+                old.n(),
+                old.producer(),
+                value.n(),
+                value.producer()
+            );
+            let branch = log.map(|log| Subject::Branch(log).at(offset));
+            // A leader that treats a new batch as a retry acknowledges it at the offset of an older batch of
+            // the same producer id.
+            let false_duplicate = may_share_producer_id(old, value, model)
+                .then(|| Subject::Records(None).at(old.max(value).0 as i64));
+            let anomaly =
+                Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(false_duplicate), summary);
+            findings.anomaly(anomaly.at(log, offset..offset + 1).since(since.unwrap_or(0)));
+        }
+    }
+}
+
+/// Returns whether two records are from one producer, or from two with the same `transactional.id`.
+fn may_share_producer_id(one: Value, other: Value, model: &Model) -> bool {
+    let id = |value| model.config().producer_of(value)?.transactional_id.as_deref();
+    one.load() == other.load() || id(one).is_some() && id(one) == id(other)
+}
+
+impl Check for OffsetsConsistent {
+    fn interest(&self) -> Interest {
+        Interest::ACKED.and(Interest::POLLED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::Client(HistoryEvent::Acked {
+                partition,
+                acks: Acks::All,
+                base_offset: Some(base),
+                values,
+                ..
+            }) => {
+                let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
+                self.observe_offsets(event, partition, records, model, findings);
+            }
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                self.observe_offsets(event, partition, records.iter().copied(), model, findings);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _findings: &mut Findings,
+    ) {
+        self.values.retain(|partition, _| !deletion.includes(partition));
+    }
+
+    fn summarise(&mut self, log: usize, model: &Model) {
+        let LogModel { id, summary, .. } = model.log(log);
+        if let Some(table) = self.values.get_mut(&id.partition) {
+            table.remove(|offset, _| (offset as Offset) < summary.end, drop);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use plan::trace::CrashMode;
+
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    #[test]
+    fn reads_that_match_acknowledgements_are_accepted() {
+        let mut trace = TraceBuilder::new();
+        trace.ack(0, values(1..4)).poll(0, values(1..4));
+        let result = trace.verdict("offsets-consistent");
+        assert_eq!((result.result, result.evaluations), (CheckResult::Held, 3));
+    }
+
+    #[test]
+    fn h_4_two_records_at_one_offset_are_rejected() {
+        let mut trace = TraceBuilder::new();
+        trace.ack(0, values(1..4)).poll(1, values(7..8));
+        assert_eq!(trace.verdict("offsets-consistent").violations[0].offsets, Some((1, 1)));
+    }
+
+    #[test]
+    fn a_leader_without_a_successor_may_lose_committed_records_in_a_power_loss() {
+        for (mode, check, wanted) in [
+            (CrashMode::Power, "offsets-consistent", CheckResult::PermittedLoss),
+            (CrashMode::Process, "leader-complete", CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1], batch(0, 2, 0, 1)).elect(None, 1, &[0]).commit(0, 0, 0, 2);
+            trace.ack(0, values(1..3)).crash(0, mode).open(0, 1, &[]).elect(Some(0), 2, &[0]).lead(0, 2, 0);
+            trace.write(0, &[], batch(0, 2, 2, 7)).ack(0, values(7..9));
+            assert_eq!(trace.outcome(check), wanted, "{mode:?}");
+        }
+    }
+
+    #[test]
+    fn an_offset_seen_only_once_is_vacuous() {
+        let mut trace = TraceBuilder::new();
+        trace.ack(0, values(1..4));
+        assert_eq!(trace.outcome("offsets-consistent"), CheckResult::Vacuous);
+    }
+}

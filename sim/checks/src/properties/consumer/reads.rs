@@ -1,0 +1,686 @@
+//! Checks of the records and offsets that consumers receive.
+//!
+//! - `reads-monotonic` (H-3): a consumer neither re-reads nor skips records.
+//! - `high-watermark-visible` (HWMONO, P-14): clients read only committed records, and never get an end
+//!   offset below what they have read.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use broker::ids::{Offset, TopicPartition};
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason, Value};
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use state::{LogModel, Model, Step, TopicDeletion};
+
+use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
+use crate::{Check, Findings, Interest, Violation};
+
+/// Checks that a consumer neither re-reads nor skips records. Source: H-3, Jepsen's `nonmonotonic-poll` and
+/// `poll-skip`; KIP-232.
+///
+/// Between two position changes, delivered offsets increase strictly, and a gap contains no committed record,
+/// except aborted ones for a `read_committed` consumer. `auto.offset.reset` never moves a consumer whose
+/// position is valid. A consumer that switches to another topic of the same name has no position there yet.
+#[derive(Debug, Default)]
+pub struct ReadsMonotonic {
+    /// The next offset that each consumer should read, by host and partition.
+    positions: BTreeMap<(HostId, TopicPartition), Position>,
+}
+
+/// The next offset that a consumer is to read, and the event since which the log has been known to reach it.
+#[derive(Debug, Clone, Copy)]
+struct Position {
+    next: Offset,
+    since: u64,
+    /// The event that set the position.
+    set_at: u64,
+    /// Whether it is a committed offset that was beyond the end of the log when it was set.
+    was_beyond_end: bool,
+}
+
+/// Reports the committed records of `offsets` that a consumer's position has passed without delivering them.
+fn report_skipped(
+    (reader, log): (HostId, usize),
+    offsets: Range<Offset>,
+    since: u64,
+    model: &Model,
+    findings: &mut Findings,
+) {
+    let LogModel { id, committed, .. } = model.log(log);
+    let is_read_committed = model.config().reads_transactions(reader, &id.partition.topic);
+    let end = offsets.end.min(committed.end());
+    let Some(first) =
+        model.log(log).first_readable(offsets.start, end, is_read_committed).filter(|_| offsets.start < end)
+    else {
+        return;
+    };
+    let summary = format!(
+        "a consumer skipped offset {first} of {} and continued at offset {}",
+        id.partition, offsets.end
+    );
+    // What was deleted later was there when the consumer passed it, so only the other scopes apply.
+    let scopes = Scope::of_unread(log, first..end, is_read_committed)
+        .into_iter()
+        .filter(|scope| scope.subject != Subject::Log(log));
+    findings.anomaly(
+        Anomaly::new(AnomalyKind::Skipped, scopes, summary)
+            .at(log, first..end)
+            .counting_readable(is_read_committed)
+            .since(since)
+            .seen_by(Observer::Consumer(reader)),
+    );
+}
+
+impl ReadsMonotonic {
+    fn on_poll(
+        &mut self,
+        event: &TraceEvent,
+        (host, partition): (HostId, &TopicPartition),
+        records: &[(Offset, Value)],
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let Some((first, _)) = records.first() else { return };
+        let position = self.positions.entry((host, partition.clone())).or_insert(Position {
+            next: *first,
+            since: event.event,
+            set_at: event.event,
+            was_beyond_end: false,
+        });
+        let Position { mut next, since, .. } = *position;
+        for &(offset, _) in records {
+            findings.count_comparison(1);
+            if offset < next {
+                let summary = format!(
+                    "a consumer received offset {offset} of {partition}, expected offset {next} or higher"
+                );
+                findings.violation(
+                    Violation::detected_at(event, model, model.log_of(partition), summary)
+                        .with_offsets(offset, offset + 1),
+                );
+            } else if let Some(log) = (offset > next).then(|| model.log_of(partition)).flatten() {
+                report_skipped((host, log), next..offset, since, model, findings);
+            }
+            next = offset + 1;
+        }
+        *position = Position { next, since: event.event, set_at: event.event, was_beyond_end: false };
+    }
+
+    fn on_position_change(
+        &mut self,
+        event: &TraceEvent,
+        (host, partition): (HostId, &TopicPartition),
+        (offset, reason): (Offset, PositionReason),
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        // A committed offset may have been read at any earlier time.
+        let since = if reason == PositionReason::Committed { 0 } else { event.event };
+        let was_beyond_end = reason == PositionReason::Committed
+            && model.log_of(partition).is_some_and(|log| offset > model.log(log).committed.end());
+        let before = self.positions.insert(
+            (host, partition.clone()),
+            Position { next: offset, since, set_at: event.event, was_beyond_end },
+        );
+        let Some((index, log)) = model.log_of(partition).map(|index| (index, model.log(index))) else {
+            return;
+        };
+        if matches!(reason, PositionReason::Start | PositionReason::Reset)
+            && model.config().resets_to_earliest(host)
+        {
+            findings.evaluations += 1;
+            report_skipped(
+                (host, index),
+                log.start.max(model.deleted_topic_end(partition))..offset,
+                0,
+                model,
+                findings,
+            );
+        }
+        let Some(Position { next, since, set_at, was_beyond_end }) =
+            before.filter(|_| reason == PositionReason::Reset)
+        else {
+            return;
+        };
+        findings.evaluations += 1;
+        let injected = model.client(host).injected.get("OFFSET_OUT_OF_RANGE");
+        // A position at the log end offset is valid: the consumer waits for more records.
+        if injected.is_none_or(|(event, _)| *event < set_at)
+            && !was_beyond_end
+            && (log.start..=log.committed.end()).contains(&next)
+        {
+            let summary = format!(
+                "{partition}: auto.offset.reset moved a consumer to offset {offset}, although its position {next} was in range"
+            );
+            let scopes = [Subject::Branch(index).at(next - 1), Subject::Remote(index).at(next)];
+            let anomaly = Anomaly::new(AnomalyKind::Rewind, scopes, summary);
+            findings
+                .anomaly(anomaly.at(index, next..next + 1).since(since).seen_by(Observer::Consumer(host)));
+        }
+    }
+}
+
+impl Check for ReadsMonotonic {
+    fn interest(&self) -> Interest {
+        Interest::POLLED.and(Interest::POSITIONED).and(Interest::OTHER_CLIENT).and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host else { return };
+        match &event.data {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                self.on_poll(event, (host, partition), records, model, findings)
+            }
+            EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
+                self.on_position_change(event, (host, partition), (*offset, *reason), model, findings);
+            }
+            // Stale metadata can also switch the consumer back to the deleted topic.
+            EventData::Client(HistoryEvent::TopicReplaced { topic, .. }) => {
+                let is_of_topic = |partition: &TopicPartition| *partition.topic == **topic;
+                self.positions.retain(|(reader, partition), _| *reader != host || !is_of_topic(partition));
+            }
+            EventData::World(WorldEvent::Started { .. }) => {
+                self.positions.retain(|(reader, _), _| *reader != host)
+            }
+            _ => {}
+        }
+    }
+
+    fn observe_deleted_topic(&mut self, event: &TraceEvent, _model: &Model, findings: &mut Findings) {
+        if let EventData::Client(HistoryEvent::Polled { records, .. }) = &event.data {
+            findings.skip(records.len() as u64, "the records were read from a deleted topic");
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _findings: &mut Findings,
+    ) {
+        self.positions.retain(|(_, partition), _| !deletion.includes(partition));
+    }
+}
+
+/// Checks that a client that has read up to an offset, or received it as the end offset, never sees a lower
+/// end later, either from ListOffsets or as a truncation below what it read. Also checks that no client reads
+/// a record that no broker ever reported as committed. Source: KIP-207, museum `HWMONO`, P-7, P-14, REP-11.
+///
+/// ListOffsets returns no end offset above the high watermark, and a reset to `latest` continues exactly at
+/// the returned offset. Otherwise `auto.offset.reset` would be blamed for the skipped records.
+///
+/// High watermarks in Fetch responses are not checked: a new leader may return an older one there (Kafka
+/// protects only ListOffsets). A consumer that resumes at an offset that may have been committed or read in a
+/// deleted topic of the same name asks for the end of one of that topic's epochs, so the response says
+/// nothing about what it has read since.
+#[derive(Debug, Default)]
+pub struct HighWatermarkVisible {
+    seen: BTreeMap<(HostId, TopicPartition), ClientView>,
+}
+
+/// What a client knows of a partition.
+#[derive(Debug, Default)]
+struct ClientView {
+    /// The highest end offset that the client has seen, and the event at which it saw it.
+    end: (Offset, u64),
+    /// Whether the client has restarted since, and so knows no leader epoch from that time.
+    has_restarted: bool,
+    /// The offset at which the client resumes, if it is a committed offset or one of a deleted topic and
+    /// nothing has been read there yet.
+    resume_offset: Option<Offset>,
+    /// The client's position.
+    position: Option<Offset>,
+    /// The end offset that ListOffsets returned, until the client has moved there.
+    reset_offset: Option<Offset>,
+}
+
+impl HighWatermarkVisible {
+    fn seen(&mut self, host: HostId, partition: &TopicPartition) -> &mut ClientView {
+        self.seen.entry((host, partition.clone())).or_default()
+    }
+
+    fn on_poll(
+        &mut self,
+        event: &TraceEvent,
+        (host, log): (HostId, usize),
+        last: Offset,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let LogModel { id, max_high_watermark, .. } = model.log(log);
+        let seen = self.seen(host, &id.partition);
+        let end = if last >= seen.end.0 { (last + 1, event.event) } else { seen.end };
+        *seen = ClientView { end, position: Some(last + 1), ..ClientView::default() };
+        if last >= *max_high_watermark {
+            let (name, partition) = (model.name(host), &id.partition);
+            let summary = format!(
+                "{name} read {partition} up to offset {last}, but only offsets below {max_high_watermark} were ever committed"
+            );
+            findings.violation(
+                Violation::detected_at(event, model, Some(log), summary)
+                    .with_offsets(*max_high_watermark, last + 1),
+            );
+        }
+    }
+
+    /// Checks that the end offset `end` of a ListOffsets response is not below one that the client has seen.
+    fn end_offset(
+        &mut self,
+        event: &TraceEvent,
+        (host, log): (HostId, usize),
+        end: Offset,
+        model: &Model,
+    ) -> Option<Anomaly> {
+        let LogModel { id, max_high_watermark, .. } = model.log(log);
+        // ListOffsets identifies a topic by name, so a broker with stale metadata returns the end of the
+        // deleted topic.
+        if *max_high_watermark < end && end <= model.deleted_topic_end(&id.partition) {
+            return None;
+        }
+        let known = self.seen(host, &id.partition);
+        let (seen, since) = known.end;
+        if end >= seen {
+            (known.end, known.has_restarted) = ((end, event.event), false);
+            return None;
+        }
+        let mut anomaly = rewind((host, log), end..seen, seen, model).since(since);
+        anomaly.scopes.extend(known.has_restarted.then(|| Subject::Response(host).whole()));
+        // The last stable offset returns to the start of a transaction whose marker was lost.
+        let is_stable_offset = model.config().reads_transactions(host, &id.partition.topic);
+        anomaly.scopes.extend(is_stable_offset.then(|| Subject::Transactions(log).over(end..seen)));
+        Some(anomaly)
+    }
+
+    /// Records that an OffsetsForLeaderEpoch response moved the position back to `end`, where the leader's
+    /// log diverges. Returns an anomaly if the client had seen a higher end offset.
+    fn on_truncation(
+        &mut self,
+        event: &TraceEvent,
+        (host, log): (HostId, usize),
+        end: Offset,
+        model: &Model,
+    ) -> Option<Anomaly> {
+        let partition = &model.log(log).id.partition;
+        let known = self.seen(host, partition);
+        let (position, resume_offset, (seen, since)) =
+            (known.position.replace(end), known.resume_offset.take(), known.end);
+        let is_of_deleted_topic =
+            resume_offset.is_some_and(|offset| offset <= model.deleted_topic_end(partition));
+        if end >= seen || is_of_deleted_topic {
+            return None;
+        }
+        known.end = (end, event.event);
+        let anomaly = rewind(
+            (host, log),
+            end..position.map_or(seen, |position| position.clamp(end + 1, seen)),
+            seen,
+            model,
+        );
+        Some(anomaly.since(if position == Some(seen) && resume_offset.is_none() { since } else { 0 }))
+    }
+}
+
+/// Reports an end offset that no replica's high watermark has ever reached.
+fn check_end_is_committed(
+    event: &TraceEvent,
+    (host, index): (HostId, usize),
+    end: Offset,
+    model: &Model,
+    findings: &mut Findings,
+) {
+    let log = model.log(index);
+    let partition = &log.id.partition;
+    // A replica does not report the high watermark that it recovers from disk as a change.
+    let current = log.replicas.values().map(|replica| replica.high_watermark);
+    let highest = current.fold(log.max_high_watermark.max(log.start), Offset::max);
+    // A broker with stale metadata may respond for a deleted topic of the same name.
+    if end > highest && model.deleted_logs(partition).next().is_none() {
+        let summary = format!(
+            "{} received end offset {end} for {partition}, but only offsets below {highest} were ever committed",
+            model.name(host)
+        );
+        findings
+            .violation(Violation::detected_at(event, model, Some(index), summary).with_offsets(highest, end));
+    }
+}
+
+/// Returns the anomaly of a client that learns that `offsets` do not exist, after it saw every offset below
+/// `seen`.
+fn rewind((host, log): (HostId, usize), offsets: Range<Offset>, seen: Offset, model: &Model) -> Anomaly {
+    let (name, partition, end) = (model.name(host), &model.log(log).id.partition, offsets.start);
+    let summary = format!(
+        "{name} received end offset {end} for {partition}, expected at least {seen}, which it had seen before"
+    );
+    Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(log).over(offsets)], summary)
+        .at(log, end..seen)
+        .seen_by(Observer::Consumer(host))
+}
+
+impl Check for HighWatermarkVisible {
+    fn interest(&self) -> Interest {
+        Interest::POLLED.and(Interest::POSITIONED).and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let EventData::Client(
+            data @ (HistoryEvent::Polled { partition, .. }
+            | HistoryEvent::Positioned { partition, .. }
+            | HistoryEvent::EndOffset { partition, .. }),
+        ) = &event.data
+        else {
+            let own = self.seen.iter_mut().filter(|((reader, _), _)| *reader == host);
+            return own.for_each(|(_, seen)| seen.has_restarted = true);
+        };
+        let Some(at) = model.log_of(partition).map(|log| (host, log)) else { return };
+        let anomaly = match *data {
+            HistoryEvent::Polled { ref records, .. } => {
+                records
+                    .last()
+                    .into_iter()
+                    .for_each(|(last, _)| self.on_poll(event, at, *last, model, findings));
+                None
+            }
+            HistoryEvent::EndOffset { offset, .. } => {
+                self.seen(host, partition).reset_offset = Some(offset);
+                check_end_is_committed(event, at, offset, model, findings);
+                self.end_offset(event, at, offset, model)
+            }
+            HistoryEvent::Positioned { offset, reason: PositionReason::TruncationDetected, .. } => {
+                self.on_truncation(event, at, offset, model)
+            }
+            HistoryEvent::Positioned { offset, reason, .. } => {
+                let seen = self.seen(host, partition);
+                if let Some(end) = seen.reset_offset.take()
+                    && end != offset
+                    && matches!(reason, PositionReason::Start | PositionReason::Reset)
+                {
+                    let summary = format!(
+                        "{} reset {partition} to offset {offset}, but ListOffsets returned {end}",
+                        model.name(host)
+                    );
+                    findings.violation(Violation::detected_at(event, model, Some(at.1), summary));
+                }
+                seen.position = Some(offset);
+                seen.resume_offset =
+                    (reason == PositionReason::Committed).then_some(offset).or(seen.resume_offset);
+                return;
+            }
+            _ => return,
+        };
+        findings.count_comparison(1);
+        anomaly.into_iter().for_each(|anomaly| findings.anomaly(anomaly));
+    }
+
+    fn observe_deleted_topic(&mut self, event: &TraceEvent, _model: &Model, _findings: &mut Findings) {
+        let (EventData::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
+            (&event.data, event.host)
+        else {
+            return;
+        };
+        self.seen(host, partition).resume_offset = records.last().map(|(last, _)| last + 1);
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _findings: &mut Findings,
+    ) {
+        self.seen.retain(|(_, partition), _| !deletion.includes(partition));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::TopicId;
+    use broker::trace::BatchSummary;
+    use plan::history::{HistoryEvent, PositionReason};
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod reads_monotonic {
+        use super::*;
+
+        const NAME: &str = "reads-monotonic";
+
+        fn committed() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1));
+            trace.write(0, &[1, 2], BatchSummary { is_control: true, ..batch(2, 1, 0, 2) });
+            trace.write(0, &[1, 2], batch(3, 2, 0, 3)).commit(0, 0, 0, 5);
+            trace
+        }
+
+        #[test]
+        fn skipping_a_control_batch_and_rewinding_after_a_seek_are_accepted() {
+            let mut trace = committed();
+            trace.poll(0, values(1..3)).poll(3, values(3..5));
+            let reason = PositionReason::TruncationDetected;
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+            trace.poll(0, values(1..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn only_read_committed_consumers_may_skip_aborted_records() {
+            for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+                let mut config = transform_config();
+                config.groups.values_mut().for_each(|group| group.output_topic = Some("orders".to_owned()));
+                config.consumers[0].is_read_committed = is_read_committed;
+                let mut trace = TraceBuilder::started(config);
+                trace.write(0, &[1, 2], batch(0, 1, 0, 1)).transaction(1, true).write(
+                    0,
+                    &[1, 2],
+                    batch(3, 1, 0, 2),
+                );
+                trace.commit(0, 0, 0, 4).poll(0, values(1..2)).poll(3, values(2..3));
+                assert_eq!(trace.outcome(NAME), wanted, "{is_read_committed}");
+            }
+        }
+
+        #[test]
+        fn a_committed_offset_beyond_the_log_end_may_be_reset_although_the_log_has_grown() {
+            for (due, wanted) in [(5, CheckResult::Violated), (6, CheckResult::Held)] {
+                let positioned =
+                    |offset, reason| HistoryEvent::Positioned { partition: partition(), offset, reason };
+                let mut trace = committed();
+                trace.client(CONSUMER, positioned(due, PositionReason::Committed));
+                trace.write(0, &[1, 2], batch(5, 3, 0, 4)).commit(0, 0, 5, 8);
+                trace.client(CONSUMER, positioned(0, PositionReason::Reset));
+                assert_eq!(trace.outcome(NAME), wanted, "{due}");
+            }
+        }
+
+        #[test]
+        fn kip_232_a_reset_from_a_valid_offset_is_rejected() {
+            for (due, wanted) in
+                [(3, CheckResult::Violated), (5, CheckResult::Violated), (6, CheckResult::Held)]
+            {
+                let mut trace = committed();
+                for (offset, reason) in [(due, PositionReason::Committed), (0, PositionReason::Reset)] {
+                    trace.client(
+                        CONSUMER,
+                        HistoryEvent::Positioned { partition: partition(), offset, reason },
+                    );
+                }
+                assert_eq!(trace.outcome(NAME), wanted, "{due}");
+            }
+        }
+
+        #[test]
+        fn switching_to_a_recreated_topic_and_back_clears_the_position() {
+            for (turns, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+                let mut trace = committed();
+                trace.poll(0, values(1..3));
+                for topic_id in [TopicId::from_u128(9), log().topic_id] {
+                    let topic = "orders".to_owned();
+                    turns.then(|| trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id }));
+                }
+                let reason = PositionReason::Reset;
+                trace
+                    .client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+                assert_eq!(trace.outcome(NAME), wanted, "{turns}");
+            }
+        }
+
+        #[test]
+        fn h_3_a_redelivered_record_is_rejected() {
+            let mut trace = committed();
+            trace.poll(0, values(1..3)).poll(1, values(2..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn h_3_a_skipped_record_is_rejected() {
+            let mut trace = committed();
+            trace.poll(0, values(1..3)).poll(4, values(4..5));
+            let result = trace.verdict(NAME);
+            assert!(result.violations[0].summary.contains("offset 3"), "{}", result.violations[0].summary);
+        }
+    }
+
+    mod visible {
+        use super::*;
+
+        const NAME: &str = "high-watermark-visible";
+
+        fn committed() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5);
+            trace
+        }
+
+        fn observe_offsets(offset: Offset) -> HistoryEvent {
+            HistoryEvent::EndOffset { partition: partition(), offset }
+        }
+
+        #[test]
+        fn increasing_end_offsets_are_accepted() {
+            let mut trace = committed();
+            trace
+                .client(CONSUMER, observe_offsets(2))
+                .poll(0, values(1..4))
+                .client(CONSUMER, observe_offsets(3))
+                .client(PRODUCER, observe_offsets(1));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held, "each client is tracked separately");
+        }
+
+        #[test]
+        fn an_end_offset_above_the_high_watermark_is_rejected() {
+            for (end, expected) in [(5, CheckResult::Held), (7, CheckResult::Violated)] {
+                let mut trace = committed();
+                trace.write(0, &[], batch(5, 2, 0, 2)).client(CONSUMER, observe_offsets(end));
+                assert_eq!(trace.outcome(NAME), expected, "{end}");
+            }
+        }
+
+        #[test]
+        fn a_reset_continues_at_the_returned_end_offset() {
+            for (offset, expected) in [(3, CheckResult::Held), (4, CheckResult::Violated)] {
+                let (mut trace, reason) = (committed(), PositionReason::Reset);
+                trace.client(CONSUMER, observe_offsets(3));
+                trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
+                assert_eq!(trace.outcome(NAME), expected, "{offset}");
+            }
+        }
+
+        #[test]
+        fn r17_an_end_offset_below_one_already_seen_is_rejected() {
+            let mut trace = committed();
+            trace.poll(0, values(1..4)).client(CONSUMER, observe_offsets(2));
+            assert_eq!(trace.verdict(NAME).violations[0].offsets, Some((2, 2)));
+            let mut trace = committed();
+            trace.client(CONSUMER, observe_offsets(5)).client(CONSUMER, observe_offsets(4));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn p_14_reading_uncommitted_records_is_rejected() {
+            for (read, expected) in [(1..3, CheckResult::Held), (1..4, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(config());
+                trace
+                    .write(0, &[1, 2], batch(0, 2, 0, 1))
+                    .write(0, &[], batch(2, 1, 0, 2))
+                    .commit(0, 0, 0, 2);
+                trace.crash(0, plan::trace::CrashMode::Process).poll(0, values(read));
+                assert_eq!(trace.outcome(NAME), expected);
+            }
+        }
+
+        #[test]
+        fn a_truncation_below_what_was_read_is_rejected() {
+            let mut trace = committed();
+            let reason = PositionReason::TruncationDetected;
+            trace.poll(0, values(1..4));
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 1, reason });
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn a_truncation_at_an_offset_of_a_deleted_topic_does_not_apply_to_the_new_one() {
+            for (committed, expected) in [(5, CheckResult::Held), (6, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(config());
+                trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
+                let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(7));
+                trace.create(&topic, topic_id, 3);
+                trace.client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id }).poll(0, values(1..4));
+                for (offset, reason) in
+                    [(committed, PositionReason::Committed), (0, PositionReason::TruncationDetected)]
+                {
+                    trace.client(
+                        CONSUMER,
+                        HistoryEvent::Positioned { partition: partition(), offset, reason },
+                    );
+                }
+                assert_eq!(trace.outcome(NAME), expected, "{committed}");
+            }
+        }
+
+        #[test]
+        fn a_consumer_sent_back_to_a_deleted_topic_has_its_leader_epoch() {
+            for (is_led_back, expected) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(config());
+                trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
+                let (old, new) = (TopicId::from_u128(6), TopicId::from_u128(7));
+                let means = |topic_id| HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id };
+                trace.create("orders", new, 3).client(CONSUMER, means(new)).poll(0, values(7..9));
+                if is_led_back {
+                    trace.client(CONSUMER, means(old)).poll(0, values(1..6)).client(CONSUMER, means(new));
+                }
+                let reason = PositionReason::TruncationDetected;
+                trace
+                    .client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+                assert_eq!(trace.outcome(NAME), expected, "{is_led_back}");
+            }
+        }
+
+        #[test]
+        fn a_broker_with_stale_metadata_may_return_the_end_of_a_deleted_topic() {
+            for (end, expected) in [(5, CheckResult::Held), (6, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(config());
+                trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
+                let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(7));
+                trace
+                    .create(&topic, topic_id, 3)
+                    .client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id });
+                trace.client(CONSUMER, observe_offsets(end)).client(CONSUMER, observe_offsets(3));
+                assert_eq!(trace.outcome(NAME), expected, "{end}");
+            }
+        }
+
+        #[test]
+        fn a_truncation_offset_is_not_a_high_watermark() {
+            let mut trace = committed();
+            let reason = PositionReason::TruncationDetected;
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 4, reason });
+            trace.client(CONSUMER, observe_offsets(3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+    }
+}

@@ -1,0 +1,309 @@
+use std::ops::Range;
+use std::sync::Arc;
+
+use broker::ids::{Offset, TopicId};
+use broker::trace::{BatchSummary, Observation};
+use plan::history::{
+    Acks, ExternalEvent, ExternalProducer, FetchedRecords, HistoryEvent, RecordContent, SentBatch,
+};
+use state::CheckerConfig;
+
+use crate::CheckResult::{self, Held, PermittedLoss, Violated};
+use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, config, log, partition, values};
+use crate::properties::group::fixture::{GROUP, group_config};
+
+fn started() -> TraceBuilder {
+    TraceBuilder::started(CheckerConfig { has_external_clients: true, ..config() })
+}
+
+fn external(trace: &mut TraceBuilder, event: ExternalEvent) {
+    trace.client(CONSUMER, HistoryEvent::External(event));
+}
+
+/// Sends the records with these numbers, in a batch whose CRC is its first number.
+fn send(trace: &mut TraceBuilder, acks: Acks, is_idempotent: bool, records: Range<i64>) -> Arc<SentBatch> {
+    let producer =
+        ExternalProducer { number: 0, client: "app".into(), partition: partition(), acks, is_idempotent };
+    let (producer, crc) = (Arc::new(producer), records.start as u32);
+    let sent =
+        Arc::new(SentBatch { producer, crc, records: vec![records], is_renumbered: false, connection: 1 });
+    trace.client(PRODUCER, HistoryEvent::External(ExternalEvent::Sent(sent.clone())));
+    sent
+}
+
+/// Appends a sent batch on broker 0 and these followers.
+fn append(trace: &mut TraceBuilder, sent: &SentBatch, base: Offset, followers: &[u32]) {
+    trace.write(0, followers, batch(base, sent.record_count() as i64, 0, sent.crc));
+}
+
+fn result(trace: TraceBuilder, check: &str) -> (CheckResult, u64) {
+    let finding = trace.verdict(check);
+    (finding.result, finding.count)
+}
+
+/// Three records are acknowledged that only broker 0 has.
+fn unreplicated(acks: Acks) -> TraceBuilder {
+    let mut trace = started();
+    let sent = send(&mut trace, acks, false, 0..3);
+    append(&mut trace, &sent, 0, &[]);
+    external(&mut trace, ExternalEvent::Acked { batch: sent, base_offset: 0 });
+    trace
+}
+
+#[test]
+fn a_leader_change_explains_a_loss_only_with_acks_1() {
+    assert_eq!(result(unreplicated(Acks::Leader), "acked-writes-durable"), (Held, 0));
+    for (acks, expected) in [(Acks::Leader, PermittedLoss), (Acks::All, Violated)] {
+        let mut trace = unreplicated(acks);
+        trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
+        assert_eq!(result(trace, "acked-writes-durable"), (expected, 3));
+    }
+}
+
+#[test]
+fn acks_1_does_not_explain_a_loss_without_a_leader_change() {
+    let mut trace = unreplicated(Acks::Leader);
+    trace.truncate(0, 3, 0);
+    assert_eq!(result(trace, "acked-writes-durable"), (Violated, 3));
+}
+
+#[test]
+fn a_record_with_acks_0_is_lost_once_its_connection_has_closed() {
+    for (is_closed, expected) in [(false, 0), (true, 3)] {
+        let mut trace = started();
+        send(&mut trace, Acks::None, false, 0..3);
+        external(&mut trace, ExternalEvent::Disconnected { connection: if is_closed { 1 } else { 2 } });
+        trace.wait(1_000).feature("any", 1);
+        assert_eq!(result(trace, "acked-writes-durable").1, expected);
+    }
+}
+
+#[test]
+fn a_retry_explains_a_duplicate_or_a_reordering_only_without_idempotence() {
+    for (is_idempotent, expected) in [(false, PermittedLoss), (true, Violated)] {
+        for (is_appended_twice, check) in [(true, "no-duplicates"), (false, "producer-order")] {
+            let mut trace = started();
+            let first = send(&mut trace, Acks::All, is_idempotent, 0..2);
+            if is_appended_twice {
+                append(&mut trace, &first, 0, &[1, 2]);
+            }
+            external(
+                &mut trace,
+                ExternalEvent::Failed { batch: first, error: Some("REQUEST_TIMED_OUT".into()) },
+            );
+            let base = if is_appended_twice { 2 } else { 0 };
+            for (records, base) in [(2..3, base), (0..2, base + 1)] {
+                let sent = send(&mut trace, Acks::All, is_idempotent, records);
+                append(&mut trace, &sent, base, &[1, 2]);
+            }
+            assert_eq!(result(trace, check), (expected, 2), "{check}");
+        }
+    }
+}
+
+fn fetch(
+    trace: &mut TraceBuilder,
+    offsets: Range<Offset>,
+    delivered: Range<Offset>,
+    is_read_committed: bool,
+) {
+    let (client, partition) = (Arc::<str>::from("app"), partition());
+    external(
+        trace,
+        ExternalEvent::Positioned {
+            client: client.clone(),
+            partition: partition.clone(),
+            offset: offsets.start,
+        },
+    );
+    let fetched =
+        FetchedRecords { partition, offsets, delivered: vec![delivered], records: 1, is_read_committed };
+    external(trace, ExternalEvent::Fetched { client, fetched: Box::new(fetched) });
+}
+
+fn commit(trace: &mut TraceBuilder, offset: Offset) {
+    let offsets = vec![(partition(), offset)];
+    external(
+        trace,
+        ExternalEvent::Committed { client: "app".into(), group: "g".into(), offsets, is_member: true },
+    );
+}
+
+/// A log of ten records, whose group has fetched the first three.
+fn reading() -> TraceBuilder {
+    let mut trace = started();
+    trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+    let offsets = vec![(partition(), None)];
+    external(&mut trace, ExternalEvent::OffsetsFetched { client: "app".into(), group: "g".into(), offsets });
+    fetch(&mut trace, 0..3, 0..3, false);
+    trace
+}
+
+/// An earlier run has left a batch of a transaction, its marker, and a batch of an idempotent producer.
+#[test]
+fn only_a_transactional_batch_of_an_earlier_run_may_be_missing_from_a_fetch() {
+    let written = |base, producer_id, is_control| BatchSummary {
+        producer_id,
+        is_control,
+        ..batch(base, 1, 0, base as u32)
+    };
+    let result = |delivered, is_read_committed| {
+        let mut trace = started();
+        trace.node(0, Observation::LogDeleted { log: log() });
+        trace.open(0, 1, &[written(0, 7, false), written(1, 7, true), written(2, 8, false)]);
+        fetch(trace.lead(0, 0, 3).commit(0, 0, 0, 3), 0..3, delivered, is_read_committed);
+        trace.verdict("reads-monotonic").result
+    };
+    assert_eq!([result(2..3, true), result(0..1, true), result(2..3, false)], [Held, Violated, Violated]);
+}
+
+#[test]
+fn a_seek_explains_unfetched_records_but_a_commit_beyond_them_does_not() {
+    let mut sought = reading();
+    fetch(&mut sought, 8..10, 8..10, false);
+    commit(&mut sought, 10);
+    assert_eq!(result(sought, "group-reads-all"), (PermittedLoss, 5));
+
+    let mut committed = reading();
+    commit(&mut committed, 8);
+    fetch(&mut committed, 8..10, 8..10, false);
+    assert_eq!(result(committed, "group-reads-all"), (Violated, 5));
+}
+
+#[test]
+fn a_seek_does_not_explain_fetched_records_that_were_never_processed() {
+    let mut trace = reading();
+    external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 0 });
+    fetch(&mut trace, 3..10, 3..10, false);
+    commit(&mut trace, 3);
+    assert_eq!(result(trace, "group-reads-all"), (Violated, 2));
+}
+
+#[test]
+fn records_before_the_first_position_of_a_new_group_are_unread() {
+    for (committed, expected) in [(None, (PermittedLoss, 8)), (Some(8), (Held, 0))] {
+        let mut trace = started();
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+        let offsets = vec![(partition(), committed)];
+        external(
+            &mut trace,
+            ExternalEvent::OffsetsFetched { client: "app".into(), group: "g".into(), offsets },
+        );
+        fetch(&mut trace, 8..10, 8..10, false);
+        commit(&mut trace, 10);
+        assert_eq!(result(trace, "group-reads-all"), expected);
+    }
+}
+
+#[test]
+fn a_report_of_a_record_that_the_group_has_not_fetched_proves_nothing() {
+    for (group, offset, is_verified) in [("g", 2, true), ("g", 3, false), ("misspelled", 2, false)] {
+        let mut trace = reading();
+        external(
+            &mut trace,
+            ExternalEvent::Processed { group: group.into(), partition: partition(), offset },
+        );
+        assert_eq!(trace.verdict("group-reads-all").unverified.is_empty(), is_verified, "{group} {offset}");
+    }
+}
+
+#[test]
+fn a_report_may_name_a_record_that_was_fetched_from_a_deleted_topic() {
+    let mut trace = reading();
+    trace.delete_topic().create("orders", TopicId::from_u128(9), 10);
+    external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 2 });
+    assert_eq!(trace.verdict("group-reads-all").unverified, Vec::<String>::new());
+}
+
+/// A log of ten records. A simulated member reads the first three. An external member of its group then fetches
+/// up to `fetched`, may report records up to `processed`, and commits offset 8.
+fn mixed_group(fetched: Offset, processed: Offset) -> TraceBuilder {
+    let mut trace = TraceBuilder::started(CheckerConfig { has_external_clients: true, ..group_config() });
+    trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+    trace.assigned(1, &["a"]).positioned(0).poll(0, values(0..3)).commit_acked(3);
+    let (client, group) = (|| Arc::from("app"), || Arc::from(GROUP));
+    external(&mut trace, ExternalEvent::Joining { client: client(), group: group(), is_static: false });
+    let offsets = vec![(partition(), Some(3))];
+    external(&mut trace, ExternalEvent::OffsetsFetched { client: client(), group: group(), offsets });
+    fetch(&mut trace, 3..fetched, 3..fetched, false);
+    for offset in 3..processed {
+        external(&mut trace, ExternalEvent::Processed { group: group(), partition: partition(), offset });
+    }
+    trace.accepted("app", 2, 8);
+    let offsets = vec![(partition(), 8)];
+    external(
+        &mut trace,
+        ExternalEvent::Committed { client: client(), group: group(), offsets, is_member: true },
+    );
+    trace
+}
+
+#[test]
+fn the_reads_of_simulated_and_external_members_add_up() {
+    for (fetched, processed, expected) in [(8, 0, Held), (7, 0, Violated), (8, 8, Held), (8, 7, Violated)] {
+        let seen = mixed_group(fetched, processed).verdict_undrained("group-reads-all").result;
+        assert_eq!(seen, expected, "fetched to {fetched}, processed to {processed}");
+    }
+    for (fetched, expected) in [(8, Held), (7, Violated)] {
+        assert_eq!(mixed_group(fetched, 0).verdict_undrained("commits-behind-reads").result, expected);
+    }
+    assert!(mixed_group(8, 0).finish().measurements.groups.is_empty());
+}
+
+#[test]
+fn a_negative_offset_is_not_the_start_of_a_group() {
+    let mut trace = started();
+    trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+    commit(&mut trace, -2);
+    fetch(&mut trace, 0..3, 0..3, false);
+    commit(&mut trace, 3);
+    assert_eq!(result(trace, "group-reads-all"), (Held, 0));
+}
+
+#[test]
+fn a_response_that_omits_records_is_a_violation() {
+    let mut trace = reading();
+    fetch(&mut trace, 3..10, 5..10, false);
+    assert_eq!(result(trace, "reads-monotonic"), (Violated, 2));
+}
+
+#[test]
+fn only_read_uncommitted_explains_an_aborted_read() {
+    for (is_read_committed, delivered, expected) in
+        [(true, 1..2, Held), (true, 0..2, Violated), (false, 0..2, PermittedLoss)]
+    {
+        let mut trace = started();
+        trace.transaction(0, true).commit(0, 0, 0, 2);
+        fetch(&mut trace, 0..2, delivered, is_read_committed);
+        assert_eq!(result(trace, "no-aborted-reads").0, expected);
+    }
+}
+
+#[test]
+fn an_aborted_record_that_is_processed_has_been_read() {
+    let mut trace = started();
+    trace.transaction(0, true).commit(0, 0, 0, 2);
+    commit(&mut trace, 0);
+    fetch(&mut trace, 0..2, 1..2, true);
+    external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 0 });
+    assert_eq!(result(trace, "no-aborted-reads").0, Violated);
+}
+
+#[test]
+fn one_successful_send_of_a_record_is_enough() {
+    let (failed, succeeded) = (Some("MessageTimedOut"), None);
+    for (sends, expected) in [
+        (vec![("a", failed), ("a", failed), ("b", failed)], (Violated, 2)),
+        (vec![("a", failed), ("b", succeeded)], (Violated, 1)),
+        (vec![("a", failed), ("a", failed), ("a", succeeded)], (Held, 0)),
+        (vec![("a", succeeded), ("a", failed)], (Held, 0)),
+    ] {
+        let mut trace = started();
+        for (value, error) in &sends {
+            let record = RecordContent { topic: "orders".into(), key: None, value: Some(Vec::from(*value)) };
+            let error = error.map(str::to_owned);
+            external(&mut trace, ExternalEvent::SendCompleted { record: Arc::new(record), error });
+        }
+        assert_eq!(result(trace, "writes-succeed"), expected, "{sends:?}");
+    }
+}

@@ -1,0 +1,107 @@
+//! Reports the records of external producers that are lost, duplicated, reordered or never written.
+
+use broker::collections::VecMap;
+use plan::history::Acks;
+use reports::render::counted;
+use state::{Affected, ContributingEvent, EndOfRun, Model};
+
+use super::describe;
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::{Findings, Violation};
+
+/// Returns an anomaly of records whose cause, if there is one, lies with their producer.
+fn anomaly(kind: AnomalyKind, affected: &Affected, problem: &str) -> Anomaly {
+    let (producer, offsets) = (&affected.producer, affected.offsets());
+    let place =
+        offsets.as_ref().map_or(producer.partition.to_string(), |at| describe(&producer.partition, at));
+    let summary =
+        format!("{place}: {} of client {} {problem}", counted(affected.count(), "record"), producer.client);
+    let scope = Subject::Records(Some(producer.partition.clone())).over(producer.values(&affected.records));
+    let anomaly = Anomaly::new(kind, [scope], summary).reported_under(producer.partition.clone());
+    let log = affected.location.map(|(log, _)| log);
+    Anomaly { log, offsets, ..anomaly.with_record_count(affected.count()) }
+}
+
+/// Returns the scopes of committed offsets that a leader lacks.
+fn scopes_in_log(affected: &Affected, model: &Model) -> Vec<Scope> {
+    let Some(((log, _), offsets)) = affected.location.zip(affected.offsets()) else { return Vec::new() };
+    let leader = model.final_leader(model.log(log)).and_then(|node| model.host_of(node));
+    let subjects = [Subject::Branch(log)].into_iter().chain(leader.map(|host| Subject::Replica(log, host)));
+    subjects.map(|subject| subject.over(offsets.clone())).collect()
+}
+
+/// Reports acknowledged records, and records with `acks=0`, that are not in the leader's log. Source: H-1.
+pub fn lost(_: &EndOfRun, model: &Model, findings: &mut Findings) {
+    let writes = &model.external().writes;
+    findings.evaluations += writes.expected;
+    findings.examined += writes.expected;
+    findings.skip(writes.undecided, "records with acks=0 may still be in flight");
+    for lost in &writes.lost {
+        let (event, at) = lost.seen;
+        let mut anomaly =
+            anomaly(AnomalyKind::Lost, lost, "acknowledged, but not in the leader's log").since(event);
+        if lost.producer.acks == Acks::All {
+            anomaly.scopes = scopes_in_log(lost, model);
+        }
+        let what = if lost.producer.acks == Acks::None { "sent" } else { "acknowledged" };
+        let (client, partition) = (&lost.producer.client, &lost.producer.partition);
+        let description = format!("the first lost record of {client} in {partition} is {what}");
+        findings.anomaly(anomaly.with_evidence([ContributingEvent {
+            fault: None,
+            event,
+            at,
+            partition: None,
+            description,
+        }]));
+    }
+}
+
+/// Reports records that are in the log more than once. Source: D-5.
+pub fn duplicated(_: &EndOfRun, model: &Model, findings: &mut Findings) {
+    report(
+        AnomalyKind::Duplicate,
+        &model.external().writes.duplicated,
+        "also at a lower offset",
+        model,
+        findings,
+    );
+}
+
+/// Reports records that are in the log after records that their producer sent later. Source: H-5.
+pub fn reordered(_: &EndOfRun, model: &Model, findings: &mut Findings) {
+    let problem = "after records that were sent later";
+    report(AnomalyKind::Reordered, &model.external().writes.reordered, problem, model, findings);
+}
+
+/// Reports, for each topic, the records that an application has failed to send and has not retried
+/// successfully. No cause explains that, because the application decides whether to retry. Source: ours.
+pub fn failed_sends(end: &EndOfRun, model: &Model, findings: &mut Findings) {
+    let sends = &model.external().sends;
+    findings.evaluations += sends.count();
+    findings.examined += sends.count();
+    let mut by_topic = VecMap::new();
+    for (record, failure) in sends.failed() {
+        let (count, first) = by_topic.entry(&*record.topic).or_insert((0, failure));
+        *count += 1;
+        if failure.event < first.event {
+            *first = failure;
+        }
+    }
+    for (topic, (count, first)) in by_topic {
+        let name = first.host.map_or("an application".to_owned(), |host| model.name(host));
+        let summary = format!(
+            "{} for {topic} failed and had no successful retry; the first is of {name}, with {}",
+            counted(count, "record"),
+            first.error
+        );
+        let violation = Violation::detected_at_end(end, model, None, summary);
+        let violation = Violation { event: first.event, at: first.at, host: first.host, ..violation };
+        findings.violation_with_count(count, violation);
+    }
+}
+
+fn report(kind: AnomalyKind, all: &[Affected], problem: &str, model: &Model, findings: &mut Findings) {
+    findings.evaluations += model.external().writes.appended;
+    findings.examined += model.external().writes.appended;
+    all.iter().for_each(|affected| findings.anomaly(anomaly(kind, affected, problem).since(0)));
+}

@@ -1,0 +1,583 @@
+//! Checks of a group's committed offsets.
+//!
+//! - `committed-offsets-durable` (G-8): a committed offset is not lost.
+//! - `commits-behind-reads` (G-10): no offset is committed beyond what was read.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, TraceEvent};
+use state::{Commit, GroupPartition, LogModel, Model, Step, TopicDeletion};
+
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::{Check, Findings, Interest, Violation, WHOLE_TOPIC};
+
+/// OffsetFetch returns the last offset that was acknowledged before the request, or one that was accepted
+/// later: the offsets of a group and partition are a register. Source: G-8, OFF-2; Jepsen
+/// `offset-commit-regression`.
+///
+/// A commit that a client has seen acknowledged was accepted by a coordinator, and a coordinator that works
+/// when a topic is deleted removes the offsets of that topic (`GroupCoordinatorService.onPartitionsDeleted`).
+#[derive(Debug, Default)]
+pub struct CommittedOffsetsDurable {
+    /// The event and the time of each topic's last deletion.
+    deleted: VecMap<String, (u64, Instant)>,
+}
+
+impl CommittedOffsetsDurable {
+    /// The time that a coordinator needs to learn of a deletion and to recover from an earlier fault.
+    const PROPAGATION_TIME: Duration = Duration::from_secs(30);
+
+    /// Returns whether an offset was committed only for a deleted topic, and the coordinator must have
+    /// removed it by `requested_at`.
+    fn is_of_deleted_topic(
+        &self,
+        key: &GroupPartition,
+        offset: Offset,
+        requested_at: Instant,
+        model: &Model,
+    ) -> bool {
+        let Some(&(event, at)) = self.deleted.get(&*key.1.topic) else { return false };
+        let Some(log) = model.offsets_log(&key.0).map(|log| model.log(log)) else { return false };
+        let commit = model.commits(key).iter().rev().find(|commit| commit.offset == offset);
+        // A transactional commit takes effect with its marker, which can follow the deletion.
+        let is_plain = !model.config().has_transactional_producers();
+        commit.is_some_and(|commit| commit.event < event)
+            && is_plain
+            && requested_at > at + Self::PROPAGATION_TIME
+            && model.is_fault_free_for(model.now() - at + Self::PROPAGATION_TIME, &[])
+            && model.is_writable(log)
+            && log.changed_at < at
+    }
+}
+
+/// Reports an acknowledged commit that no coordinator has accepted.
+fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, findings: &mut Findings) {
+    if !model.commits(key).iter().rev().any(|commit| commit.offset == offset) {
+        let summary = format!(
+            "group {}, {}: OffsetCommit for offset {offset} succeeded, but no group coordinator stored it",
+            key.0, key.1
+        );
+        findings.anomaly(
+            Anomaly::new(AnomalyKind::OffsetMissing, [], summary)
+                .in_offsets_of(&key.0)
+                .in_log(model.log_of(&key.1)),
+        );
+    }
+}
+
+/// Checks the offset that `client` received for an OffsetFetch request sent at `requested_at`.
+fn check_fetched(
+    client: HostId,
+    key: &GroupPartition,
+    (offset, requested_at): (Option<Offset>, Instant),
+    model: &Model,
+    findings: &mut Findings,
+) {
+    let ((group, partition), commits) = (key, model.commits(key));
+    let report = |kind, scopes: Vec<Scope>, description: String| {
+        Anomaly::new(kind, scopes, format!("group {group}, {partition}: OffsetFetch returned {description}"))
+            .in_offsets_of(group)
+            .in_log(model.log_of(partition))
+    };
+    let later =
+        match offset.map(|offset| (offset, commits.iter().rposition(|commit| commit.offset == offset))) {
+            Some((offset, None)) => {
+                return findings.anomaly(report(
+                    AnomalyKind::OffsetRewound,
+                    Vec::new(),
+                    format!("{offset}, which was never committed"),
+                ));
+            }
+            Some((_, Some(index))) => &commits[index + 1..],
+            None => commits,
+        };
+    let mut missing = later.iter().filter(|commit| commit.acked_at.is_some_and(|at| at <= requested_at));
+    let Some(last) = missing.next_back() else { return };
+    let anomaly = |commit: &Commit| {
+        let (kind, returned) = offset
+            .map_or((AnomalyKind::OffsetMissing, "no offset".to_owned()), |offset| {
+                (AnomalyKind::OffsetRewound, offset.to_string())
+            });
+        let scopes =
+            Scope::of_commit(key, commit.event).into_iter().chain([Subject::Response(client).whole()]);
+        report(kind, scopes.collect(), format!("{returned}, but {} was committed", commit.offset))
+    };
+    let reported_partition = TopicPartition::new(format!("group {group}"), WHOLE_TOPIC);
+    findings.anomaly(Anomaly {
+        offsets: Some(offset.unwrap_or(0)..last.offset),
+        ..anomaly(last).reported_under(reported_partition)
+    });
+    // A loss of the newest commits does not explain that older ones are missing too.
+    let oldest =
+        missing.next().map(|oldest| Anomaly { kind: AnomalyKind::OlderOffsetMissing, ..anomaly(oldest) });
+    oldest.into_iter().for_each(|oldest| findings.anomaly(oldest));
+}
+
+impl Check for CommittedOffsetsDurable {
+    fn interest(&self) -> Interest {
+        Interest::GROUP_CLIENT
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        match (&event.data, event.host) {
+            (
+                EventData::Client(HistoryEvent::OffsetsFetched {
+                    group, sent_at: requested_at, offsets, ..
+                }),
+                Some(host),
+            ) => {
+                for (partition, offset) in offsets {
+                    let key = (group.clone(), partition.clone());
+                    findings.count_comparison(1);
+                    check_fetched(host, &key, (*offset, *requested_at), model, findings);
+                    if let Some(offset) =
+                        offset.filter(|offset| self.is_of_deleted_topic(&key, *offset, *requested_at, model))
+                    {
+                        let summary = format!(
+                            "group {group}, {partition}: OffsetFetch returned {offset}, which was committed for a deleted topic; expected no offset"
+                        );
+                        let violation =
+                            Violation::detected_at(event, model, model.log_of(partition), summary);
+                        findings.violation(Violation {
+                            is_about_stored_offset: true,
+                            ..violation.in_group(group)
+                        });
+                    }
+                }
+            }
+            (EventData::Client(HistoryEvent::OffsetsCommitted { group, offsets }), _) => {
+                for (partition, offset) in offsets {
+                    check_acked(&(group.clone(), partition.clone()), *offset, model, findings);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        event: &TraceEvent,
+        _model: &Model,
+        _findings: &mut Findings,
+    ) {
+        self.deleted.insert(deletion.topic.clone(), (event.event, event.at));
+    }
+}
+
+/// Checks that a committed offset is at most the highest position that any member of the group has had. A
+/// position skips offsets that are not delivered: after the last record of a transaction, it is past the
+/// marker. Source: G-10; Jepsen `offset-commit-beyond-read`.
+///
+/// An operator may commit any offset. Once a member starts there, only positions from then on count.
+///
+/// A re-created topic has the same partition names. A member with stale metadata reads the old topic for as
+/// long as a broker still has it, and commits what it has read (KAFKA-12257).
+#[derive(Debug, Default)]
+pub struct CommitsBehindReads {
+    positions: VecMap<GroupPartition, Offset>,
+    /// The offsets that an operator has committed, until a member has a new position.
+    resets: VecMap<GroupPartition, Offset>,
+}
+
+impl CommitsBehindReads {
+    /// Updates the group's highest position if this event advances a member.
+    fn track_position(&mut self, event: &TraceEvent, model: &Model) {
+        let (partition, reached) = match &event.data {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                (partition, records.last().map_or(0, |(offset, _)| offset + 1))
+            }
+            EventData::Client(HistoryEvent::Positioned { partition, offset, .. }) => (partition, *offset),
+            _ => return,
+        };
+        if let Some(group) = event.host.and_then(|host| model.config().group_of(host)) {
+            let key = (Arc::from(group), partition.clone());
+            let is_positioned = matches!(event.data, EventData::Client(HistoryEvent::Positioned { .. }));
+            let is_reset = is_positioned && self.resets.remove(&key) == Some(reached);
+            let highest = self.positions.entry(key).or_default();
+            *highest = if is_reset { reached } else { reached.max(*highest) };
+        }
+    }
+}
+
+impl Check for CommitsBehindReads {
+    fn interest(&self) -> Interest {
+        Interest::GROUP.and(Interest::POLLED).and(Interest::POSITIONED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) = &event.data
+        else {
+            return self.track_position(event, model);
+        };
+        if model.offset_moves().last().is_some_and(|moved| moved.event == event.event) {
+            self.resets.insert((group.clone(), partition.clone()), *offset);
+            return;
+        }
+        findings.examined += 1;
+        let Some(reached) = self.positions.get(&(group.clone(), partition.clone())) else { return };
+        let external = model.log_of(partition).and_then(|log| model.external().reads.position_of(log, group));
+        let reached = &external.unwrap_or(0).max(*reached);
+        findings.evaluations += 1;
+        if offset > reached && !has_no_readable_records(group, partition, (*reached, *offset), model) {
+            let summary = format!(
+                "group {group} committed offset {offset} for {partition}, but its members have read only up to offset {reached}"
+            );
+            let log = model.log_of(partition);
+            let scopes = log.into_iter().flat_map(|log| [Subject::Branch(log), Subject::Transactions(log)]);
+            let first = log
+                .and_then(|log| model.log(log).first_readable(*reached, *offset, true))
+                .unwrap_or(*reached);
+            let scopes = scopes
+                .filter(|_| log.is_some_and(|log| *offset <= model.log(log).max_high_watermark))
+                .map(|subject| subject.at(first));
+            findings
+                .anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, summary).in_group(group).in_log(log));
+        }
+    }
+
+    fn observe_deleted_topic(&mut self, event: &TraceEvent, model: &Model, _findings: &mut Findings) {
+        self.track_position(event, model);
+    }
+}
+
+/// Returns whether these offsets contain no record that the group's members would receive. The offsets may
+/// belong to a topic that has since been deleted.
+fn has_no_readable_records(
+    group: &str,
+    partition: &TopicPartition,
+    (from, to): (Offset, Offset),
+    model: &Model,
+) -> bool {
+    let is_read_committed = model.config().groups.get(group).is_some_and(|group| group.is_read_committed);
+    let is_empty = |log: &LogModel| {
+        to <= log.max_high_watermark && log.first_readable(from, to, is_read_committed).is_none()
+    };
+    model.log_of(partition).is_some_and(|index| is_empty(model.log(index)))
+        || model.deleted_logs(partition).any(is_empty)
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::TopicId;
+    use broker::time::Duration;
+    use plan::trace::{CrashMode, StopKind, WorldEvent};
+    use state::CheckerConfig;
+
+    use super::super::fixture::{GROUP, group_config};
+    use crate::CheckResult;
+    use crate::fixture::{CONSUMER, TraceBuilder, batch, values};
+
+    mod durable {
+        use super::*;
+
+        #[test]
+        fn an_acknowledged_commit_was_accepted() {
+            for (accepted, expected) in [(5, CheckResult::Held), (4, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(group_config());
+                let requested_at = trace.coordinate(0).accepted("a", 1, accepted).commit_acked(5).at();
+                trace.offset_fetched(requested_at, Some(accepted));
+                assert_eq!(trace.outcome("committed-offsets-durable"), expected, "{accepted}");
+            }
+        }
+
+        #[test]
+        fn the_offsets_of_a_deleted_topic_are_removed_in_a_fault_free_cluster() {
+            for (wait_ms, expected) in [(29_000, CheckResult::Held), (31_000, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).replace_topic(true);
+                let requested_at = trace.wait(wait_ms).at();
+                trace.offset_fetched(requested_at, Some(5));
+                assert_eq!(trace.outcome("committed-offsets-durable"), expected, "{wait_ms} ms");
+            }
+        }
+
+        const NAME: &str = "committed-offsets-durable";
+
+        /// Runs a trace in which 5 and 9 are committed, only 5 is acknowledged, and OffsetFetch returns
+        /// `offset`.
+        fn fetch_outcome(offset: Option<i64>) -> CheckResult {
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).accepted("a", 1, 9);
+            let now = trace.at();
+            trace.offset_fetched(now, offset);
+            trace.outcome(NAME)
+        }
+
+        #[test]
+        fn the_last_known_offset_and_a_later_one_are_accepted() {
+            assert_eq!(
+                (fetch_outcome(Some(5)), fetch_outcome(Some(9))),
+                (CheckResult::Held, CheckResult::Held)
+            );
+            let mut trace = TraceBuilder::started(group_config());
+            let before = trace.coordinate(0).at();
+            trace.accepted("a", 1, 5).commit_acked(5).offset_fetched(before, None);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held, "requested before anything was committed");
+        }
+
+        #[test]
+        fn g_8_missing_older_and_never_committed_offsets_are_rejected() {
+            assert_eq!(
+                (fetch_outcome(None), fetch_outcome(Some(7))),
+                (CheckResult::Violated, CheckResult::Violated)
+            );
+            // A stale coordinator may return an old offset: museum/swarm-groups, seed 16, with two brokers
+            // down.
+            for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::PermittedLoss)] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace
+                    .coordinate(0)
+                    .accepted("a", 1, 5)
+                    .accepted("a", 1, 9)
+                    .commit_acked(9)
+                    .coordinate(coordinator);
+                let now = trace.at();
+                trace.offset_fetched(now, Some(5));
+                assert_eq!(trace.outcome(NAME), wanted);
+            }
+        }
+
+        /// Runs a trace in which 5 is committed, the topic is deleted, and 7 is committed before the
+        /// coordinator learns of the deletion, if it does. OffsetFetch then returns `offset`.
+        fn fetch_outcome_after_recreation(is_deletion_applied: bool, offset: Option<i64>) -> CheckResult {
+            let mut trace = TraceBuilder::started(group_config());
+            trace
+                .coordinate(0)
+                .accepted("a", 1, 5)
+                .commit_acked(5)
+                .replace_topic(true)
+                .accepted("a", 1, 7)
+                .commit_acked(7);
+            if is_deletion_applied {
+                trace.offset_deleted();
+            }
+            let now = trace.at();
+            trace.offset_fetched(now, offset);
+            trace.outcome(NAME)
+        }
+
+        #[test]
+        fn a_coordinator_may_remove_offsets_when_it_learns_of_a_topic_deletion() {
+            let fetch_outcome = fetch_outcome_after_recreation;
+            assert_eq!(
+                (fetch_outcome(true, Some(7)), fetch_outcome(true, None)),
+                (CheckResult::Held, CheckResult::PermittedLoss)
+            );
+            assert_eq!(
+                (fetch_outcome(false, Some(7)), fetch_outcome(false, None)),
+                (CheckResult::Held, CheckResult::Violated)
+            );
+            assert_eq!(fetch_outcome(true, Some(9)), CheckResult::Violated);
+            // Nothing was deleted.
+            let mut trace = TraceBuilder::started(group_config());
+            let now = trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).offset_deleted().at();
+            trace.offset_fetched(now, None);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn an_old_deletion_does_not_explain_removed_offsets_in_a_fault_free_cluster() {
+            for (wait_ms, has_fault, expected) in [
+                (29_000, false, CheckResult::PermittedLoss),
+                (31_000, false, CheckResult::Violated),
+                (31_000, true, CheckResult::PermittedLoss),
+            ] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).replace_topic(true).accepted("a", 1, 7).commit_acked(7);
+                if has_fault {
+                    trace.crash(2, CrashMode::Process);
+                }
+                let now = trace.wait(wait_ms).offset_deleted().at();
+                trace.offset_fetched(now, None);
+                assert_eq!(trace.outcome(NAME), expected, "{wait_ms} {has_fault}");
+            }
+        }
+
+        #[test]
+        fn a_commit_acknowledged_after_a_deletion_belongs_to_the_old_topic() {
+            for (knows_the_new_one, is_committed_again, wanted) in [
+                (false, false, CheckResult::Vacuous),
+                (true, false, CheckResult::PermittedLoss),
+                (true, true, CheckResult::Violated),
+            ] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).accepted("a", 1, 5).replace_topic(knows_the_new_one).offset_deleted();
+                if is_committed_again {
+                    trace.accepted("a", 1, 5);
+                }
+                let now = trace.commit_acked(5).at();
+                trace.offset_fetched(now, None);
+                assert_eq!(trace.outcome(NAME), wanted, "{knows_the_new_one} {is_committed_again}");
+            }
+        }
+
+        #[test]
+        fn a_new_coordinator_may_not_know_yet_that_the_last_offset_was_committed() {
+            for (start, wanted) in [(1, CheckResult::PermittedLoss), (0, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).commit_acked(9);
+                trace.elect_coordinator(Some(0), 1).become_coordinator(0, 1, start);
+                let now = trace.at();
+                trace.offset_fetched(now, Some(5));
+                assert_eq!(trace.outcome(NAME), wanted);
+            }
+        }
+
+        /// Runs a trace in which offset 9 is acknowledged, the only member is away for `ms` milliseconds, and
+        /// OffsetFetch then returns no offset.
+        fn after_absence(ms: u64) -> CheckResult {
+            let mut trace = TraceBuilder::started(CheckerConfig {
+                offsets_retention: Duration::from_secs(60),
+                ..group_config()
+            });
+            trace.coordinate(0).world(CONSUMER, WorldEvent::Started { incarnation: 0 });
+            trace.accepted("a", 1, 9).commit_acked(9);
+            trace.world(CONSUMER, WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) }).wait(ms);
+            trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });
+            let now = trace.at();
+            trace.offset_fetched(now, None);
+            trace.outcome(NAME)
+        }
+
+        /// Runs a trace in which offset 9 is acknowledged, the member keeps running, and OffsetFetch returns
+        /// no offset after the events of `meanwhile`.
+        fn after(meanwhile: impl Fn(&mut TraceBuilder) -> &mut TraceBuilder) -> CheckResult {
+            let offsets_retention = Duration::from_secs(60);
+            let mut trace = TraceBuilder::started(CheckerConfig { offsets_retention, ..group_config() });
+            trace.coordinate(0).accepted("a", 1, 9).commit_acked(9);
+            let now = meanwhile(&mut trace).at();
+            trace.offset_fetched(now, None);
+            trace.outcome(NAME)
+        }
+
+        #[test]
+        fn off_4_a_running_client_outside_its_group_does_not_prevent_offset_expiry() {
+            for (ms, wanted) in [(60_000, CheckResult::PermittedLoss), (59_000, CheckResult::Violated)] {
+                let empty = || broker::trace::Observation::GroupEmpty { group: GROUP.into() };
+                assert_eq!(
+                    after(|trace| trace.wait(9_000).node(0, empty()).wait(ms).assigned(1, &["a"])),
+                    wanted
+                );
+                // The retention of a consumer group's offsets is measured from their commit time.
+                let (out, back) = ([("a", None, &[][..])], [("a", Some(3), &[][..])]);
+                assert_eq!(
+                    after(|trace| trace
+                        .wait(ms - 1_000)
+                        .update_members(2, &out)
+                        .wait(1_000)
+                        .update_members(3, &back)),
+                    wanted
+                );
+            }
+            assert_eq!(after(|trace| trace.wait(99_000).assigned(2, &["a"])), CheckResult::Violated);
+        }
+
+        #[test]
+        fn off_4_an_expired_offset_of_one_partition_does_not_explain_another() {
+            let (group, member, partition) =
+                (GROUP.into(), "a".into(), broker::ids::TopicPartition::new("orders", 1));
+            let old = broker::trace::Observation::OffsetCommitAccepted {
+                group,
+                partition,
+                offset: 1,
+                member,
+                generation: 1,
+            };
+            let result = after(|trace| {
+                trace.node(0, old.clone()).wait(99_000).accepted("a", 1, 10).commit_acked(10);
+                trace.update_members(2, &[("a", None, &[])]).update_members(3, &[("a", Some(3), &[])])
+            });
+            assert_eq!(result, CheckResult::Violated);
+        }
+
+        #[test]
+        fn off_4_offsets_may_expire_after_the_group_was_empty_for_the_retention_time() {
+            assert_eq!(
+                (after_absence(60_000), after_absence(59_000)),
+                (CheckResult::PermittedLoss, CheckResult::Violated)
+            );
+        }
+    }
+
+    mod behind_reads {
+        use super::*;
+
+        fn outcome(commit: i64) -> CheckResult {
+            let mut trace = TraceBuilder::started(group_config());
+            trace.positioned(4).poll(4, values(1..3)).accepted("a", 1, commit);
+            trace.outcome("commits-behind-reads")
+        }
+
+        #[test]
+        fn offsets_that_were_read_may_be_committed() {
+            assert_eq!((outcome(6), outcome(4)), (CheckResult::Held, CheckResult::Held));
+        }
+
+        #[test]
+        fn offsets_read_from_a_topic_may_be_committed_after_its_deletion() {
+            let mut trace = TraceBuilder::started(group_config());
+            trace.positioned(4).poll(4, values(1..3)).delete_topic().accepted("a", 1, 6);
+            assert_eq!(trace.outcome("commits-behind-reads"), CheckResult::Held);
+        }
+
+        #[test]
+        fn a_member_reading_a_deleted_topic_may_commit_only_what_it_read() {
+            for (commit, wanted) in [(6, CheckResult::Held), (7, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.positioned(0).poll(0, values(1..3)).delete_topic();
+                trace.poll(2, values(3..7)).accepted("a", 1, commit);
+                assert_eq!(trace.outcome("commits-behind-reads"), wanted, "{commit}");
+            }
+        }
+
+        #[test]
+        fn g_10_committing_unread_offsets_is_rejected() {
+            assert_eq!(outcome(7), CheckResult::Violated);
+        }
+
+        /// Runs a trace in which record 0 is read, its commit marker is at offset 1, an aborted transaction
+        /// has offsets 2 and 3, and record 4 follows.
+        fn behind_a_marker(commit: i64, is_read_committed: bool) -> CheckResult {
+            let mut config = group_config();
+            config.groups.get_mut(GROUP).expect("the fixture has the group").is_read_committed =
+                is_read_committed;
+            let mut trace = TraceBuilder::started(config);
+            trace.transaction(0, false).transaction(2, true).write(0, &[1, 2], batch(4, 1, 0, 5));
+            trace.commit(0, 0, 0, 5).positioned(0).poll(0, values(1..2)).accepted("a", 1, commit);
+            trace.outcome("commits-behind-reads")
+        }
+
+        #[test]
+        fn a_commit_may_pass_markers_and_aborted_records() {
+            assert_eq!(behind_a_marker(2, false), CheckResult::Held);
+            assert_eq!(behind_a_marker(4, true), CheckResult::Held);
+        }
+
+        #[test]
+        fn a_late_commit_may_pass_a_marker_of_the_deleted_topic() {
+            for (commit, wanted) in [(2, CheckResult::Held), (3, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.transaction(0, false).commit(0, 0, 0, 2).positioned(0).poll(0, values(1..2));
+                trace.delete_topic().create("orders", TopicId::from_u128(9), 1).accepted("a", 1, commit);
+                assert_eq!(trace.outcome("commits-behind-reads"), wanted, "{commit}");
+            }
+        }
+
+        #[test]
+        fn g_10_a_commit_past_the_next_unread_record_is_rejected() {
+            assert_eq!(
+                behind_a_marker(3, false),
+                CheckResult::Violated,
+                "a read_uncommitted consumer receives offset 2"
+            );
+            assert_eq!(behind_a_marker(5, true), CheckResult::Violated, "4 was not read");
+        }
+    }
+}

@@ -1,0 +1,240 @@
+//! Checks of the handover of a partition from one member to the next.
+//!
+//! - `group-hands-over` (G-11): a member that commits before it revokes partitions has committed everything
+//!   that it read.
+//! - `group-resumes` (G-8): the new owner of a partition resumes at the group's committed offset.
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason};
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use state::{Model, Step, TopicDeletion};
+
+use crate::{Check, Findings, Interest, Violation};
+
+/// Checks that an auto-committing member that revokes its partitions as soon as its commit is acknowledged
+/// has read nothing beyond that commit, so that the next owner repeats nothing. Source: KAFKA-14196; the rule
+/// number is ours.
+#[derive(Debug, Default)]
+pub struct GroupHandsOver {
+    /// The offset after the last record that was delivered to each member.
+    read: VecMap<(HostId, TopicPartition), Offset>,
+    /// Each member's last acknowledged commit, with the time of the acknowledgement.
+    acked_commits: VecMap<HostId, (Instant, VecMap<TopicPartition, Offset>)>,
+}
+
+impl GroupHandsOver {
+    fn on_revoked(&mut self, host: HostId, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        let Some((_, acked_commits)) = self.acked_commits.get(&host).filter(|(at, _)| *at == event.at) else {
+            return;
+        };
+        for ((_, partition), read) in self.read.iter().filter(|((reader, _), _)| *reader == host) {
+            let Some(committed) = acked_commits.get(partition) else { continue };
+            findings.evaluations += 1;
+            if committed < read {
+                let summary = format!(
+                    "{} revoked {partition} after committing offset {committed}, but had consumed up to offset {read}",
+                    model.name(host)
+                );
+                let violation = Violation::detected_at(event, model, model.log_of(partition), summary);
+                findings.violation(violation.with_offsets(*committed, *read));
+            }
+        }
+    }
+}
+
+impl Check for GroupHandsOver {
+    fn interest(&self) -> Interest {
+        Interest::GROUP_CLIENT.and(Interest::POLLED).and(Interest::POSITIONED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let Some(group) = model.config().group_of(host) else { return };
+        match &event.data {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                if let Some((last, _)) = records.last() {
+                    findings.examined += records.len() as u64;
+                    self.read.insert((host, partition.clone()), last + 1);
+                }
+            }
+            // Records after the new position will be read again, and skipped ones were never delivered.
+            EventData::Client(HistoryEvent::Positioned { partition, offset, .. }) => {
+                let read = self.read.get_mut(&(host, partition.clone()));
+                read.into_iter().for_each(|read| *read = (*read).min(*offset));
+            }
+            EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
+                self.acked_commits.insert(host, (event.at, offsets.iter().cloned().collect()));
+            }
+            EventData::Client(HistoryEvent::GroupRevoked { is_lost, is_saved, .. }) => {
+                let spec = &model.config().groups[group];
+                let commits_positions = spec.auto_commits && !spec.background_storing_members.contains(&host);
+                // A member stops waiting for its final commit after `max.poll.interval.ms`.
+                if !is_lost && *is_saved && commits_positions {
+                    self.on_revoked(host, event, model, findings);
+                }
+                self.read.retain(|(reader, _), _| *reader != host);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _findings: &mut Findings,
+    ) {
+        self.read.retain(|(_, partition), _| !deletion.includes(partition));
+    }
+}
+
+/// Checks that a member starts at the offset that OffsetFetch returned, and uses `auto.offset.reset` only if
+/// there is none. [`super::CommittedOffsetsDurable`] checks the response itself. Together they ensure that no
+/// member re-reads what its group had committed when it started. Source: G-8, OFF-2; the client's half is
+/// ours.
+#[derive(Debug, Default)]
+pub struct GroupResumes {
+    /// The OffsetFetch results that members have not yet applied.
+    fetched_offsets: VecMap<(HostId, TopicPartition), Option<Offset>>,
+}
+
+impl Check for GroupResumes {
+    fn interest(&self) -> Interest {
+        Interest::GROUP_CLIENT.and(Interest::POSITIONED).and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host else { return };
+        match &event.data {
+            EventData::Client(HistoryEvent::OffsetsFetched { offsets, .. }) => {
+                findings.examined += offsets.len() as u64;
+                let fetched_offsets =
+                    offsets.iter().map(|(partition, offset)| ((host, partition.clone()), *offset));
+                self.fetched_offsets.extend(fetched_offsets);
+            }
+            EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
+                let Some(fetched_offsets) = self.fetched_offsets.remove(&(host, partition.clone())) else {
+                    return;
+                };
+                findings.evaluations += 1;
+                let resumes = (*reason == PositionReason::Committed).then_some(*offset);
+                if resumes != fetched_offsets {
+                    let committed = fetched_offsets
+                        .map_or("nothing".to_owned(), |fetched_offsets| fetched_offsets.to_string());
+                    let summary = format!(
+                        "{} started to read {partition} at offset {offset}, but OffsetFetch returned {committed}",
+                        model.name(host)
+                    );
+                    findings.violation(Violation::detected_at(
+                        event,
+                        model,
+                        model.log_of(partition),
+                        summary,
+                    ));
+                }
+            }
+            EventData::Client(HistoryEvent::GroupRevoked { .. })
+            | EventData::World(WorldEvent::Started { .. }) => {
+                self.fetched_offsets.retain(|(member, _), _| *member != host);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _findings: &mut Findings,
+    ) {
+        self.fetched_offsets.retain(|(_, partition), _| !deletion.includes(partition));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fixture::{GROUP, group_config};
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::{CONSUMER, TraceBuilder, partition, values};
+
+    mod hand_over {
+        use super::*;
+
+        /// Runs a trace in which a member reads four records, gets this commit acknowledged, and revokes its
+        /// partitions, possibly with another commit in flight.
+        fn outcome(committed: i64, at_once: bool, is_saved: bool) -> CheckResult {
+            let mut config = group_config();
+            config.groups.get_mut(GROUP).expect("the fixture has the group").auto_commits = true;
+            let mut trace = TraceBuilder::started(config);
+            trace.positioned(0).poll(0, values(0..4)).wait(1).commit_acked(committed);
+            if at_once {
+                trace.at_same_time();
+            }
+            trace.client(
+                CONSUMER,
+                HistoryEvent::GroupRevoked { group: GROUP.into(), is_lost: false, is_saved },
+            );
+            trace.outcome("group-hands-over")
+        }
+
+        #[test]
+        fn kafka_14196_records_read_after_the_final_commit_are_rejected() {
+            assert_eq!(outcome(4, true, true), CheckResult::Held);
+            assert_eq!(outcome(3, true, true), CheckResult::Violated);
+            assert_eq!(
+                outcome(3, false, true),
+                CheckResult::Vacuous,
+                "that was not the last commit, or it failed"
+            );
+            assert_eq!(outcome(3, true, false), CheckResult::Vacuous, "the final commit timed out");
+        }
+
+        #[test]
+        fn skipped_offsets_do_not_count_as_read() {
+            for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+                let mut config = group_config();
+                config.groups.get_mut(GROUP).expect("the fixture has the group").auto_commits = true;
+                let mut trace = TraceBuilder::started(config);
+                trace.positioned(0).poll(0, values(0..4)).positioned(9);
+                if reads_on {
+                    trace.poll(9, values(9..10));
+                }
+                let (group, is_lost, is_saved) = (GROUP.into(), false, true);
+                trace.wait(1).commit_acked(4).at_same_time();
+                trace.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost, is_saved });
+                assert_eq!(trace.outcome("group-hands-over"), wanted, "{reads_on}");
+            }
+        }
+    }
+
+    mod resumes {
+        use super::*;
+
+        fn outcome(fetched_offset: Option<i64>, offset: i64, reason: PositionReason) -> CheckResult {
+            let mut trace = TraceBuilder::started(group_config());
+            let now = trace.at();
+            trace.offset_fetched(now, fetched_offset);
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
+            trace.outcome("group-resumes")
+        }
+
+        #[test]
+        fn starting_at_the_committed_offset_or_anywhere_without_one_is_accepted() {
+            assert_eq!(outcome(Some(5), 5, PositionReason::Committed), CheckResult::Held);
+            assert_eq!(outcome(None, 9, PositionReason::Start), CheckResult::Held);
+        }
+
+        #[test]
+        fn g_8_starting_elsewhere_than_the_committed_offset_is_rejected() {
+            assert_eq!(outcome(Some(5), 4, PositionReason::Committed), CheckResult::Violated);
+            assert_eq!(outcome(Some(5), 0, PositionReason::Start), CheckResult::Violated);
+            assert_eq!(outcome(None, 0, PositionReason::Committed), CheckResult::Violated);
+        }
+    }
+}

@@ -1,0 +1,656 @@
+//! The `group-reads-all` check (G-9): a group receives every record that it is expected to read.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason, Value};
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use scenarios::model::OnFailure;
+use state::ranges::RangeSet;
+use state::{EndOfRun, GroupPartition, LogModel, Model, Step, TopicDeletion};
+
+use super::expected_starts::ExpectedStarts;
+use crate::anomaly::{Anomaly, AnomalyKind, Scope};
+use crate::{Check, Findings, Interest};
+
+/// What the members of a group received of one partition.
+#[derive(Debug, Default)]
+struct GroupProgress {
+    /// The first offset that the group is expected to read.
+    start: Option<Offset>,
+    /// The offsets that were delivered to an application that takes time to process them.
+    received: RangeSet,
+    /// The offsets that a member has finished processing.
+    done: RangeSet,
+    /// The highest offset that the group has committed, or at which a member started by `auto.offset.reset`.
+    advanced_to: Offset,
+    /// The highest offset that a transaction is known to have committed, or at which a member has resumed.
+    confirmed: Offset,
+    /// The highest offset that the group has received, committed or started at.
+    reached: Offset,
+    /// The ranges that the group skipped without receiving them, in ascending order, each with the event.
+    jumps: Vec<(Range<Offset>, u64)>,
+    /// The offset of the last record whose processing always fails, and the reaction to it.
+    poison: Option<(Offset, OnFailure)>,
+}
+
+impl GroupProgress {
+    fn jump(&mut self, to: Offset, event: u64) {
+        if to > self.reached {
+            self.jumps.push((std::mem::replace(&mut self.reached, to)..to, event));
+        }
+    }
+
+    /// Marks the delivered records of `from..to` as done.
+    fn processed(&mut self, mut from: Offset, to: Offset) {
+        for (gap, end) in self.received.gaps(from, to).into_iter().chain([(to, to)]) {
+            if from < gap {
+                self.done.insert_range(from, gap);
+            }
+            from = end;
+        }
+    }
+
+    fn confirm(&mut self, offset: Offset) {
+        self.confirmed = self.confirmed.max(offset);
+    }
+
+    /// Forgets that records were processed unless a committed offset covers them.
+    fn keep_confirmed(&mut self) {
+        let end = self.confirmed.max(self.advanced_to);
+        for range in std::mem::take(&mut self.done).ranges().filter(|range| range.start < end) {
+            self.done.insert_range(range.start, range.end.min(end));
+        }
+    }
+
+    fn advance_to(&mut self, offset: Offset, event: u64) {
+        self.jump(offset, event);
+        self.advanced_to = self.advanced_to.max(offset);
+    }
+
+    /// Returns the unprocessed offset ranges in `from..to`, each with the trace event at which the group
+    /// skipped it, if it did.
+    fn gaps(&self, from: Offset, to: Offset) -> Vec<(Range<Offset>, Option<u64>)> {
+        let mut parts = Vec::new();
+        for (mut from, to) in self.done.gaps(from, to) {
+            let later = &self.jumps[self.jumps.partition_point(|(jump, _)| jump.end <= from)..];
+            for (jump, event) in later.iter().take_while(|(jump, _)| jump.start < to) {
+                parts.extend([
+                    (from..jump.start, None),
+                    (jump.start.max(from)..jump.end.min(to), Some(*event)),
+                ]);
+                from = jump.end;
+            }
+            let split = self.advanced_to.max(from).min(to);
+            parts.extend([(from..split, None), (split..to, None)]);
+        }
+        parts.retain(|(part, _)| !part.is_empty());
+        parts
+    }
+}
+
+/// Every committed record from where a group began ([`ExpectedStarts`]) was delivered to one of its members
+/// and processed, at least once: up to the end of the log if the run has settled, and otherwise up to the
+/// group's committed offset. Source: G-9.
+///
+/// A transactional application has processed a record when the transaction that it was read for has not
+/// aborted, and the group is known to have committed a later offset.
+#[derive(Debug, Default)]
+pub struct GroupReadsAll {
+    expected_start: ExpectedStarts,
+    read: VecMap<GroupPartition, GroupProgress>,
+    /// What members have received and not finished: partition, first offset and end.
+    in_progress: VecMap<HostId, Vec<(TopicPartition, Offset, Offset)>>,
+}
+
+impl GroupReadsAll {
+    fn progress_mut(&mut self, group: &str, partition: &TopicPartition) -> &mut GroupProgress {
+        self.read.entry((Arc::from(group), partition.clone())).or_default()
+    }
+
+    fn on_poll(
+        &mut self,
+        (host, group, partition): (HostId, &str, &TopicPartition),
+        (records, event): (&[(Offset, Value)], u64),
+        model: &Model,
+    ) {
+        let spec = &model.config().groups[group];
+        let read = self.read.entry((Arc::from(group), partition.clone())).or_default();
+        for run in records.chunk_by(|one, next| one.0 + 1 == next.0) {
+            let (from, to) = (run[0].0, run[run.len() - 1].0 + 1);
+            read.jump(from, event);
+            read.reached = read.reached.max(to);
+            match spec.has_processing_time || spec.output_topic.is_some() {
+                true => {
+                    read.received.insert_range(from, to);
+                    self.in_progress.entry(host).or_default().push((partition.clone(), from, to));
+                }
+                false => read.done.insert_range(from, to),
+            }
+        }
+    }
+
+    /// Ends a member's work on what it has received, and marks those records as done if `is_done`.
+    fn finish_processing(&mut self, host: HostId, group: &str, is_done: bool) {
+        let mut failing = Vec::new();
+        for (partition, from, mut to) in
+            self.in_progress.remove(&host).filter(|_| is_done).unwrap_or_default()
+        {
+            if failing.contains(&partition) {
+                continue;
+            }
+            let read = self.progress_mut(group, &partition);
+            if let Some((poison, reaction)) = read.poison
+                && (from..to).contains(&poison)
+                && !read.done.contains(poison)
+            {
+                match reaction {
+                    OnFailure::Skip => read.processed(poison + 1, to),
+                    OnFailure::Retry | OnFailure::Crash => failing.push(partition),
+                }
+                to = poison;
+            }
+            if from < to {
+                read.done.insert_range(from, to);
+            }
+        }
+    }
+
+    /// Adds what the external members of a group have committed, and what they have fetched or, if the
+    /// application reports it, processed.
+    fn add_external_members(&mut self, group: &str, log: usize, model: &Model) {
+        let (reads, id, partition) =
+            (&model.external().reads, Arc::from(group), &model.log(log).id.partition);
+        let Some(external) = reads.groups.get(&(log, Arc::clone(&id))) else { return };
+        let (passed, _) = reads.passed_by(log, external);
+        let is_reporting = reads.reporting.contains(&(id, partition.topic.clone()));
+        let read = self.progress_mut(group, partition);
+        for range in if is_reporting { &external.processed } else { &passed }.ranges() {
+            read.done.insert_range(range.start, range.end);
+        }
+        read.advanced_to = read.advanced_to.max(external.committed_offset().unwrap_or(0));
+    }
+
+    /// Reports what a group has not received of one log.
+    fn check(&mut self, group: &str, log: usize, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let (partition, committed) = (&model.log(log).id.partition, model.log(log).committed.end());
+        let spec = &model.config().groups[group];
+        let (expected_start, is_read_committed) =
+            (self.expected_start.start_offset(group, partition), spec.is_read_committed);
+        let (read, state) = (&*self.progress_mut(group, partition), model.log(log));
+        // `failover-reads-all` covers what a moved group had not passed.
+        let to = match model.moved_groups.contains_key(group) {
+            true => committed.min(read.advanced_to),
+            false if end.is_drained => committed,
+            false => committed.min(state.start.max(read.advanced_to)),
+        };
+        let from = read.start.unwrap_or(expected_start);
+        findings.evaluations += u64::from(read.start.is_some() || from < to);
+        for (gap, jump) in read.gaps(from, to) {
+            let Some(first) = state.first_readable(gap.start, gap.end, is_read_committed) else { continue };
+            let summary = match first < read.advanced_to || jump.is_some() {
+                true => format!(
+                    "group {group} advanced to offset {} of {partition}, but no member processed offset {first}",
+                    read.advanced_to.max(gap.end)
+                ),
+                false => format!(
+                    "group {group} stopped reading {partition} at offset {first}, expected it to reach the \
+                     high watermark {committed}"
+                ),
+            };
+            let scopes = Scope::of_unread_by(group, log, first..gap.end, is_read_committed);
+            let anomaly =
+                Anomaly::new(AnomalyKind::Unread, scopes, summary).in_group(group).at(log, first..gap.end);
+            // A member may still be retrying records that an automatic commit has passed.
+            let is_passed = jump.is_some() || first < read.advanced_to && !spec.auto_commits;
+            let anomaly = Anomaly { is_passed, ..anomaly.counting_readable(is_read_committed) };
+            findings.anomaly(with_skip_event(anomaly, jump, state));
+        }
+    }
+}
+
+/// Dates the anomaly of a gap by the event at which the group jumped over it, so that no later cause explains
+/// it.
+fn with_skip_event(anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
+    let Some(event) = jump else { return anomaly.since(0) };
+    // A later fork or a lost marker can make an offset readable after the group has passed it.
+    let is_same_branch = log.forks.is_empty() || log.last_takeover_event < event;
+    match is_same_branch && log.compacted.missed_markers.is_empty() && log.compacted.stale.is_empty() {
+        true => anomaly.occurred_at(event),
+        false => anomaly.since(event),
+    }
+}
+
+impl Check for GroupReadsAll {
+    fn interest(&self) -> Interest {
+        let client = Interest::GROUP_CLIENT.and(Interest::POLLED).and(Interest::POSITIONED);
+        client.and(Interest::TRANSACTION).and(Interest::STARTED).and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some((host, group)) = event.host.and_then(|host| Some((host, model.config().group_of(host)?)))
+        else {
+            return;
+        };
+        self.expected_start.observe(event, model);
+        let is_transform = || model.config().groups[group].output_topic.is_some();
+        match &event.data {
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
+                // The outcome of its transaction is unknown; `exactly-once` checks the output.
+                self.finish_processing(host, group, is_transform());
+            }
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                findings.examined += records.len() as u64;
+                self.on_poll((host, group, partition), (records, event.event), model);
+            }
+            EventData::Client(HistoryEvent::Processed { partition, offsets: (from, to) }) => {
+                self.progress_mut(group, partition).processed(*from, *to);
+                // After a failed record, the rest of the poll has to be received again.
+                let in_progress = self.in_progress.entry(host).or_default();
+                in_progress.retain(|(other, first, _)| other != partition || !(*from..*to).contains(first));
+            }
+            EventData::Client(HistoryEvent::ProcessingFailed { partition, offset, reaction }) => {
+                self.progress_mut(group, partition).poison = Some((*offset, *reaction));
+                let continues = *reaction == OnFailure::Skip;
+                self.in_progress.entry(host).or_default().retain_mut(
+                    |(other, first, end)| match is_transform() {
+                        _ if other != partition => true,
+                        // Its transaction can still commit the records before the failure.
+                        true => {
+                            *end = if continues { *end } else { (*end).min(*offset) };
+                            first < end
+                        }
+                        false => continues && *first > *offset,
+                    },
+                );
+            }
+            EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {
+                let committed = self.in_progress.get(&host).filter(|_| *is_committed == Some(true));
+                for (partition, _, to) in committed.cloned().unwrap_or_default() {
+                    self.progress_mut(group, &partition).confirm(to);
+                }
+                self.finish_processing(host, group, *is_committed != Some(false));
+            }
+            EventData::Client(HistoryEvent::Positioned {
+                partition,
+                offset,
+                reason: PositionReason::Committed,
+            }) => self.progress_mut(group, partition).confirm(*offset),
+            EventData::Client(HistoryEvent::Positioned {
+                partition,
+                offset,
+                reason: PositionReason::Start | PositionReason::Reset,
+            }) => {
+                let expected_start = self.expected_start.start_offset(group, partition).min(*offset);
+                let read = self.progress_mut(group, partition);
+                read.start.get_or_insert(expected_start);
+                read.advance_to(*offset, event.event);
+            }
+            EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
+                for (partition, offset) in offsets {
+                    self.progress_mut(group, partition).advance_to(*offset, event.event);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _findings: &mut Findings,
+    ) {
+        self.read.retain(|(_, partition), _| !deletion.includes(partition));
+        self.in_progress
+            .values_mut()
+            .for_each(|in_progress| in_progress.retain(|(partition, ..)| !deletion.includes(partition)));
+        self.expected_start.on_topic_deleted(&deletion.topic);
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (group, spec) in &model.config().groups {
+            if spec.poison.iter().any(|poison| poison.record.is_some())
+                && !self.read.iter().any(|((own, _), read)| **own == **group && read.poison.is_some())
+            {
+                findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");
+            }
+            // A running member will finish the records that it has received.
+            spec.members.iter().for_each(|member| self.finish_processing(*member, group, true));
+            for (log, _) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
+                if model.is_mixed_group(group) {
+                    self.add_external_members(group, log, model);
+                }
+                if spec.output_topic.is_some() {
+                    self.progress_mut(group, &model.log(log).id.partition).keep_confirmed();
+                }
+                self.check(group, log, end, model, findings);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::TopicId;
+    use broker::trace::Observation;
+    use plan::Misconfiguration;
+    use plan::trace::CrashMode;
+    use reports::model::Anomaly as Harm;
+    use state::{CheckerConfig, GroupSpec};
+
+    use super::super::fixture::{GROUP, group_config};
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::{CONSUMER, DELETE_TOPIC, TraceBuilder, batch, log, partition, values};
+
+    const NAME: &str = "group-reads-all";
+
+    fn config(change: impl Fn(&mut GroupSpec)) -> CheckerConfig {
+        let mut config = group_config();
+        change(config.groups.get_mut(GROUP).expect("the fixture has the group"));
+        config
+    }
+
+    fn started(config: CheckerConfig) -> TraceBuilder {
+        let mut trace = TraceBuilder::started(config);
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+        trace
+    }
+
+    /// Runs a trace of ten records, delivered in these runs to a group that has read the first two and has
+    /// committed offset 8.
+    fn outcome(runs: &[(i64, u64)]) -> CheckResult {
+        let mut trace = started(group_config());
+        trace.positioned(0).poll(0, values(0..2));
+        for (from, count) in runs {
+            trace.poll(*from, values(0..*count));
+        }
+        trace.commit_acked(8);
+        trace.verdict_undrained(NAME).result
+    }
+
+    const NO_OFFSET: &str = "the group had no committed offset, and auto.offset.reset=latest";
+
+    fn latest(is_so: bool) -> Option<String> {
+        is_so.then(|| "auto.offset.reset=latest".to_owned())
+    }
+
+    #[test]
+    fn everything_at_least_once_is_accepted() {
+        assert_eq!(outcome(&[(2, 6)]), CheckResult::Held);
+        assert_eq!(outcome(&[(2, 3), (4, 5), (2, 1)]), CheckResult::Held);
+    }
+
+    #[test]
+    fn g_9_an_undelivered_record_is_rejected() {
+        assert_eq!(outcome(&[(2, 2), (5, 4)]), CheckResult::Violated);
+        assert_eq!(outcome(&[(2, 5)]), CheckResult::Violated);
+    }
+
+    #[test]
+    fn g_9_a_group_has_read_to_the_end_once_the_run_has_drained() {
+        for (read, expected) in [(10, CheckResult::Held), (9, CheckResult::Violated)] {
+            let mut trace = started(group_config());
+            trace.positioned(0).poll(0, values(0..read)).commit_acked(8);
+            assert_eq!(trace.outcome(NAME), expected, "{read}");
+        }
+    }
+
+    /// Runs a trace in which eight records are polled and committed, three of them are processed, and the
+    /// member may then crash.
+    fn half_done(in_background: bool, dies: bool) -> CheckResult {
+        let mut trace = started(config(|group| {
+            (group.has_processing_time, group.may_commit_early, group.auto_commits) =
+                (true, in_background, true);
+        }));
+        trace.positioned(0).poll(0, values(0..3)).poll(3, values(3..8));
+        trace
+            .client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, 3) })
+            .commit_acked(8);
+        if dies {
+            trace.world(CONSUMER, WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) });
+        }
+        trace.verdict_undrained(NAME).result
+    }
+
+    #[test]
+    fn the_records_after_a_failed_one_are_not_done() {
+        for (processed, expected) in [(8, CheckResult::Held), (3, CheckResult::Violated)] {
+            let mut trace = started(config(|group| group.has_processing_time = true));
+            trace.positioned(0).poll(0, values(0..8));
+            trace
+                .client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, processed) })
+                .commit_acked(8);
+            assert_eq!(trace.verdict_undrained(NAME).result, expected, "{processed}");
+        }
+    }
+
+    #[test]
+    fn a_blocked_group_may_leave_records_unprocessed_only_beyond_its_commit() {
+        for (committed, expected) in [(3, CheckResult::PermittedLoss), (4, CheckResult::Violated)] {
+            let mut trace = started(config(|group| {
+                (group.has_processing_time, group.auto_commits) = (true, false);
+                group.blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
+            }));
+            trace.positioned(0).poll(0, values(0..8));
+            trace.client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, 3) });
+            trace.commit_acked(committed);
+            assert_eq!(trace.outcome(NAME), expected, "{committed}");
+        }
+    }
+
+    #[test]
+    fn records_still_being_processed_are_not_lost() {
+        assert_eq!(half_done(true, false), CheckResult::Held);
+    }
+
+    #[test]
+    fn g_9_losing_unprocessed_records_in_a_crash_is_permitted_only_with_background_processing() {
+        assert_eq!(half_done(true, true), CheckResult::PermittedLoss);
+        assert_eq!(half_done(false, true), CheckResult::Violated);
+    }
+
+    /// Returns the permitted losses: the kind of harm, the number of records and the reason.
+    fn permitted(trace: TraceBuilder) -> Vec<(Harm, u64, String)> {
+        let result = trace.verdict(NAME);
+        assert!(result.violations.is_empty(), "{:?}", result.violations);
+        result.permitted.into_iter().map(|loss| (loss.anomaly, loss.records, loss.reason)).collect()
+    }
+
+    fn unread(records: u64, reason: &str) -> (Harm, u64, String) {
+        (Harm::Unread, records, reason.to_owned())
+    }
+
+    #[test]
+    fn only_a_group_that_resets_to_latest_may_skip_records_each_time_it_begins() {
+        let skipping = |resets_to_latest| {
+            let mut trace = started(config(|group| group.skipping_reset_policy = latest(resets_to_latest)));
+            trace.positioned(2).poll(2, values(0..2)).accepted("a", 1, 4).commit_acked(4);
+            trace.positioned(8).poll(8, values(0..2)).accepted("a", 1, 10).commit_acked(10);
+            trace
+        };
+        let found = permitted(skipping(true));
+        assert!(found.iter().all(|one| one.2 == NO_OFFSET), "{found:?}");
+        assert_eq!(found.iter().map(|one| one.1).sum::<u64>(), 2 + 4);
+        assert_eq!(skipping(false).outcome(NAME), CheckResult::Violated);
+    }
+
+    #[test]
+    fn records_skipped_after_offset_expiry_name_both_settings() {
+        for (away_s, reason) in
+            [(61, "offsets.retention.minutes=1 and auto.offset.reset=latest"), (59, NO_OFFSET)]
+        {
+            let mut trace = started(config(|group| group.skipping_reset_policy = latest(true)));
+            trace.coordinate(0).positioned(0).poll(0, values(0..2)).accepted("a", 1, 2).commit_acked(2);
+            trace.crash(CONSUMER, CrashMode::Process).wait(away_s * 1_000);
+            trace
+                .world(CONSUMER, WorldEvent::Started { incarnation: 1 })
+                .positioned(8)
+                .poll(8, values(8..10));
+            assert_eq!(permitted(trace), [unread(6, reason)], "{away_s} s");
+        }
+    }
+
+    #[test]
+    fn records_written_before_the_first_member_started_are_not_expected() {
+        const LATE: u32 = CONSUMER + 1;
+        let mut config =
+            config(|group| (group.skipping_reset_policy, group.members) = (latest(true), vec![HostId(LATE)]));
+        config.hosts.push(config.hosts[CONSUMER as usize].clone());
+        let mut trace = started(config);
+        trace.world(LATE, WorldEvent::Started { incarnation: 0 });
+        trace.write(0, &[1, 2], batch(10, 3, 0, 2)).commit(0, 0, 10, 13);
+        let (partition, reason) = (partition(), PositionReason::Start);
+        trace.client(LATE, HistoryEvent::Positioned { partition, offset: 13, reason });
+        assert_eq!(permitted(trace), [unread(3, NO_OFFSET)]);
+    }
+
+    #[test]
+    fn a_reset_by_duration_skips_only_older_records() {
+        for (age_s, expected) in [(61, CheckResult::PermittedLoss), (59, CheckResult::Violated)] {
+            let mut trace = started(config(|group| {
+                group.skipping_reset_policy = Some("auto.offset.reset=by_duration:PT1M".to_owned());
+                group.reset_duration = Some(broker::time::Duration::from_secs(60));
+            }));
+            trace.write(0, &[1, 2], batch(10, 3, 0, 2)).commit(0, 0, 10, 13).wait(age_s * 1_000);
+            let (partition, reason) = (partition(), PositionReason::Start);
+            trace
+                .client(CONSUMER, HistoryEvent::Positioned { partition, offset: 13, reason })
+                .commit_acked(13);
+            assert_eq!(trace.outcome(NAME), expected, "{age_s} s");
+        }
+    }
+
+    #[test]
+    fn a_read_committed_group_resets_no_further_than_an_open_transaction() {
+        for (offset, expected) in [(10, CheckResult::PermittedLoss), (12, CheckResult::Violated)] {
+            let mut trace = started(config(|group| {
+                (group.skipping_reset_policy, group.is_read_committed) = (latest(true), true)
+            }));
+            let open = broker::trace::BatchSummary { producer_id: 9, ..batch(10, 2, 0, 2) };
+            trace.write(0, &[1, 2], open).commit(0, 0, 10, 12);
+            trace.node(0, Observation::FirstUndecided { log: log(), offset: Some(10) });
+            let (partition, reason) = (partition(), PositionReason::Start);
+            trace
+                .client(CONSUMER, HistoryEvent::Positioned { partition, offset, reason })
+                .commit_acked(offset);
+            assert_eq!(trace.verdict_undrained(NAME).result, expected, "{offset}");
+        }
+    }
+
+    #[test]
+    fn records_deleted_by_retention_and_skipped_records_are_counted_separately() {
+        let config =
+            config(|group| group.skipping_reset_policy = latest(true)).with_setting("retention.ms", "1");
+        let mut trace = started(config);
+        trace.positioned(0).poll(0, values(0..2)).commit_acked(2);
+        trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
+        let (partition, reason) = (partition(), PositionReason::Reset);
+        trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 9, reason });
+        trace.poll(9, values(0..1)).commit_acked(10);
+        let deleted = (Harm::Lost, 3, "retention.ms=1".to_owned());
+        assert_eq!(
+            permitted(trace),
+            [deleted, unread(4, "OFFSET_OUT_OF_RANGE, then auto.offset.reset=latest")]
+        );
+    }
+
+    #[test]
+    fn later_retention_does_not_explain_a_skip_in_a_log_that_forked_earlier() {
+        let mut trace = started(group_config().with_unclean_elections().with_setting("retention.ms", "1"));
+        trace.write(0, &[], batch(10, 1, 0, 7)).commit(0, 0, 10, 11);
+        trace.change(broker::trace::Election::Unclean, Some(1), 1, &[1]).lead(1, 1, 10);
+        assert!(trace.model().logs().any(|(_, log)| log.is_forked_at(10)));
+        trace
+            .positioned(0)
+            .poll(0, values(0..2))
+            .poll(5, values(5..10))
+            .commit_acked(10)
+            .advance_start(1, 0, 5);
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+    }
+
+    #[test]
+    fn retention_loses_only_unread_records() {
+        let config = group_config().with_setting("retention.ms", "1");
+        let mut trace = started(config);
+        trace.positioned(0).poll(0, values(0..2)).commit_acked(2);
+        trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
+        let result = trace.verdict_undrained(NAME);
+        let [loss] = &result.permitted[..] else { panic!("{result:?}") };
+        assert_eq!(result.result, CheckResult::PermittedLoss);
+        assert_eq!((loss.anomaly, loss.records, loss.reason.as_str()), (Harm::Lost, 3, "retention.ms=1"));
+    }
+
+    #[test]
+    fn a_group_blocked_by_a_setting_leaves_the_rest_unread() {
+        let reason = "max.poll.interval.ms=300000 is less than the processing time per poll (420s)";
+        let mut trace = started(config(|group| {
+            (group.has_processing_time, group.blocking_setting) =
+                (true, Some(Misconfiguration::with_suggestion(reason, "another")));
+        }));
+        let processed = HistoryEvent::Processed { partition: partition(), offsets: (0, 1) };
+        trace.positioned(0).poll(0, values(0..1)).client(CONSUMER, processed).poll(0, values(0..1));
+        let result = trace.verdict(NAME);
+        let [loss] = &result.permitted[..] else { panic!("{:?}", result.permitted) };
+        assert_eq!((loss.anomaly, loss.offsets, loss.reason.as_str()), (Harm::Unread, (1, 9), reason));
+    }
+
+    #[test]
+    fn a_blocked_transactional_application_has_read_only_what_it_committed() {
+        for (is_committed, wanted) in [(Some(true), 6), (Some(false), 10)] {
+            let mut trace = started(config(|group| {
+                group.output_topic = Some("copies".to_owned());
+                group.blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
+            }));
+            trace.positioned(0).poll(0, values(0..4));
+            trace.client(CONSUMER, HistoryEvent::TransactionEnded { is_committed });
+            assert_eq!(permitted(trace), [unread(wanted, "a setting")], "{is_committed:?}");
+        }
+    }
+
+    #[test]
+    fn a_member_with_a_stale_leader_epoch_reads_nothing_from_a_recreated_topic() {
+        for (reads_on, wanted) in [(false, 3), (true, 0)] {
+            let mut trace = TraceBuilder::started(group_config());
+            let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
+            trace.elect(Some(0), 2, &[0, 1, 2]).delete_topic().create(&topic, topic_id, 3);
+            trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
+            let (partition, reason) = (partition(), PositionReason::Committed);
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 5, reason });
+            if reads_on {
+                trace.poll(0, values(0..3));
+            }
+            assert_eq!(permitted(trace).iter().map(|one| one.1).sum::<u64>(), wanted);
+        }
+    }
+
+    #[test]
+    fn kafka_12257_an_old_offset_skips_the_start_of_a_recreated_topic() {
+        let mut trace = started(group_config());
+        let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
+        trace.positioned(0).poll(0, values(0..4)).commit_acked(4);
+        trace.fire_admin_fault(DELETE_TOPIC).delete_topic().create(&topic, topic_id, 10);
+        trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
+        trace.poll(4, values(20..26)).commit_acked(10);
+        assert_eq!(permitted(trace), [unread(4, "orders was deleted and re-created")]);
+    }
+
+    #[test]
+    fn a_member_may_start_at_the_end_of_a_recreated_topic_only_with_reset_to_latest() {
+        for (is_latest, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
+            let mut trace =
+                TraceBuilder::started(config(|group| group.skipping_reset_policy = latest(is_latest)));
+            let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
+            trace.delete_topic().create("orders", topic_id, 8).positioned(5);
+            trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
+            trace.poll(5, values(20..23)).commit_acked(8);
+            assert_eq!(trace.outcome(NAME), wanted, "{is_latest}");
+        }
+    }
+}

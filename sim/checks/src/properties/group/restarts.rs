@@ -1,0 +1,54 @@
+//! Detects when a group restarts from scratch, so that its epochs and generations repeat.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::trace::Observation;
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
+use state::Model;
+
+/// A detector of groups that restart from epoch 0.
+///
+/// An empty group can be replaced by one of another protocol, which counts from 0. The coordinator reports
+/// that once it is committed. A coordinator that is replaced first never does, and its successor loads the
+/// new group from the log. A member that no coordinator has reported before distinguishes this case from a
+/// rollback to old state, which is not allowed.
+#[derive(Debug, Default)]
+pub struct GroupRestarts(VecMap<Arc<str>, ReportedGroup>);
+
+/// What coordinators have reported about a group.
+#[derive(Debug, Default)]
+struct ReportedGroup {
+    last_coordinator: Option<HostId>,
+    last_epoch: i32,
+    members: BTreeSet<Arc<str>>,
+}
+
+impl GroupRestarts {
+    /// Processes one event. Returns the group that has restarted, if any.
+    pub fn observe<'a>(&mut self, event: &'a TraceEvent, model: &Model) -> Option<&'a Arc<str>> {
+        let (group, epoch, is_all, members): (_, _, _, Vec<&Arc<str>>) = match &event.data {
+            EventData::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) => {
+                (group, *group_epoch, *is_all, members.iter().map(|one| &one.member).collect())
+            }
+            EventData::Node(Observation::GroupAssigned { group, generation, assignment }) => {
+                (group, *generation, false, assignment.iter().map(|(member, _)| member).collect())
+            }
+            _ => return None,
+        };
+        let (host, reported) = (event.host?, self.0.entry(group.clone()).or_default());
+        if !model.is_coordinator(host, group) {
+            // This broker may become the next coordinator itself.
+            reported.last_coordinator.take_if(|last| *last == host);
+            return None;
+        }
+        let known = reported.members.len();
+        reported.members.extend(members.into_iter().cloned());
+        let is_loaded = is_all && reported.last_coordinator != Some(host) && reported.members.len() > known;
+        let is_reset = epoch == 0 || (is_loaded && epoch <= reported.last_epoch);
+        (reported.last_coordinator, reported.last_epoch) = (Some(host), epoch);
+        is_reset.then_some(group)
+    }
+}

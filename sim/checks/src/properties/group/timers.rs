@@ -1,0 +1,269 @@
+//! Checks that a group's timers fire on time. A wrong timer has the same effects as a crash, so other checks
+//! would permit them.
+//!
+//! - `sessions-legal` (CG-3): a member's session does not expire early.
+//! - `auto-commits-run`: a member with `enable.auto.commit` commits what it has read.
+
+use broker::collections::VecMap;
+use broker::group::OFFSETS_TOPIC;
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use state::{CheckerConfig, GroupSpec, Model, Step};
+
+use crate::{Check, Findings, Interest, Violation};
+
+/// After a disturbance, the time for a member's requests to time out and for it to find its coordinator
+/// again.
+const RECOVERY: Duration = Duration::from_secs(120);
+
+/// A coordinator expires a session no earlier than [`GroupSpec::min_session_duration`] after a member stopped
+/// or a [disturbance](Model::disturbed_for) began. Source: CG-3; `session.timeout.ms`, KIP-848.
+#[derive(Debug, Default)]
+pub struct SessionsLegal {
+    /// By group, the times at which members stopped.
+    stops: VecMap<String, Vec<Instant>>,
+}
+
+impl SessionsLegal {
+    /// Returns how long ago the earliest event was that can have interrupted a member's heartbeats.
+    fn interrupted_for(&self, name: &str, group: &GroupSpec, model: &Model) -> Duration {
+        // A new coordinator and a rebalance each start the session again.
+        let within =
+            group.session_timeout.1 * 2 + group.rebalance_timeout + model.config().max_clock_loss + RECOVERY;
+        let stops = self
+            .stops
+            .get(name)
+            .into_iter()
+            .flatten()
+            .map(|at| model.now() - *at)
+            .filter(|ago| *ago <= within);
+        // A coordinator that can never write again can neither answer a member that joins nor remove one.
+        let outage = model.offsets_log(name).and_then(|log| model.permanent_outage(model.log(log)));
+        let lost_nodes =
+            model.out_of_service().filter(|(host, _)| outage.is_some() && model.is_server(*host));
+        let unwritable = lost_nodes.map(|(_, node)| model.now() - node.since.at);
+        stops.chain(unwritable).chain(model.disturbed_for(within, &group.members)).max().unwrap_or_default()
+    }
+}
+
+impl Check for SessionsLegal {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_NODE.and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let config = model.config();
+        match &event.data {
+            EventData::World(_) => {
+                let group = event.host.and_then(|host| config.group_of(host));
+                group
+                    .into_iter()
+                    .for_each(|group| self.stops.entry(group.to_owned()).or_default().push(event.at));
+            }
+            EventData::Node(Observation::SessionExpired { group: name }) => {
+                // A static member that exceeds `max.poll.interval.ms` stops its heartbeats without leaving.
+                let is_regular = |group: &&GroupSpec| {
+                    group.max_processing_time < group.rebalance_timeout
+                        && config.has_reliable_network()
+                        && !config.has_quotas()
+                };
+                let Some(group) = config.groups.get(&**name).filter(is_regular) else { return };
+                let elapsed = self.interrupted_for(name, group, model);
+                findings.count_comparison(1);
+                let gain = model.coordinator_clock_error(OFFSETS_TOPIC, name, config.max_clock_gain);
+                if elapsed + gain + config.max_clock_loss < group.min_session_duration {
+                    let (setting, session) = &group.session_timeout;
+                    let summary = format!(
+                        "group {name}: a member's session expired at most {} ms after a fault could have \
+                         stopped its heartbeats, expected it to last {setting}={}",
+                        elapsed.as_millis(),
+                        session.as_millis()
+                    );
+                    findings.violation(
+                        Violation::detected_at(event, model, model.offsets_log(name), summary).in_group(name),
+                    );
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Checks that, while its group is stable and no fault is active, a member with `enable.auto.commit` commits
+/// within `auto.commit.interval.ms` of a poll that returned records, and before it closes. Source:
+/// `ConsumerCoordinator`.
+#[derive(Debug, Default)]
+pub struct AutoCommitsRun {
+    applies: bool,
+    /// The time of each member's first poll with records since its last commit.
+    uncommitted: VecMap<HostId, Instant>,
+    /// By group: when a member last started, stopped or was assigned partitions.
+    changed_at: VecMap<String, Instant>,
+}
+
+impl AutoCommitsRun {
+    /// The extra time allowed for the commit itself, and for a rebalance in which every member responds.
+    const SLACK: Duration = Duration::from_secs(10);
+
+    /// Returns the group of a member, if nothing can keep the member from committing now.
+    fn stable_group<'a>(&self, host: HostId, model: &'a Model) -> Option<&'a GroupSpec> {
+        let config = model.config();
+        let (name, group) = config.groups.get_key_value(config.group_of(host)?)?;
+        let log = model.log(model.offsets_log(name)?);
+        let changed_at = self.changed_at.get(name).map_or(log.changed_at, |at| log.changed_at.max(*at));
+        let is_stable = group.auto_commits
+            && !group.has_processing_time
+            && group.output_topic.is_none()
+            && !config.streams.contains_key(name)
+            && config.topic_deletions.is_empty()
+            && !config.has_quotas()
+            && model.is_writable(log)
+            && model.now() - changed_at > group.session_timeout.1 + Self::SLACK
+            && model.is_fault_free_for(group.rebalance_timeout + RECOVERY, &group.members);
+        is_stable.then_some(group)
+    }
+}
+
+impl Check for AutoCommitsRun {
+    fn new(config: &CheckerConfig) -> Self {
+        AutoCommitsRun { applies: config.has_auto_commits(), ..AutoCommitsRun::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        let members =
+            Interest::POLLED.and(Interest::GROUP_CLIENT).and(Interest::STARTED).and(Interest::STOPPED);
+        if self.applies { members.and(Interest::TICK) } else { Interest::NOTHING }
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host else { return };
+        match &event.data {
+            EventData::Client(HistoryEvent::Polled { .. }) => {
+                self.uncommitted.entry(host).or_insert(event.at);
+                return;
+            }
+            EventData::Client(HistoryEvent::OffsetsCommitted { .. }) => {
+                findings.count_comparison(1);
+                self.uncommitted.remove(&host);
+                return;
+            }
+            EventData::World(WorldEvent::Stopped { kind }) if kind.is_controlled_shutdown() => {
+                if self.uncommitted.contains_key(&host) && self.stable_group(host, model).is_some() {
+                    let summary = format!(
+                        "{} closed without committing the offsets of its last poll, although \
+                         enable.auto.commit=true",
+                        model.name(host)
+                    );
+                    findings.violation(Violation::detected_at(event, model, None, summary));
+                }
+            }
+            EventData::World(WorldEvent::Stopped { kind: StopKind::End }) => return,
+            EventData::World(_) | EventData::Client(HistoryEvent::GroupAssigned { .. }) => {}
+            _ => return,
+        }
+        self.uncommitted.remove(&host);
+        self.changed_at.extend(model.config().group_of(host).map(|group| (group.to_owned(), event.at)));
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        let waiting = self
+            .uncommitted
+            .iter()
+            .map(|(host, since)| (*host, event.at - *since))
+            .filter(|(_, waited)| *waited > Self::SLACK);
+        let mut late = waiting.filter_map(|(host, waited)| {
+            Some((host, waited, self.stable_group(host, model)?.commit_interval))
+        });
+        if let Some((host, waited, interval)) =
+            late.find(|(_, waited, interval)| *waited > *interval + Self::SLACK)
+        {
+            let summary = format!(
+                "{} has not committed its offsets for {} ms, expected a commit every \
+                 auto.commit.interval.ms={}",
+                model.name(host),
+                waited.as_millis(),
+                interval.as_millis()
+            );
+            findings.violation(Violation::detected_at(event, model, None, summary));
+            self.uncommitted.remove(&host);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::io::ExitReason;
+    use plan::trace::CrashMode;
+
+    use super::super::fixture::{GROUP, group_config};
+    use super::*;
+    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::*;
+
+    #[test]
+    fn a_session_does_not_expire_early() {
+        for (ms, expected) in [(4_000, Held), (3_000, Violated)] {
+            let config = group_config().with_group(|group| {
+                (group.min_session_duration, group.rebalance_timeout) = (Duration::from_secs(4), RECOVERY)
+            });
+            let mut trace = TraceBuilder::started(config);
+            trace
+                .crash(CONSUMER, CrashMode::Process)
+                .wait(ms)
+                .node(0, Observation::SessionExpired { group: GROUP.into() });
+            assert_eq!(trace.outcome("sessions-legal"), expected, "{ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_removed_node_explains_a_late_expiry_only_if_the_coordinator_cannot_write() {
+        for (removed, expected) in [(&[CONTROLLER, 1][..], Held), (&[1], Violated)] {
+            let config = group_config().with_group(|group| {
+                (group.min_session_duration, group.rebalance_timeout) = (Duration::from_secs(4), RECOVERY)
+            });
+            let mut trace = TraceBuilder::started(config);
+            trace.coordinate(0);
+            for host in removed {
+                trace.crash(*host, CrashMode::Process);
+                trace.world(*host, WorldEvent::OutOfService { host: HostId(*host), failure: None });
+            }
+            trace.wait(600_000).node(0, Observation::SessionExpired { group: GROUP.into() });
+            assert_eq!(trace.outcome("sessions-legal"), expected, "{removed:?}");
+        }
+    }
+
+    /// Returns a trace in which a member with `auto.commit.interval.ms=5000` has just polled records that it
+    /// has not committed.
+    fn uncommitted() -> TraceBuilder {
+        let mut config = group_config()
+            .with_group(|group| (group.auto_commits, group.commit_interval) = (true, Duration::from_secs(5)));
+        config.topic_deletions.clear();
+        let mut trace = TraceBuilder::started(config);
+        trace.coordinate(0).wait(20_000).commit_acked(0).poll(0, values(0..2));
+        trace
+    }
+
+    #[test]
+    fn a_member_commits_within_its_interval() {
+        for (seconds, expected) in [(14, Held), (16, Violated)] {
+            let mut trace = uncommitted();
+            run_quorum(&mut trace, 0..seconds);
+            assert_eq!(trace.outcome("auto-commits-run"), expected, "{seconds} s");
+        }
+    }
+
+    #[test]
+    fn a_member_commits_before_it_closes() {
+        for (commits, expected) in [(true, Held), (false, Violated)] {
+            let mut trace = uncommitted();
+            if commits {
+                trace.commit_acked(2);
+            }
+            trace.exit(CONSUMER, ExitReason::ControlledShutdown);
+            assert_eq!(trace.outcome("auto-commits-run"), expected, "{commits}");
+        }
+    }
+}

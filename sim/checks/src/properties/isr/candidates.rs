@@ -1,0 +1,701 @@
+//! Checks that every replica that may be elected leader has every committed record.
+//!
+//! - `unclean-exclusion` (P-15): a replica that lost the tail of its log becomes eligible again only after it
+//!   has caught up.
+//! - `candidates-complete` (P-3): every replica that may be elected has every committed record. This is the
+//!   earliest sign of a loss.
+//! - `leader-complete` (P-2): a new leader has every committed record.
+
+use std::ops::Range;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{NodeId, Offset};
+use broker::trace::{Election, Observation, PartitionSnapshot};
+use plan::HostId;
+use plan::trace::{Cluster, EventData, HostState, TraceEvent};
+use state::{HashChain, LogModel, Model, PartitionStep, Step, TopicDeletion};
+
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::{Check, Findings, Interest, Violation};
+
+/// Checks that a replica whose recovered log is shorter than before is not in the committed ISR, not an
+/// eligible leader replica and not the leader until it has caught up in its registered incarnation: it must
+/// have every committed record, and every record up to the start of the current leader's epoch. Source: P-15,
+/// KIP-966, KIP-903, VK 966 §6.5.
+///
+/// A broker is not checked while it is down or has not registered after its restart, because the controller
+/// does not know yet. Three cases are exempt: the last member of an ISR without eligible leader replicas (a
+/// permitted loss), replicas that were eligible before the feature was disabled, and the winner of an unclean
+/// election. In ZooKeeper mode so is an [unnoticed restart](Model::unnoticed_restart).
+#[derive(Debug, Default)]
+pub struct UncleanExclusion {
+    /// The replicas that lost records and have not become eligible again since.
+    lossy: VecSet<(usize, HostId)>,
+}
+
+impl UncleanExclusion {
+    /// Checks one broker's role in one partition. `change` is the metadata change that gave it that role.
+    fn evaluate(
+        &mut self,
+        index: usize,
+        node: NodeId,
+        change: Option<&PartitionStep>,
+        model: &Model,
+        findings: &mut Findings,
+    ) -> Option<String> {
+        let host = model.host_of(node)?;
+        if !self.lossy.contains(&(index, host)) || !is_registered(model.cluster(), node, host) {
+            return None;
+        }
+        let log = model.log(index);
+        let state = log.partition.as_ref()?;
+        let is_only_candidate = state.isr == [node] && state.elr.is_empty();
+        let is_last_one = !model.cluster().has_elr() && is_only_candidate;
+        let was_eligible = model.was_elr_disabled() && state.elr.contains(&node);
+        let is_elected_uncleanly = change.is_some_and(|change| change.election == Election::Unclean)
+            && model.may_elect_unclean(&log.id.partition.topic);
+        // No replica was in sync or eligible, so the last known leader leads again, even if it lost records
+        // (KIP-966).
+        let is_last_known = change.is_some_and(|change| {
+            let before = change.before.as_ref();
+            change.election == Election::Unclean
+                && model.cluster().has_elr()
+                && state.isr == [node]
+                && before.is_some_and(|before| before.last_known_elr == [node])
+        });
+        let is_unnoticed = model.unnoticed_restart(log, host).is_some();
+        if is_last_one || was_eligible || is_elected_uncleanly || is_last_known || is_unnoticed {
+            self.lossy.remove(&(index, host));
+            return None;
+        }
+        let role = match () {
+            () if state.leader == Some(node) => "leads",
+            () if state.isr.contains(&node) => "is in the ISR of",
+            () if state.elr.contains(&node) => "is an eligible leader replica of",
+            () => return None,
+        };
+        findings.evaluations += 1;
+        let start = log.epoch_start.unwrap_or(0);
+        let replica = log.replica(host);
+        let end = replica.map_or(0, |replica| replica.chain.end());
+        let has_all = replica.is_some_and(|replica| replica.chain.contains(&log.committed)) && end >= start;
+        // The replica is either reported now or has caught up, so stop tracking it.
+        self.lossy.remove(&(index, host));
+        (!has_all).then(|| {
+            let committed = log.committed.end();
+            format!(
+                "broker {node} lost the tail of its log but {role} {} with log end offset {end}; the log is \
+                 committed up to offset {committed} and the leader's epoch starts at offset {start}",
+                log.id
+            )
+        })
+    }
+}
+
+/// Returns whether the broker is up and has registered its current incarnation with the controller.
+fn is_registered(cluster: &Cluster, node: NodeId, host: HostId) -> bool {
+    cluster.state(host) != HostState::Down
+        && cluster.broker(node).is_some()
+        && !cluster.has_stale_registration(node)
+}
+
+impl Check for UncleanExclusion {
+    fn interest(&self) -> Interest {
+        Interest::LOG_OPENED.and(Interest::STARTED_SERVING)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(observation) = &event.data else { return };
+        findings.examined += 1;
+        let mut problem = Vec::new();
+        match (observation, step.log.zip(event.host)) {
+            _ if step.is_new_metadata || step.started_serving.is_some() => {
+                if let Some(change) = &step.partition {
+                    let state = model.log(change.log).partition.iter();
+                    let members: Vec<NodeId> =
+                        state.flat_map(|state| state.isr.iter().chain(&state.elr).copied()).collect();
+                    let evaluated = members
+                        .into_iter()
+                        .map(|node| self.evaluate(change.log, node, Some(change), model, findings));
+                    problem.extend(evaluated.flatten().map(|description| (change.log, description)));
+                } else if let Some(broker) = &step.started_serving {
+                    let host = model.host_of(*broker);
+                    let matching = self.lossy.iter().filter(|(_, lossy)| Some(*lossy) == host);
+                    let logs: Vec<usize> = matching.map(|(log, _)| *log).collect();
+                    for log in logs {
+                        problem.extend(
+                            self.evaluate(log, *broker, None, model, findings)
+                                .map(|description| (log, description)),
+                        );
+                    }
+                }
+            }
+            (_, Some((index, host))) if !model.log(index).id.is_metadata() => {
+                let lost = step.reopened.as_ref().is_some_and(|log| log.unchanged_end < log.previous_end);
+                if lost {
+                    self.lossy.insert((index, host));
+                }
+            }
+            _ => {}
+        }
+        for (index, summary) in problem {
+            findings.violation(Violation::detected_at(event, model, Some(index), summary));
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        _deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        model: &Model,
+        _findings: &mut Findings,
+    ) {
+        self.lossy.retain(|(log, _)| !model.log(*log).is_deleted);
+    }
+}
+
+/// Checks that each running, registered and unfenced member of the committed ISR or of the eligible leader
+/// replicas (KIP-966) has every committed record. Source: P-3, ELR-3, VK 966 `LeaderCandidateCompleteness`,
+/// HK `StrongIsr`.
+///
+/// Brokers that are down or have not re-registered are skipped: after a power loss they are still in the ISR,
+/// and the controller removes them before they can be elected.
+#[derive(Debug, Default)]
+pub struct CandidatesComplete {
+    /// The candidates that were reported, with the first offset that each lacked.
+    incomplete: VecMap<(usize, NodeId), Offset>,
+}
+
+impl CandidatesComplete {
+    fn evaluate(&mut self, index: usize, node: NodeId, model: &Model, findings: &mut Findings) {
+        let log = model.log(index);
+        let Some(host) = model.host_of(node).filter(|_| model.is_serving(node)) else { return };
+        findings.count_comparison(1);
+        let empty = HashChain::default();
+        let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
+        let (from, to) = (chain.divergence_offset(&log.committed).max(log.start), log.committed.end());
+        // Deleted records are not required.
+        if chain.contains(&log.committed) || from >= to {
+            self.incomplete.remove(&(index, node));
+            return;
+        }
+        if self.incomplete.insert((index, node), from) == Some(from) {
+            return;
+        }
+        let is_in_sync = log.partition.as_ref().is_none_or(|state| state.isr.contains(&node));
+        let role = if is_in_sync { "ISR" } else { "eligible leader replicas" };
+        let summary = format!(
+            "broker {node} is in the committed {role} of {} but lacks the committed offsets {from}..{to}",
+            log.id
+        );
+        findings.anomaly(
+            Anomaly::new(AnomalyKind::Incomplete, [Subject::Replica(index, host).over(from..to)], summary)
+                .at(index, from..to),
+        );
+    }
+
+    fn evaluate_all(&mut self, index: usize, model: &Model, findings: &mut Findings) {
+        let candidates = |state: &'_ PartitionSnapshot| state.isr.iter().chain(&state.elr).copied().collect();
+        let members: Vec<NodeId> = model.log(index).partition.as_ref().map_or_else(Vec::new, candidates);
+        // A replica that becomes a candidate again is reported again.
+        self.incomplete.retain(|(log, node), _| *log != index || members.contains(node));
+        for member in &members {
+            self.evaluate(index, *member, model, findings);
+        }
+    }
+}
+
+fn is_candidate(log: &LogModel, node: NodeId) -> bool {
+    log.partition.as_ref().is_some_and(|state| state.isr.contains(&node) || state.elr.contains(&node))
+}
+
+impl Check for CandidatesComplete {
+    fn interest(&self) -> Interest {
+        Interest::STARTED_SERVING
+            .and(Interest::ISR_COMMITTED)
+            .and(Interest::TRUNCATED)
+            .and(Interest::LOG_OPENED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(observation) = &event.data else { return };
+        if let Some(change) = &step.partition {
+            return self.evaluate_all(change.log, model, findings);
+        }
+        match observation {
+            Observation::IsrCommitted { .. } => {
+                if let Some(index) = step.log {
+                    self.evaluate_all(index, model, findings);
+                }
+            }
+            Observation::Truncated { .. } | Observation::LogOpened { .. } => {
+                let Some((index, node)) = step.log.zip(event.host.and_then(|host| model.node_of(host)))
+                else {
+                    return;
+                };
+                if is_candidate(model.log(index), node) {
+                    self.evaluate(index, node, model, findings);
+                }
+            }
+            _ if let Some(broker) = &step.started_serving => {
+                for (index, log) in model.logs() {
+                    if is_candidate(log, *broker) {
+                        self.evaluate(index, *broker, model, findings);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Checks that each broker that becomes leader in the newest committed epoch has every committed record.
+/// Source: P-2, KIP-101, VK 966 `LeaderCompleteness`.
+#[derive(Debug, Default)]
+pub struct LeaderComplete;
+
+impl Check for LeaderComplete {
+    fn interest(&self) -> Interest {
+        Interest::BECAME_LEADER.and(Interest::HIGH_WATERMARK)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        findings.evaluations += u64::from(step.takeover.is_some());
+        findings.examined += u64::from(step.takeover.is_some());
+        // A stale leader's branch is not a loss by this leader; `acked-writes-durable` reports what was
+        // acknowledged there.
+        let fork = step.fork.as_ref().filter(|_| step.takeover.is_some() || step.is_current_leader);
+        let Some(((fork, index), host)) = fork.zip(step.log).zip(event.host) else { return };
+        let (LogModel { id, newest_epoch: epoch, .. }, Range { start: from, end: to }) =
+            (model.log(index), fork.offsets.clone());
+        if id.is_metadata() {
+            return;
+        }
+        let (name, partition) = (model.name(host), &id.partition);
+        let summary = format!(
+            "{name} became leader of {partition} in epoch {epoch} without the committed offsets {from}..{to}"
+        );
+        let scope = Scope { epoch: Some(fork.epoch), ..Subject::Branch(index).over(from..to) };
+        findings.anomaly(
+            Anomaly::new(AnomalyKind::Lost, [scope], summary)
+                .at(index, from..to)
+                .with_record_count((to - from) as u64),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::NodeId;
+    use broker::trace::{ConfigResource, Election, MetadataEvent, Observation};
+    use plan::trace::CrashMode;
+
+    use crate::fixture::*;
+    use crate::{CheckResult, Finding};
+
+    mod unclean_exclusion {
+        use super::*;
+
+        const NAME: &str = "unclean-exclusion";
+
+        /// Returns a trace in which broker 2 loses committed records in a power loss and registers again,
+        /// outside the ISR.
+        fn lossy() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace.crash(2, CrashMode::Power).elect(Some(0), 0, &[0, 1]).open(2, 1, &[]);
+            trace
+        }
+
+        #[test]
+        fn a_broker_that_caught_up_is_accepted() {
+            let mut trace = lossy();
+            trace.register(2).append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1));
+            trace.elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_15_a_broker_that_rejoins_the_isr_too_early_is_rejected() {
+            let mut trace = lossy();
+            trace.register(2).elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(trace.verdict(NAME).count, 1);
+        }
+
+        #[test]
+        fn p_15_a_broker_below_the_start_of_the_epoch_is_rejected() {
+            let mut trace = lossy();
+            trace.register(2).append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1));
+            trace.write(0, &[1], batch(2, 2, 0, 2)).elect(Some(1), 1, &[0, 1]).lead(1, 1, 4);
+            trace.elect(Some(1), 1, &[0, 1, 2]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn r12_a_broker_that_stays_eligible_is_rejected_when_it_is_unfenced() {
+            let mut trace = lossy();
+            trace.register_partition(|state| state.elr = nodes(&[2])).register(2);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn a_broker_may_stay_eligible_after_the_elr_feature_is_disabled() {
+            let mut trace = lossy();
+            trace.register_partition(|state| state.elr = nodes(&[2]));
+            trace.feature("eligible.leader.replicas.version", 0).register(2);
+            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+        }
+
+        #[test]
+        fn losses_in_a_deleted_topic_are_ignored() {
+            let mut trace = lossy();
+            trace.register_partition(|state| state.elr = nodes(&[2])).delete_topic().register(2);
+            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+        }
+
+        #[test]
+        fn r10_the_last_member_may_stay_only_without_eligible_leader_replicas() {
+            for (level, expected) in [(0, CheckResult::Vacuous), (1, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(config());
+                trace.feature("eligible.leader.replicas.version", level);
+                trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).elect(Some(0), 0, &[0]);
+                trace.crash(0, CrashMode::Power).elect(None, 1, &[0]).open(0, 1, &[]).register(0);
+                trace.elect(Some(0), 2, &[0]);
+                assert_eq!(trace.outcome(NAME), expected, "level {level}");
+            }
+        }
+    }
+
+    mod candidates_complete {
+        use super::*;
+
+        fn committed() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0, 1]).write(0, &[1], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace
+        }
+
+        #[test]
+        fn a_member_that_caught_up_is_accepted() {
+            let mut trace = committed();
+            trace.append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1)).elect(
+                Some(0),
+                0,
+                &[0, 1, 2],
+            );
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_3_a_member_that_lacks_a_committed_record_is_rejected_once() {
+            let mut trace = committed();
+            trace.elect(Some(0), 0, &[0, 1, 2]).elect(Some(0), 0, &[0, 2]);
+            assert_eq!(trace.verdict("candidates-complete").count, 1);
+        }
+
+        /// For an epoch whose records were all deleted, the leader returns its log start offset as the end.
+        /// Found by the random plan any-640023626.
+        #[test]
+        fn a_member_that_lacks_only_deleted_records_is_accepted() {
+            let mut trace = committed();
+            trace.node(0, broker::trace::Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
+            trace.elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_3_a_member_that_truncates_a_committed_record_is_rejected() {
+            let mut trace = committed();
+            trace.truncate(1, 2, 0);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Violated);
+        }
+
+        #[test]
+        fn p_3_an_eligible_leader_replica_that_lacks_a_committed_record_is_rejected() {
+            for (truncated, expected) in [(2, CheckResult::Held), (0, CheckResult::Violated)] {
+                let mut trace = committed();
+                trace.elect(Some(0), 0, &[0]).truncate(1, 2, truncated);
+                trace.register_partition(|state| state.elr = nodes(&[1]));
+                assert_eq!(trace.outcome("candidates-complete"), expected, "truncated to {truncated}");
+            }
+        }
+
+        /// Consumers read what the stale leader commits, and the new leader may crash before it reports the
+        /// same high watermark. Found by the random plan any-820020563.
+        #[test]
+        fn commits_of_a_stale_leader_count_if_its_successor_has_the_records() {
+            for (followers, begins_at, expected) in
+                [(&[1][..], 2, CheckResult::Violated), (&[], 0, CheckResult::Held)]
+            {
+                let mut trace = TraceBuilder::started(config());
+                trace.elect(Some(0), 0, &[0, 1]).write(0, followers, batch(0, 2, 0, 1));
+                trace.elect(Some(1), 1, &[1]).lead(1, 1, begins_at).commit(0, 0, 0, 2);
+                trace.truncate(1, begins_at, 0);
+                assert_eq!(trace.outcome("candidates-complete"), expected, "{followers:?}");
+            }
+        }
+
+        /// A larger `min.insync.replicas` makes replicas eligible that lack what the leader continues to
+        /// commit. Found by the random plan any-820028360.
+        #[test]
+        fn records_committed_under_an_old_min_isr_may_be_missing() {
+            for (min_isr, expected) in [(1, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
+                let mut trace = committed();
+                trace.register_partition(|state| {
+                    (state.isr, state.elr, state.min_isr) = (nodes(&[0]), nodes(&[1]), 2);
+                });
+                let (isr, maximal_isr) = (nodes(&[0]), nodes(&[0]));
+                let view = broker::trace::LeaderView { leader_epoch: 0, isr, maximal_isr, min_isr };
+                trace.write(0, &[], batch(2, 1, 0, 5)).high_watermark(0, 2, 3, 3, Some(view));
+                trace.register_partition(|state| state.partition_epoch += 1);
+                assert_eq!(trace.outcome("candidates-complete"), expected, "{min_isr}");
+            }
+        }
+
+        #[test]
+        fn a_lossy_broker_that_has_not_registered_again_is_skipped() {
+            let mut trace = committed();
+            trace.crash(1, CrashMode::Power).open(1, 1, &[]).elect(Some(0), 0, &[0, 1]);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
+        }
+
+        #[test]
+        fn a_lossy_broker_that_registers_and_stays_in_the_isr_is_rejected() {
+            let mut trace = committed();
+            trace.crash(1, CrashMode::Power).open(1, 1, &[]).register(1);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Violated);
+        }
+    }
+
+    mod leader_complete {
+        use super::*;
+
+        /// Returns a trace in which broker 1 takes over from broker 0 with `batches` of the two committed
+        /// batches in its log.
+        fn takeover(batches: i64) -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace
+                .write(0, &[1, 2], batch(0, 2, 0, 1))
+                .write(0, &[1, 2], batch(2, 2, 0, 2))
+                .commit(0, 0, 0, 4);
+            trace.truncate(1, 4, batches * 2).crash(0, CrashMode::Process);
+            trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, batches * 2);
+            trace
+        }
+
+        #[test]
+        fn p_2_a_leader_that_has_everything_is_accepted() {
+            assert_eq!(takeover(2).outcome("leader-complete"), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_2_a_leader_without_a_committed_record_is_rejected() {
+            let result = takeover(1).verdict("leader-complete");
+            assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
+            assert_eq!(result.violations[0].offsets, Some((2, 3)));
+            assert!(result.violations[0].steps.iter().any(|step| step.description.contains("(crash-0)")));
+        }
+
+        #[test]
+        fn one_loss_is_reported_once() {
+            let mut trace = takeover(1);
+            trace.truncate(2, 4, 2).elect(Some(2), 2, &[2]).lead(2, 2, 2);
+            assert_eq!(trace.verdict("leader-complete").violations.len(), 1);
+        }
+
+        #[test]
+        fn a_loss_by_an_unclean_election_that_the_topic_enables_is_permitted() {
+            let mut config = config();
+            config.topics.get_mut("orders").expect("the fixture has the topic").unclean_elections = true;
+            let mut trace = TraceBuilder::started(config);
+            trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
+            trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
+            let result = trace.verdict("leader-complete");
+            assert_eq!(result.result, CheckResult::PermittedLoss);
+            assert_eq!((result.permitted[0].records, result.permitted[0].offsets), (3, (0, 2)));
+            let causes = &result.permitted[0].responsible;
+            assert_eq!(causes[0].fault.as_deref(), Some("crash-0#1"));
+            assert!(causes[1].description.contains("unclean election"));
+        }
+
+        #[test]
+        fn only_a_lossy_power_loss_of_the_last_in_sync_replica_is_permitted() {
+            for (mode, isr, expected) in [
+                (CrashMode::Power, &[0][..], CheckResult::PermittedLoss),
+                (CrashMode::Wipe, &[0], CheckResult::PermittedLoss),
+                (CrashMode::Process, &[0], CheckResult::Violated),
+                (CrashMode::Power, &[0, 1], CheckResult::Violated),
+            ] {
+                let mut trace = TraceBuilder::started(config());
+                trace
+                    .write(0, &[1, 2], batch(0, 2, 0, 1))
+                    .write(0, &[1, 2], batch(2, 2, 0, 2))
+                    .commit(0, 0, 0, 4);
+                trace.elect(Some(0), 0, isr).crash(0, mode).open(0, 1, &[batch(0, 2, 0, 1)]);
+                trace.register(0).elect(Some(0), 1, isr).lead(0, 1, 2);
+                assert_eq!(trace.outcome("leader-complete"), expected, "{mode:?} {isr:?}");
+            }
+        }
+
+        #[test]
+        fn a_power_loss_stays_permitted_when_the_disk_is_also_replaced() {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
+            trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
+            trace.elect(Some(0), 0, &[0]).crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]);
+            trace.crash(0, CrashMode::Wipe).open(0, 2, &[]).register(0);
+            trace.elect(Some(0), 1, &[0]);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::PermittedLoss);
+        }
+
+        /// Runs a trace in which these brokers lose their log tails. The last of them is the last member of
+        /// the ISR and leads again.
+        fn losing(level: i16, crashes: &[(u32, CrashMode)]) -> Finding {
+            let mut trace = TraceBuilder::started(config());
+            trace.feature("eligible.leader.replicas.version", level);
+            trace
+                .write(0, &[1, 2], batch(0, 2, 0, 1))
+                .write(0, &[1, 2], batch(2, 2, 0, 2))
+                .commit(0, 0, 0, 4);
+            trace.elect(Some(0), 0, &[0]);
+            for (host, mode) in crashes.iter().copied() {
+                trace.crash(host, mode).open(host, 1, &[batch(0, 2, 0, 1)]).register(host);
+            }
+            trace.elect(Some(0), 1, &[0]).lead(0, 1, 2);
+            trace.verdict("leader-complete")
+        }
+
+        /// Runs a trace with eligible leader replicas in which broker 0 leads, loses its log tail in a power
+        /// loss and leads again. `others` first adds the events of the other brokers.
+        fn last_leader_loses(others: impl FnOnce(&mut TraceBuilder), is_last_resort: bool) -> Finding {
+            let mut trace = TraceBuilder::started(config());
+            trace.feature("eligible.leader.replicas.version", 1);
+            trace
+                .write(0, &[1, 2], batch(0, 2, 0, 1))
+                .write(0, &[1, 2], batch(2, 2, 0, 2))
+                .commit(0, 0, 0, 4);
+            others(&mut trace);
+            trace.crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]).register(0);
+            let election = if is_last_resort { Election::Unclean } else { Election::Clean };
+            trace.change(election, Some(0), 1, &[0]).lead(0, 1, 2);
+            trace.verdict("leader-complete")
+        }
+
+        #[test]
+        fn overlapping_lossy_and_harmless_crashes_may_lose_the_last_leaders_unsynced_records() {
+            let all = [batch(0, 2, 0, 1), batch(2, 2, 0, 2)];
+            let down = |trace: &mut TraceBuilder| {
+                trace.crash(1, CrashMode::Process).open(1, 1, &all).register(1);
+            };
+            let result = last_leader_loses(down, true);
+            assert_eq!(result.result, CheckResult::PermittedLoss);
+            let causes: Vec<_> =
+                result.permitted[0].responsible.iter().filter_map(|one| one.fault.clone()).collect();
+            assert_eq!(causes, ["crash-1#1", "crash-0#1"]);
+            assert_eq!(
+                last_leader_loses(down, false).result,
+                CheckResult::Violated,
+                "another replica was eligible"
+            );
+            assert_eq!(
+                last_leader_loses(|_| (), true).result,
+                CheckResult::Violated,
+                "one crash must lose nothing"
+            );
+            let back = |trace: &mut TraceBuilder| {
+                down(trace);
+                trace.elect(Some(0), 0, &[0, 1, 2]);
+            };
+            assert_eq!(
+                last_leader_loses(back, true).result,
+                CheckResult::Violated,
+                "the first crash no longer overlaps"
+            );
+        }
+
+        #[test]
+        fn an_unregistered_broker_is_not_a_copy_until_it_is_in_sync_again() {
+            let unregistered = |trace: &mut TraceBuilder| {
+                trace.commit_metadata(MetadataEvent::BrokerUnregistered { broker: NodeId(1) }).register(1);
+            };
+            assert_eq!(last_leader_loses(unregistered, true).result, CheckResult::PermittedLoss);
+            let back = |trace: &mut TraceBuilder| {
+                unregistered(trace);
+                trace.elect(Some(0), 0, &[0, 1, 2]);
+            };
+            assert_eq!(last_leader_loses(back, true).result, CheckResult::Violated);
+        }
+
+        #[test]
+        fn elr_5_a_replica_cleared_from_the_elr_is_not_a_copy() {
+            for (name, wanted) in
+                [("min.insync.replicas", CheckResult::PermittedLoss), ("retention.ms", CheckResult::Violated)]
+            {
+                let forgets = |trace: &mut TraceBuilder| {
+                    trace.register_partition(|state| (state.isr, state.elr) = (nodes(&[0]), nodes(&[1])));
+                    let (resource, value) = (ConfigResource::Brokers, Some("1".to_owned()));
+                    let changed = MetadataEvent::ConfigChanged { resource, name: name.to_owned(), value };
+                    trace
+                        .wait(10)
+                        .commit_metadata(changed)
+                        .at_same_time()
+                        .register_partition(|state| state.elr = vec![]);
+                };
+                assert_eq!(last_leader_loses(forgets, true).result, wanted, "{name}");
+            }
+        }
+
+        #[test]
+        fn a_second_replica_protects_what_it_has_fetched() {
+            for (isr, wanted) in [(&[0][..], CheckResult::PermittedLoss), (&[0, 1], CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(config());
+                trace.feature("eligible.leader.replicas.version", 1);
+                trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
+                trace.write(0, &[1], batch(0, 2, 0, 1)).write(0, &[1], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
+                trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(isr)));
+                trace.crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]).register(0);
+                trace.elect(Some(0), 1, &[0]).lead(0, 1, 2);
+                assert_eq!(trace.outcome("leader-complete"), wanted, "{isr:?}");
+            }
+        }
+
+        #[test]
+        fn with_eligible_leader_replicas_fewer_lossy_crashes_than_min_isr_lose_nothing() {
+            let (own, other) = ((0, CrashMode::Power), (1, CrashMode::Power));
+            assert_eq!(losing(0, &[own]).result, CheckResult::PermittedLoss);
+            assert_eq!(losing(1, &[own]).result, CheckResult::Violated);
+            assert_eq!(losing(1, &[other, own]).result, CheckResult::PermittedLoss);
+        }
+
+        #[test]
+        fn a_permitted_loss_names_its_cause_and_remedy() {
+            for (modes, lost, remedy) in [
+                ([CrashMode::Power, CrashMode::Power], "power", "flush.messages=1"),
+                ([CrashMode::Wipe, CrashMode::Wipe], "disk", "min.insync.replicas=3"),
+                ([CrashMode::Wipe, CrashMode::Power], "disk or power", "min.insync.replicas=3"),
+            ] {
+                let result = losing(1, &[(1, modes[0]), (0, modes[1])]);
+                let reason = format!("2 copies were enough for acks=all, and 2 replicas lost their {lost}");
+                let permitted = &result.permitted[0];
+                assert_eq!(
+                    (&permitted.reason, permitted.remedy.prevented_by().as_deref()),
+                    (&reason, Some(remedy))
+                );
+            }
+        }
+
+        #[test]
+        fn a_reassignment_that_left_too_few_replicas_is_named() {
+            let mut trace = TraceBuilder::started(config());
+            trace.feature("eligible.leader.replicas.version", 1);
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
+            trace.crash(0, CrashMode::Wipe).open(0, 1, &[]).register(0);
+            trace.register_partition(|state| state.leader_epoch = 1).lead(0, 1, 0);
+            let result = trace.verdict("leader-complete");
+            let permitted = &result.permitted[0];
+            assert_eq!(permitted.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
+            assert_eq!(permitted.remedy.advice().suggestion.as_deref(), Some("a reassignment to 3 replicas"));
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! The `availability` check: no partition is unavailable for longer than the scenario allows.
+
+use broker::collections::sort_by_key;
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use state::{CheckerConfig, EndOfRun, EvidenceStep, LogModel, Model, Step};
+
+use crate::{Check, Findings, Interest, Violation};
+
+/// The name of the check in scenarios.
+pub const NAME: &str = "availability";
+
+/// A kind of partition outage for which a scenario may set a bound. Source: ours; the definitions are those
+/// of the report's availability.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Outage {
+    /// The partition has no running, registered leader.
+    Leaderless,
+    /// The partition has no leader, or its ISR is smaller than `min.insync.replicas`, so `acks=all` writes
+    /// are rejected.
+    Unavailable,
+}
+
+impl Outage {
+    const ALL: [Outage; 2] = [Outage::Leaderless, Outage::Unavailable];
+
+    fn bound_name(self) -> &'static str {
+        match self {
+            Outage::Leaderless => "max_leaderless",
+            Outage::Unavailable => "max_unavailable",
+        }
+    }
+
+    fn description(self) -> &'static str {
+        match self {
+            Outage::Leaderless => "had no leader",
+            Outage::Unavailable => "was unavailable for acks=all writes",
+        }
+    }
+
+    fn is_active(self, log: &LogModel, model: &Model) -> bool {
+        let Some(state) = &log.partition else { return false };
+        let runs = |node: &broker::ids::NodeId| {
+            model.is_serving(*node)
+                && !model.is_offline(log, *node)
+                && model.host_of(*node).is_some_and(|host| model.is_running(host))
+        };
+        let is_leaderless = !state.leader.as_ref().is_some_and(runs);
+        let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
+        is_leaderless || (self == Outage::Unavailable && state.isr.len() < min_isr)
+    }
+}
+
+/// Checks that no partition is leaderless for longer than `max_leaderless`, or unavailable for `acks=all`
+/// writes for longer than `max_unavailable`. An outage without a bound is not checked.
+#[derive(Debug, Default)]
+pub struct Availability {
+    bounds: [Option<Duration>; 2],
+    /// By log: the time and event at which each kind of outage began.
+    since: Vec<[Option<(Instant, u64)>; 2]>,
+}
+
+impl Availability {
+    /// Returns whether the scenario sets either bound.
+    pub fn is_bounded(config: &CheckerConfig) -> bool {
+        Outage::ALL.iter().any(|outage| config.bound(NAME, outage.bound_name()).is_some())
+    }
+
+    fn update_outages(&mut self, log: usize, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        if self.since.len() <= log {
+            self.since.resize(log + 1, [None; 2]);
+        }
+        findings.evaluations += 1;
+        for (index, outage) in Outage::ALL.into_iter().enumerate() {
+            let is_out = outage.is_active(model.log(log), model);
+            match (is_out, self.since[log][index]) {
+                (true, None) => self.since[log][index] = Some((event.at, event.event)),
+                (false, Some(_)) => {
+                    if let Some((since, summary)) = self.exceeded_bound(log, index, event.at, model) {
+                        findings.violation(with_outage_start(
+                            Violation::detected_at(event, model, Some(log), summary),
+                            since,
+                        ));
+                    }
+                    self.since[log][index] = None;
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns the start and a violation message if the outage that ends now exceeded its bound.
+    fn exceeded_bound(
+        &self,
+        log: usize,
+        index: usize,
+        now: Instant,
+        model: &Model,
+    ) -> Option<((Instant, u64), String)> {
+        let since = self.since.get(log)?[index]?;
+        let (lasted, bound) = (now - since.0, self.bounds[index]?);
+        (lasted > bound).then(|| {
+            let (partition, description) = (&model.log(log).id.partition, Outage::ALL[index].description());
+            let (ms, allowed) = (lasted.as_millis(), bound.as_millis());
+            (since, format!("{partition} {description} for {ms} ms, expected at most {allowed} ms"))
+        })
+    }
+}
+
+fn with_outage_start(mut violation: Violation, (at, event): (Instant, u64)) -> Violation {
+    violation.steps.push(EvidenceStep::new(event, at, None, "the partition becomes unavailable".to_owned()));
+    sort_by_key(&mut violation.steps, |step| step.event);
+    violation
+}
+
+impl Check for Availability {
+    fn new(config: &CheckerConfig) -> Self {
+        let bounds =
+            Outage::ALL.map(|outage| config.bound(NAME, outage.bound_name()).map(Duration::from_micros));
+        Availability { bounds, ..Availability::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        if self.bounds == [None; 2] {
+            return Interest::NOTHING;
+        }
+        Interest::METADATA
+            .and(Interest::STARTED)
+            .and(Interest::STOPPED)
+            .and(Interest::PAUSED)
+            .and(Interest::OTHER_NODE)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        match (&event.data, &step.partition) {
+            // The end of the run stops every host. Open outages are checked in `finish`.
+            (EventData::World(WorldEvent::Stopped { kind: StopKind::End }), _) => {}
+            (_, Some(change)) => self.update_outages(change.log, event, model, findings),
+            (EventData::Node(data), None)
+                if !step.is_new_metadata && !matches!(data, Observation::LogDirFailed { .. }) => {}
+            _ => {
+                let logs: Vec<usize> = model.logs().map(|(index, _)| index).collect();
+                logs.into_iter().for_each(|log| self.update_outages(log, event, model, findings));
+            }
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let logs: Vec<usize> = model.logs().map(|(index, _)| index).collect();
+        for (log, index) in logs.into_iter().flat_map(|log| [(log, 0), (log, 1)]) {
+            if let Some((since, summary)) = self.exceeded_bound(log, index, end.at, model) {
+                findings.violation(with_outage_start(
+                    Violation::detected_at_end(end, model, Some(log), summary),
+                    since,
+                ));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use plan::trace::CrashMode;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    fn bounded(bound: &str, ms: u64) -> CheckerConfig {
+        let bounds = BTreeMap::from([(bound.to_owned(), ms * 1_000)]);
+        CheckerConfig { bounds: BTreeMap::from([(NAME.to_owned(), bounds)]), ..config() }
+    }
+
+    /// Returns a trace in which the leader crashes and another one is elected `ms` milliseconds later.
+    fn failover(config: CheckerConfig, ms: u64) -> TraceBuilder {
+        let mut trace = TraceBuilder::started(config);
+        trace.crash(0, CrashMode::Process).wait(ms).elect(Some(1), 1, &[1, 2]);
+        trace
+    }
+
+    #[test]
+    fn a_short_time_without_a_leader_is_accepted_and_a_long_one_rejected() {
+        for (ms, expected) in [(8_000, CheckResult::Held), (11_000, CheckResult::Violated)] {
+            let outcome = failover(bounded("max_leaderless", 10_000), ms).outcome(NAME);
+            assert_eq!(outcome, expected, "{ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_time_without_a_leader_that_never_ends_is_rejected() {
+        let mut trace = TraceBuilder::started(bounded("max_leaderless", 10_000));
+        trace.crash(0, CrashMode::Process).wait(11_000);
+        let result = trace.verdict(NAME);
+        assert_eq!(result.count, 1);
+        assert!(
+            result.violations[0].summary.starts_with("orders/0 had no leader for"),
+            "{:?}",
+            result.violations
+        );
+    }
+
+    #[test]
+    fn an_isr_below_min_isr_counts_as_unavailable() {
+        for (isr, expected) in [(&[0, 1][..], CheckResult::Held), (&[0][..], CheckResult::Violated)] {
+            let mut trace = TraceBuilder::started(bounded("max_unavailable", 5_000));
+            trace.elect(Some(0), 0, isr).wait(6_000).elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(trace.outcome(NAME), expected, "{isr:?}");
+        }
+    }
+
+    #[test]
+    fn an_outage_without_a_bound_is_not_checked() {
+        assert_eq!(failover(config(), 60_000).outcome(NAME), CheckResult::NotApplicable);
+        assert_eq!(failover(bounded("max_unavailable", 90_000), 60_000).outcome(NAME), CheckResult::Held);
+    }
+}

@@ -1,0 +1,405 @@
+//! Checks of partition leadership and epochs.
+//!
+//! - `epochs-monotone` (P-11): leader, partition and broker epochs never decrease.
+//! - `last-known-leader-kept` (P-16): a partition with no eligible replica keeps its last known leader.
+//! - `one-leader-per-epoch` (P-1): a partition has at most one leader per leader epoch.
+
+use std::collections::BTreeMap;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use state::{Model, PartitionStep, Step};
+
+use crate::{Check, Findings, Interest, Violation};
+
+type Epochs = (LeaderEpoch, Option<PartitionEpoch>);
+
+/// Checks that a partition's epochs never decrease, in the committed metadata and within one incarnation of
+/// each broker, and that a new leader epoch comes with a new partition epoch. Each registration of a broker
+/// has a higher broker epoch than the previous one. Source: P-11, CTL-2, CTL-5, KAFKA-6082, KIP-380.
+#[derive(Debug, Default)]
+pub struct EpochsMonotone {
+    /// The last epoch of each broker, by the number of handovers in a migration: each side has its own epochs.
+    brokers: VecMap<(u32, NodeId), BrokerEpoch>,
+    /// The epochs that each broker has applied, by log, and whether the partition epoch is a KRaft quorum's.
+    applied: BTreeMap<(usize, HostId), (Epochs, bool)>,
+}
+
+impl EpochsMonotone {
+    fn check_broker_epoch(
+        &mut self,
+        broker: NodeId,
+        epoch: BrokerEpoch,
+        model: &Model,
+        findings: &mut Findings,
+    ) -> Option<String> {
+        findings.evaluations += 1;
+        let before = self
+            .brokers
+            .insert((model.cluster().migration().handovers(), broker), epoch)
+            .filter(|before| *before >= epoch)?;
+        Some(format!(
+            "broker {broker} registered with broker epoch {epoch}, expected an epoch higher than its \
+             previous epoch {before}"
+        ))
+    }
+
+    fn check_applied_epochs(
+        &mut self,
+        host: HostId,
+        index: usize,
+        now: Epochs,
+        model: &Model,
+        findings: &mut Findings,
+    ) -> Option<String> {
+        findings.evaluations += 1;
+        let key = (index, host);
+        let (known, is_kraft) = (self.applied.get(&key).copied(), !model.cluster().is_zookeeper_mode());
+        let kept = known
+            .filter(|_| now.1.is_none())
+            .map(|((_, partition), is_kraft)| ((now.0, partition), is_kraft));
+        self.applied.insert(key, kept.unwrap_or((now, is_kraft)));
+        let (mut before, was_kraft) = known?;
+        // After a rollback the znode's version counts again, and dual writes may have left it behind.
+        if was_kraft && !is_kraft && now.1 == before.1 {
+            before.1 = None;
+        }
+        let description = check_epoch_change(before, now)?;
+        Some(format!("{} on {}: {description}", model.log(index).id, model.name(host)))
+    }
+}
+
+/// Returns what is wrong with a change from the epochs `before` to `now`. The partition epoch is not always
+/// reported.
+fn check_epoch_change(before: Epochs, now: Epochs) -> Option<String> {
+    if now.0 < before.0 {
+        return Some(format!("the leader epoch decreased to {} from {}", now.0, before.0));
+    }
+    let (old, new) = (before.1?, now.1?);
+    if new < old {
+        return Some(format!("the partition epoch decreased to {new} from {old}"));
+    }
+    (now.0 > before.0 && new == old).then(|| {
+        format!("leader epoch {} has the same partition epoch {new} as leader epoch {}", now.0, before.0)
+    })
+}
+
+impl Check for EpochsMonotone {
+    fn interest(&self) -> Interest {
+        Interest::METADATA
+            .and(Interest::BECAME_LEADER)
+            .and(Interest::BECAME_FOLLOWER)
+            .and(Interest::ISR_COMMITTED)
+            .and(Interest::LOG_OPENED)
+            .and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let EventData::Node(observation) = &event.data else {
+            if matches!(event.data, EventData::World(WorldEvent::Started { .. })) {
+                self.applied.retain(|(_, other), _| *other != host);
+            }
+            return;
+        };
+        let problem = match (observation, step.log) {
+            (Observation::MetadataCommitted { record, .. }, _) if step.is_new_metadata => match record {
+                MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
+                    self.check_broker_epoch(*broker, *broker_epoch, model, findings)
+                }
+                _ => step.partition.as_ref().and_then(|change| {
+                    let log = model.log(change.log);
+                    let (before, now) = (change.before.as_ref()?, log.partition.as_ref()?);
+                    findings.evaluations += 1;
+                    let old = (before.leader_epoch, Some(before.partition_epoch));
+                    let description = check_epoch_change(old, (now.leader_epoch, Some(now.partition_epoch)))?;
+                    Some(format!("{}: {description} in the committed metadata", log.id))
+                }),
+            },
+            (Observation::BecameLeader { leader_epoch, partition_epoch, .. }, Some(index))
+            | (Observation::IsrCommitted { leader_epoch, partition_epoch, .. }, Some(index)) => self
+                .check_applied_epochs(host, index, (*leader_epoch, Some(*partition_epoch)), model, findings),
+            (Observation::BecameFollower { leader_epoch, .. }, Some(index)) => {
+                self.check_applied_epochs(host, index, (*leader_epoch, None), model, findings)
+            }
+            (Observation::LogDeleted { .. } | Observation::LogCreated { .. }, Some(index)) => {
+                self.applied.remove(&(index, host));
+                return;
+            }
+            _ => return,
+        };
+        findings.examined += 1;
+        if let Some(summary) = problem {
+            findings.violation(Violation::detected_at(event, model, step.log, summary));
+        }
+    }
+}
+
+/// Checks that while the ISR and the eligible leader replicas are both empty, exactly the last leader is
+/// recorded as the last known leader, and that it is not fenced when it is elected. The record is cleared
+/// once there is a leader with enough in-sync replicas, or when `min.insync.replicas` changes (ELR-5).
+/// Source: P-16, KIP-966, ELR-4, KAFKA-19522.
+#[derive(Debug, Default)]
+pub struct LastKnownLeaderKept;
+
+fn has_no_candidate(state: &PartitionSnapshot) -> bool {
+    state.isr.is_empty() && state.elr.is_empty()
+}
+
+fn check_last_known_leader(model: &Model, change: &PartitionStep, now: &PartitionSnapshot) -> Option<String> {
+    let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
+    let before = change.before.as_ref();
+    if model.log(change.log).leaderless.is_some() {
+        return None;
+    }
+    if has_no_candidate(now) {
+        let expected: Vec<NodeId> = match before.filter(|before| has_no_candidate(before)) {
+            Some(before) => before.last_known_elr.clone(),
+            None => change.last_leader.into_iter().collect(),
+        };
+        return (now.last_known_elr != expected).then(|| {
+            let (known, expected) = (ids(&now.last_known_elr), ids(&expected));
+            format!("has no eligible replica and records {known:?} as its last known leader, expected {expected:?}")
+        });
+    }
+    let leader = now
+        .leader
+        .filter(|leader| before.is_some_and(|b| has_no_candidate(b) && b.last_known_elr.contains(leader)));
+    if let Some(leader) = leader.filter(|leader| model.cluster().is_fenced(*leader) != Some(false)) {
+        return Some(format!("elected its last known leader {leader}, which is fenced"));
+    }
+    let is_enough = now.isr.len() as i64 >= i64::from(now.min_isr).min(now.replicas.len() as i64);
+    (now.leader.is_some() && is_enough && !now.last_known_elr.is_empty()).then(|| {
+        format!(
+            "still records {:?} as its last known leader, although enough replicas are in sync",
+            ids(&now.last_known_elr)
+        )
+    })
+}
+
+impl Check for LastKnownLeaderKept {
+    fn interest(&self) -> Interest {
+        Interest::METADATA
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(change) = &step.partition else { return };
+        let log = model.log(change.log);
+        let Some(now) = &log.partition else { return };
+        findings.examined += 1;
+        let concerns =
+            |state: &PartitionSnapshot| has_no_candidate(state) || !state.last_known_elr.is_empty();
+        if !concerns(now) && !change.before.as_ref().is_some_and(concerns) {
+            return;
+        }
+        findings.evaluations += 1;
+        if let Some(description) = check_last_known_leader(model, change, now) {
+            let summary = format!("{} {description}", log.id);
+            findings.violation(Violation::detected_at(event, model, Some(change.log), summary));
+        }
+    }
+}
+
+/// Checks that in each leader epoch of a partition only one broker appends as the leader, and only the
+/// committed leader of that epoch takes over. Source: P-1, CTL-5.
+#[derive(Debug, Default)]
+pub struct OneLeader {
+    reported: VecSet<(usize, LeaderEpoch)>,
+}
+
+impl Check for OneLeader {
+    fn interest(&self) -> Interest {
+        Interest::LEADER_APPENDED.and(Interest::BECAME_LEADER)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (Some(index), Some(host), EventData::Node(observation)) = (step.log, event.host, &event.data)
+        else {
+            return;
+        };
+        let log = model.log(index);
+        if log.id.is_metadata() {
+            return;
+        }
+        let name = model.name(host);
+        let (epoch, problem) = match observation {
+            Observation::Appended { role: broker::trace::AppendRole::Leader(epoch), .. } => {
+                let problem = step.other_leader.map(|other_leader| {
+                    format!(
+                        "{name} and {} both appended as leader of {} in epoch {epoch}",
+                        model.name(other_leader),
+                        log.id
+                    )
+                });
+                (*epoch, problem)
+            }
+            Observation::BecameLeader { leader_epoch, .. } => {
+                let committed = log.leaders.get(leader_epoch).copied();
+                let is_wrong = committed.is_none() || committed != model.node_of(host);
+                let problem = is_wrong.then(|| {
+                    let leader = committed.map_or("none".to_owned(), |node| format!("broker {node}"));
+                    format!(
+                        "{name} became leader of {} in epoch {leader_epoch}, but the committed leader of that epoch is {leader}",
+                        log.id
+                    )
+                });
+                (*leader_epoch, problem)
+            }
+            _ => return,
+        };
+        findings.count_comparison(1);
+        if let Some(summary) = problem
+            && self.reported.insert((index, epoch))
+        {
+            findings.violation(Violation::detected_at(event, model, Some(index), summary));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::trace::MetadataEvent;
+    use plan::trace::CrashMode;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod epochs {
+        use super::*;
+
+        const NAME: &str = "epochs-monotone";
+
+        fn follows(trace: &mut TraceBuilder, leader_epoch: i32) {
+            let leader = Some(NodeId(0));
+            trace.node(1, Observation::BecameFollower { log: log(), leader_epoch, leader });
+        }
+
+        #[test]
+        fn increasing_epochs_and_a_restart_are_accepted() {
+            let mut trace = TraceBuilder::started(config());
+            follows(&mut trace, 0);
+            trace.elect(Some(1), 1, &[0, 1]).lead(1, 1, 0).isr_committed(1, 1, &[0, 1]);
+            trace.crash(1, CrashMode::Process).open(1, 1, &[]).register(1);
+            follows(&mut trace, 0);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn k14_a_broker_that_applies_an_older_leader_epoch_is_rejected() {
+            let mut trace = TraceBuilder::started(config());
+            follows(&mut trace, 3);
+            follows(&mut trace, 2);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn p_11_a_new_leader_without_a_new_partition_epoch_is_rejected() {
+            let mut trace = TraceBuilder::started(config());
+            trace.register_partition(|state| {
+                state.partition_epoch -= 1;
+                state.leader_epoch += 1;
+            });
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn p_11_a_reused_broker_epoch_is_rejected() {
+            let mut trace = TraceBuilder::started(config());
+            let again = |broker_epoch| MetadataEvent::BrokerRegistered { broker: NodeId(1), broker_epoch };
+            trace
+                .commit_metadata(again(50))
+                .commit_metadata(MetadataEvent::BrokerUnregistered { broker: NodeId(1) })
+                .commit_metadata(again(50));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod last_known_leader {
+        use super::*;
+
+        const NAME: &str = "last-known-leader-kept";
+
+        /// Returns a trace in which broker 0 was the last leader, no replica is eligible, and `known` is
+        /// recorded as the last known leader.
+        fn without_candidates(known: &[i32]) -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0]).register_partition(|state| {
+                (state.leader, state.isr, state.last_known_elr) = (None, vec![], nodes(known));
+            });
+            trace
+        }
+
+        fn elected(trace: &mut TraceBuilder) {
+            trace.register_partition(|state| {
+                state.leader = Some(NodeId(0));
+                (state.isr, state.last_known_elr) = (nodes(&[0]), vec![]);
+            });
+        }
+
+        #[test]
+        fn a_last_leader_that_is_kept_and_elected_is_accepted() {
+            let mut trace = without_candidates(&[0]);
+            trace.register_partition(|state| state.leader_epoch += 1);
+            elected(&mut trace);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_16_a_missing_or_wrong_last_known_leader_is_rejected() {
+            assert_eq!(without_candidates(&[]).outcome(NAME), CheckResult::Violated);
+            assert_eq!(without_candidates(&[1]).outcome(NAME), CheckResult::Violated);
+            let mut trace = without_candidates(&[0]);
+            trace.register_partition(|state| state.last_known_elr.clear());
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn r12b_a_fenced_last_leader_that_is_elected_is_rejected() {
+            let mut trace = without_candidates(&[0]);
+            trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) });
+            elected(&mut trace);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn without_the_elr_feature_nothing_is_checked() {
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(None, 1, &[0]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+        }
+    }
+
+    mod one_leader {
+        use super::*;
+
+        #[test]
+        fn a_leader_per_epoch_is_accepted() {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 2);
+            trace.write(1, &[0, 2], batch(2, 2, 1, 2));
+            assert_eq!(trace.outcome("one-leader-per-epoch"), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_1_two_brokers_that_append_in_one_epoch_are_rejected() {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[], batch(0, 2, 0, 1)).write(1, &[], batch(0, 2, 0, 2)).write(
+                1,
+                &[],
+                batch(2, 2, 0, 3),
+            );
+            assert_eq!(trace.verdict("one-leader-per-epoch").count, 1);
+        }
+
+        #[test]
+        fn p_1_a_leader_that_was_not_elected_is_rejected() {
+            let mut trace = TraceBuilder::started(config());
+            trace.lead(2, 0, 0);
+            assert_eq!(trace.outcome("one-leader-per-epoch"), CheckResult::Violated);
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The `within-limits` check: what clients experienced stays within the limits that the scenario sets.
+
+use reports::model::{SiteFailover, StallKind, WITHIN_LIMITS};
+use reports::time::seconds;
+use state::{CheckerConfig, EndOfRun, Model};
+
+use crate::{Check, Findings, Interest, Measurements, Violation};
+
+/// A measured value with its description and the consumer group concerned.
+type Measured = (u64, String, Option<String>);
+
+/// Checks `max_unavailable`, `max_lag` and `max_dropped` against the measurements of the report. Source: ours.
+#[derive(Debug, Default)]
+pub struct WithinLimits;
+
+impl WithinLimits {
+    /// The name of each limit, and whether it is a duration.
+    pub const BOUNDS: &[(&str, bool)] =
+        &[("max_unavailable", true), ("max_lag", false), ("max_dropped", false)];
+
+    /// Why `max_lag` is not verified in a cluster without a group.
+    pub const NO_GROUP: &str = "max_lag cannot be checked: no consumer group ran";
+
+    /// Returns whether the scenario sets a limit.
+    pub fn is_bounded(config: &CheckerConfig) -> bool {
+        config.bounds.contains_key(WITHIN_LIMITS)
+    }
+}
+
+impl Check for WithinLimits {
+    fn interest(&self) -> Interest {
+        Interest::NOTHING
+    }
+
+    fn check_measurements(
+        &mut self,
+        measured: &Measurements,
+        end: &EndOfRun,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        for ((name, is_duration), measure) in Self::BOUNDS.iter().zip([outages, lags, dropped]) {
+            let Some(limit) = model.config().bound(WITHIN_LIMITS, name) else { continue };
+            let values = measure(measured);
+            if failovers(measured).any(|failover| *name != "max_lag" || !failover.groups.is_empty()) {
+                let reason = "the clients that a failover moves are not measured throughout the run";
+                findings.unverified.push(format!("{name} cannot be confirmed: {reason}"));
+            } else if values.is_empty() && *name == "max_lag" {
+                findings.unverified.push(Self::NO_GROUP.to_owned());
+                continue;
+            }
+            findings.count_comparison(values.len() as u64);
+            if let Some((_, seen, group)) = values.into_iter().max().filter(|(value, ..)| *value > limit) {
+                let limit = if *is_duration { seconds(limit) } else { limit.to_string() };
+                let summary = format!("{seen}, expected at most {limit} ({name})");
+                // The timeline is the evidence, not the last events of the run.
+                findings.violation(Violation {
+                    steps: Vec::new(),
+                    group,
+                    ..Violation::detected_at_end(end, model, None, summary)
+                });
+            }
+        }
+    }
+}
+
+impl Measurements {
+    /// Returns the longest outage or stall that `max_unavailable` limits, in microseconds.
+    pub fn longest_outage_us(&self) -> u64 {
+        outages(self).into_iter().map(|(us, ..)| us).max().unwrap_or(0)
+    }
+}
+
+fn outages(measured: &Measurements) -> Vec<Measured> {
+    let mut all = Vec::new();
+    for (partition, availability) in &measured.availability {
+        let writes = availability.windows.iter().map(|one| (one.to_us - one.from_us, one.subject() + " to"));
+        for (us, what) in
+            [writes.max().unwrap_or_default(), (availability.unreadable_us, "reads of".to_owned())]
+        {
+            all.push((us, format!("{what} {partition} were unavailable for {}", seconds(us)), None));
+        }
+    }
+    for (id, group) in &measured.groups {
+        let stalls = group.stalls.iter().filter(|stall| stall.kind == StallKind::Processing);
+        all.extend(stalls.map(|stall| (stall.duration_us(), stall.describe(id), Some(id.clone()))));
+    }
+    for SiteFailover { to, writes_unavailable_us, groups, .. } in failovers(measured) {
+        let stopped = |what: &str, us| {
+            (us, format!("{what} stopped for {} in the failover to {to}", seconds(us)), None)
+        };
+        all.extend(writes_unavailable_us.map(|us| stopped("writes", us)));
+        all.extend(
+            groups
+                .iter()
+                .filter_map(|(id, group)| Some(stopped(&format!("group {id}"), group.unavailable_us?))),
+        );
+    }
+    all
+}
+
+fn failovers(measured: &Measurements) -> impl Iterator<Item = &SiteFailover> {
+    measured.mirroring.iter().flat_map(|all| &all.failovers)
+}
+
+fn lags(measured: &Measurements) -> Vec<Measured> {
+    let lags = measured.groups.iter().map(|(id, group)| (id, group.max_lag.records));
+    lags.map(|(id, lag)| (lag, format!("the lag of group {id} reached {lag}"), Some(id.clone()))).collect()
+}
+
+fn dropped(measured: &Measurements) -> Vec<Measured> {
+    let count = measured.dropped_records.iter().map(|dropped| dropped.count).sum();
+    vec![(
+        count,
+        format!("the number of records lost in a producer's buffer or deleted early by retention is {count}"),
+        None,
+    )]
+}

@@ -1,0 +1,160 @@
+//! Liveness checks: what must be true after all faults have healed, and within time bounds while faults are
+//! active.
+//!
+//! A run that never reached its settle phase is not checked at its end, and work that is younger than
+//! [`GRACE_PERIOD`] is treated as in progress.
+//!
+//! | file | checks |
+//! |---|---|
+//! | `clients.rs` | `writes-resolve`, `groups-converge` |
+//! | `failover.rs` | `leader-elected`, `partitions-reassigned` |
+//! | `overall.rs`, `permanent.rs` | `liveness` |
+//! | `partitions.rs` | `brokers-unfenced`, `isr-proposals-resolve`, `replicas-converge`, `reassignment-completes`, `isr-full` |
+//! | `quorum.rs` | `metadata-converges`, `quorum-leader-elected`, `quorum-progress`, `voter-changes-complete`, `prospective-leaves` |
+
+mod clients;
+mod failover;
+mod overall;
+mod partitions;
+mod permanent;
+mod quorum;
+
+pub use clients::{GroupsConverge, WritesResolve};
+pub use failover::{LeaderElected, PartitionsReassigned};
+pub use overall::Liveness;
+pub use partitions::{
+    BrokersUnfenced, IsrFull, IsrProposalsResolve, ReassignmentCompletes, ReplicasConverge,
+};
+pub use quorum::{
+    MetadataConverges, ProspectiveLeaves, QuorumLeaderElected, QuorumProgress, VoterChangesComplete,
+};
+
+use broker::ids::NodeId;
+use broker::time::{Duration, Instant};
+use plan::HostId;
+use state::{ContributingEvent, EndOfRun, LogModel, Model};
+
+use crate::Findings;
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+
+/// The grace period at the end of a run. Anything younger is still in progress, because elections,
+/// registrations and fetches take seconds.
+const GRACE_PERIOD: Duration = Duration::from_secs(20);
+
+/// The reason for skipping an unmet condition that depends on an impaired host.
+const IMPAIRED: &str = "a permanent network, disk or clock fault may prevent the recovery";
+
+/// Returns whether a host runs, and has no permanent network, disk or clock fault.
+fn must_recover(model: &Model, host: HostId) -> bool {
+    model.is_running(host) && !model.is_impaired(host)
+}
+
+/// Returns whether a permanent network, disk or clock fault affects the metadata quorum, this log's partition or
+/// the clients in `scopes`, so that a liveness condition may stay unmet.
+fn is_impaired(log: Option<usize>, scopes: &[Scope], model: &Model) -> bool {
+    model.is_quorum_impaired()
+        || log.is_some_and(|log| model.is_partition_impaired(model.log(log)))
+        || scopes.iter().any(|scope| match &scope.subject {
+            Subject::Client(host) => model.are_clients_impaired(&[*host]),
+            Subject::Group(name) => model.are_clients_impaired(&model.config().groups[&**name].members),
+            _ => false,
+        })
+}
+
+/// Returns the host of a node that [must recover](must_recover).
+fn running_host(model: &Model, node: NodeId) -> Option<HostId> {
+    model.host_of(node).filter(|host| must_recover(model, *host))
+}
+
+/// Returns every node that [must recover](must_recover), with its host.
+fn running_nodes(model: &Model) -> impl Iterator<Item = (HostId, NodeId)> {
+    let hosts = (0..model.config().hosts.len() as u32).map(HostId);
+    hosts.filter(|host| must_recover(model, *host)).filter_map(|host| Some((host, model.node_of(host)?)))
+}
+
+/// Returns every existing partition, except the metadata log.
+fn partitions(model: &Model) -> impl Iterator<Item = (usize, &LogModel)> {
+    model.logs().filter(|(_, log)| log.partition.is_some() && !log.id.is_metadata())
+}
+
+/// The result of evaluating one liveness condition.
+struct Condition {
+    /// The log that the condition concerns.
+    log: Option<usize>,
+    /// The time since which the condition has been unmet at the latest, and a description. `None` if it is
+    /// met.
+    problem: Option<(Instant, String)>,
+}
+
+impl Condition {
+    fn met(log: Option<usize>) -> Condition {
+        Condition { log, problem: None }
+    }
+
+    /// Returns a condition that has been unmet for an unknown time.
+    fn unmet(log: Option<usize>, description: String) -> Condition {
+        Condition { log, problem: Some((Instant::ZERO, description)) }
+    }
+}
+
+/// Reports the conditions that were not met in time. No cause can explain them.
+fn report_unmet(
+    conditions: impl IntoIterator<Item = Condition>,
+    end: &EndOfRun,
+    model: &Model,
+    findings: &mut Findings,
+) {
+    conditions
+        .into_iter()
+        .for_each(|conditions| report_if_unmet(conditions, GRACE_PERIOD, Vec::new(), end, model, findings));
+}
+
+/// Reports a condition that has been unmet for `grace` since all faults were healed. A cause in these scopes
+/// explains it.
+fn report_if_unmet(
+    Condition { log, problem }: Condition,
+    grace: Duration,
+    scopes: Vec<Scope>,
+    end: &EndOfRun,
+    model: &Model,
+    findings: &mut Findings,
+) {
+    let Some(started) = end.settle_started else { return };
+    if model.is_quorum_lost_permanently()
+        && !scopes.iter().any(|scope| scope.subject.works_without_controller(model))
+    {
+        return;
+    }
+    findings.examined += 1;
+    let Some((since, description)) = problem else { return findings.evaluations += 1 };
+    let waited = end.at - since.max(started);
+    if waited >= grace && is_impaired(log, &scopes, model) {
+        findings.skip(1, IMPAIRED);
+    } else if waited >= grace {
+        findings.evaluations += 1;
+        findings.anomaly(stalled(end, started, waited, scopes, &description).in_log(log));
+    }
+}
+
+/// Returns the anomaly of something that is still wrong `waited` after all faults were healed at `started`.
+fn stalled(
+    end: &EndOfRun,
+    started: Instant,
+    waited: Duration,
+    scopes: Vec<Scope>,
+    description: &str,
+) -> Anomaly {
+    let summary = format!("{} s after all faults healed: {description}", waited.as_secs());
+    let begins = ContributingEvent {
+        fault: None,
+        event: end.event,
+        at: started,
+        partition: None,
+        description: "the settle phase begins".to_owned(),
+    };
+    let group = scopes.first().and_then(|scope| match &scope.subject {
+        Subject::Group(group) => Some(group.to_string()),
+        _ => None,
+    });
+    Anomaly { group, ..Anomaly::new(AnomalyKind::Stalled, scopes, summary).with_evidence([begins]) }
+}

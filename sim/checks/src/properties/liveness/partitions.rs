@@ -1,0 +1,557 @@
+//! Liveness checks of brokers and partitions.
+//!
+//! - `isr-proposals-resolve` (L-P2): every ISR change that a leader proposed gets a response.
+//! - `replicas-converge` (L-P5): all replicas are identical.
+//! - `isr-full` (L-P7): every running replica is in the ISR.
+//! - `reassignment-completes` (L-P6): every reassignment completes.
+//! - `brokers-unfenced` (L-P1): every running broker is registered and unfenced.
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, NodeId};
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use plan::{HostId, HostKind};
+use state::{EndOfRun, HashChain, LogModel, Model, Step};
+
+use super::{
+    Condition, GRACE_PERIOD, partitions, report_if_unmet, report_unmet, running_host, running_nodes,
+};
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::{Check, Findings, Interest};
+
+/// An ISR proposal that has had no response yet.
+#[derive(Debug, Clone)]
+struct PendingProposal {
+    host: HostId,
+    epoch: LeaderEpoch,
+    to: Vec<NodeId>,
+    at: Instant,
+}
+
+impl PendingProposal {
+    /// Returns whether the leader must have had a response that the trace shows. A refusal of an ineligible
+    /// member is not traced, and the leader proposes that member again only when it has caught up.
+    fn must_resolve(&self, log: &LogModel, model: &Model) -> bool {
+        let is_eligible = |node: &NodeId| {
+            let replica = running_host(model, *node).and_then(|host| log.replica(host));
+            model.is_serving(*node)
+                && replica.is_some_and(|it| !it.is_offline && it.chain.contains(&log.committed))
+        };
+        !log.is_deleted && model.leader_of(log) == Some(self.host) && self.to.iter().all(is_eligible)
+    }
+}
+
+/// Checks that at the end no leader still waits for the response to an old ISR proposal: the proposal was
+/// committed or superseded, or the broker is no longer the leader. Source: L-P2, REP-9, VK 966
+/// `AlterPartitionResolves`.
+#[derive(Debug, Default)]
+pub struct IsrProposalsResolve {
+    /// The pending proposals, by log.
+    pending: Vec<Option<PendingProposal>>,
+    resolved: u64,
+}
+
+impl IsrProposalsResolve {
+    fn close(&mut self, log: usize, is_over: impl Fn(&PendingProposal) -> bool) {
+        if let Some(pending) = self.pending.get_mut(log)
+            && pending.take_if(|pending| is_over(pending)).is_some()
+        {
+            self.resolved += 1;
+        }
+    }
+}
+
+impl Check for IsrProposalsResolve {
+    fn interest(&self) -> Interest {
+        Interest::ISR_PROPOSED
+            .and(Interest::ISR_COMMITTED)
+            .and(Interest::BECAME_LEADER)
+            .and(Interest::BECAME_FOLLOWER)
+            .and(Interest::METADATA)
+            .and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let EventData::Node(observation) = &event.data else {
+            if !matches!(event.data, EventData::World(WorldEvent::Stopped { kind: StopKind::End })) {
+                (0..self.pending.len()).for_each(|log| self.close(log, |pending| pending.host == host));
+            }
+            return;
+        };
+        let Some(index) = step.log else { return };
+        match observation {
+            Observation::IsrProposed { leader_epoch, to, .. } => {
+                self.pending.resize(self.pending.len().max(index + 1), None);
+                let pending = PendingProposal { host, epoch: *leader_epoch, to: to.clone(), at: event.at };
+                if self.pending[index].replace(pending).is_some() {
+                    self.resolved += 1;
+                }
+            }
+            Observation::IsrCommitted { .. }
+            | Observation::BecameLeader { .. }
+            | Observation::BecameFollower { .. } => self.close(index, |pending| pending.host == host),
+            Observation::MetadataCommitted { .. } => {
+                let epoch = model.log(index).newest_epoch;
+                self.close(index, |pending| pending.epoch < epoch);
+                // The response to a late retry is still on its way.
+                let isr = model
+                    .log(index)
+                    .partition
+                    .as_ref()
+                    .filter(|_| step.is_new_metadata)
+                    .map(|state| &state.isr);
+                if let Some(Some(pending)) = self.pending.get_mut(index)
+                    && isr == Some(&pending.to)
+                {
+                    pending.at = event.at;
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (log, pending) in self.pending.iter().enumerate() {
+            let Some(pending) = pending else { continue };
+            let ids: Vec<i32> = pending.to.iter().map(|node| node.0).collect();
+            let (name, id) = (model.name(pending.host), &model.log(log).id);
+            let description = format!(
+                "{name}, leader of {id} in epoch {}, still waits for the response to its proposed ISR \
+                 {ids:?}",
+                pending.epoch
+            );
+            let problem = pending.must_resolve(model.log(log), model).then_some((pending.at, description));
+            let scopes = vec![Subject::Isr(log).whole()];
+            report_if_unmet(
+                Condition { log: Some(log), problem },
+                GRACE_PERIOD,
+                scopes,
+                end,
+                model,
+                findings,
+            );
+        }
+        report_unmet((0..self.resolved).map(|_| Condition::met(None)), end, model, findings);
+    }
+}
+
+/// Checks that at the end every running replica has the same batches as the leader, compared by checksum, and
+/// that all of them are committed. Source: L-P5, L-P7, VK 966 `AckedValueFullyReplicated`.
+#[derive(Debug, Default)]
+pub struct ReplicasConverge;
+
+fn replica_conditions(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Condition> {
+    let Some(state) = &log.partition else { return Vec::new() };
+    let leader =
+        state.leader.and_then(|leader| running_host(model, leader)).and_then(|host| log.replica(host));
+    // `isr-full` reports a partition without a leader.
+    let Some(leader) = leader.map(|leader| &leader.chain) else { return Vec::new() };
+    // Groups keep committing offsets, so of a recent append only the committed part must be replicated.
+    let is_in_flight = log.has_recent_uncommitted(end.at);
+    let expected = if is_in_flight { &log.committed } else { leader };
+    let empty = HashChain::default();
+    let replicas = state.replicas.iter().filter_map(|node| Some((*node, running_host(model, *node)?)));
+    let replicas = replicas.map(|(node, host)| {
+        let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
+        if chain.contains(expected) && (is_in_flight || chain.end() == leader.end()) {
+            return Condition::met(Some(index));
+        }
+        let how = if chain.end() == leader.end() { "with different content " } else { "" };
+        Condition::unmet(
+            Some(index),
+            format!(
+                "{} on broker {node} ends at offset {} {how}and on its leader at offset {}",
+                log.id,
+                chain.end(),
+                leader.end()
+            ),
+        )
+    });
+    let (committed, end) = (log.committed.end(), expected.end());
+    // `liveness` reports a partition that cannot commit because hosts stay out of service.
+    let uncommitted = (committed < end && model.permanent_outage(log).is_none()).then(|| {
+        format!("the high watermark of {} is {committed}, expected the log end offset {end}", log.id)
+    });
+    replicas.chain(uncommitted.map(|description| Condition::unmet(Some(index), description))).collect()
+}
+
+impl Check for ReplicasConverge {
+    fn interest(&self) -> Interest {
+        Interest::NOTHING
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let conditions =
+            partitions(model).flat_map(|(index, log)| replica_conditions(index, log, end, model));
+        conditions.for_each(|conditions| {
+            let scopes = Vec::from_iter(conditions.log.map(|log| Subject::Remote(log).whole()));
+            report_if_unmet(conditions, Duration::ZERO, scopes, end, model, findings)
+        });
+    }
+}
+
+/// Checks that at the end every partition has a running leader, and every running replica is in the committed
+/// ISR. Source: L-P7.
+///
+/// The records of a partition for which the controller knows no eligible leader (ELR-5) count as lost.
+/// Throttled followers are evaluated when the settle phase begins, because it stops the writes and removes
+/// the throttles.
+#[derive(Debug, Default)]
+pub struct IsrFull;
+
+fn check_isr_full(log: &LogModel, model: &Model) -> Option<String> {
+    let state = log.partition.as_ref()?;
+    if state.leader.and_then(|leader| running_host(model, leader)).is_none() {
+        return Some(format!("{} has no running leader", log.id));
+    }
+    let is_missing =
+        |node: &&broker::ids::NodeId| running_host(model, **node).is_some() && !state.isr.contains(node);
+    let missing: Vec<i32> = state.replicas.iter().filter(is_missing).map(|node| node.0).collect();
+    (!missing.is_empty())
+        .then(|| format!("replicas {missing:?} of {} are running but not in the ISR", log.id))
+}
+
+impl Check for IsrFull {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_WORLD
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        if !event.starts_settle_phase() {
+            return;
+        }
+        for one in model.followers_not_catching_up() {
+            let (offsets, log) = (model.missing_offsets(&one), model.log(one.log));
+            let summary = format!(
+                "{} on {} is throttled and {} offsets behind, expected it to catch up",
+                log.id,
+                model.name(one.follower),
+                offsets.end - offsets.start
+            );
+            let scope = Subject::Replica(one.log, one.follower).over(offsets.clone());
+            let records = (offsets.end - offsets.start).unsigned_abs();
+            findings.count_comparison(1);
+            findings.anomaly(
+                Anomaly::new(AnomalyKind::Lagging, [scope], summary)
+                    .at(one.log, offsets)
+                    .with_record_count(records),
+            );
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (index, log) in partitions(model) {
+            let scopes = vec![Subject::Log(index).whole()];
+            let (first, last) = (log.start, log.committed.end());
+            if let records @ 1.. =
+                log.leaderless.as_ref().map_or(0, |_| log.committed.count_data_records(first, last))
+            {
+                let summary =
+                    format!("{} has no eligible leader, and its {records} records cannot be read", log.id);
+                findings.anomaly(
+                    Anomaly::new(AnomalyKind::Lost, scopes, summary)
+                        .at(index, first..last)
+                        .with_record_count(records),
+                );
+            } else {
+                let scopes = [scopes, vec![Subject::Isr(index).whole()]].concat();
+                let conditions = Condition {
+                    log: Some(index),
+                    problem: check_isr_full(log, model).map(|description| (Instant::ZERO, description)),
+                };
+                report_if_unmet(conditions, Duration::ZERO, scopes, end, model, findings);
+            }
+        }
+    }
+}
+
+/// Checks that at the end no partition is still adding or removing replicas. `isr-full` reports partitions
+/// without an eligible leader. Source: L-P6, KIP-455, CTL-7, VK 966 `ReassignmentCompletes`.
+#[derive(Debug, Default)]
+pub struct ReassignmentCompletes {
+    /// The start time of each reassignment in progress, by log.
+    pending: VecMap<usize, Instant>,
+    completed: u64,
+}
+
+impl Check for ReassignmentCompletes {
+    fn interest(&self) -> Interest {
+        Interest::METADATA
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+        let Some(change) = &step.partition else { return };
+        let Some(now) = &model.log(change.log).partition else { return };
+        if !now.adding.is_empty() || !now.removing.is_empty() {
+            self.pending.entry(change.log).or_insert(event.at);
+        } else if self.pending.remove(&change.log).is_some() {
+            self.completed += 1;
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (&log, since) in self.pending.iter().filter(|(log, _)| !model.log(**log).is_deleted) {
+            let LogModel { id, partition, .. } = model.log(log);
+            let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
+            let (adding, removing) = partition
+                .as_ref()
+                .map_or_else(Default::default, |state| (ids(&state.adding), ids(&state.removing)));
+            let problem = Some((
+                *since,
+                format!(
+                    "the reassignment of {id} is still adding replicas {adding:?} and removing {removing:?}"
+                ),
+            ));
+            // A reassignment waits for its new replicas, and for an ISR that is no smaller than before.
+            let replicas = partition
+                .iter()
+                .flat_map(|state| state.replicas.iter().filter(|node| !state.removing.contains(node)));
+            let hosts = replicas.filter_map(|node| model.host_of(*node)).map(Subject::Client);
+            let scopes = hosts.chain([Subject::Log(log), Subject::Isr(log)]).map(Subject::whole).collect();
+            report_if_unmet(
+                Condition { log: Some(log), problem },
+                GRACE_PERIOD,
+                scopes,
+                end,
+                model,
+                findings,
+            );
+        }
+        report_unmet((0..self.completed).map(|_| Condition::met(None)), end, model, findings);
+    }
+}
+
+/// Checks that at the end every running broker is registered in its current incarnation and is not fenced.
+/// Source: L-P1, VK 966 `EventuallyUnfenced`, CTL-3.
+#[derive(Debug, Default)]
+pub struct BrokersUnfenced;
+
+impl Check for BrokersUnfenced {
+    fn interest(&self) -> Interest {
+        Interest::NOTHING
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let kinds = &model.config().hosts;
+        let is_broker =
+            |index: u32| matches!(kinds.get(index as usize), Some(HostKind::Node { is_broker: true, .. }));
+        let brokers = running_nodes(model).filter(|(host, _)| is_broker(host.0));
+        let conditions = brokers.map(|(host, node)| {
+            if model.is_serving(node) {
+                return Condition::met(None);
+            }
+            let state = match model.cluster().broker(node) {
+                Some(broker) if broker.is_fenced && model.cluster().is_zookeeper_mode() => {
+                    "has no ZooKeeper session"
+                }
+                Some(broker) if broker.is_fenced => "is fenced",
+                Some(_) if model.cluster().is_zookeeper_mode() => {
+                    "has had no request from the controller since it started or registered"
+                }
+                _ => "has not registered since it last started",
+            };
+            Condition::unmet(None, format!("{} is running but {state}", model.name(host)))
+        });
+        report_unmet(conditions, end, model, findings);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::NodeId;
+    use broker::trace::{AppendRole, ConfigResource, Election, MetadataEvent};
+    use plan::trace::CrashMode;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod isr_proposals {
+        use super::*;
+
+        const NAME: &str = "isr-proposals-resolve";
+
+        fn proposed() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            let (from, to) = (nodes(&[0, 1, 2]), nodes(&[0, 1]));
+            trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
+            trace
+        }
+
+        #[test]
+        fn proposals_that_are_resolved_or_superseded_are_accepted() {
+            let mut trace = proposed();
+            trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+            let mut trace = proposed();
+            trace.elect(Some(1), 1, &[0, 1, 2]);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+        }
+
+        #[test]
+        fn l_p2_a_proposal_that_stays_open_until_the_run_stops_its_leader_is_rejected() {
+            let mut trace = proposed();
+            trace.world(0, WorldEvent::Stopped { kind: StopKind::End });
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Violated);
+        }
+
+        #[test]
+        fn the_response_is_due_only_some_time_after_the_commit() {
+            let is_violated = |ms| {
+                let mut trace = proposed();
+                let settle_started = Some(trace.at());
+                let end = EndOfRun {
+                    settle_started,
+                    ..trace.wait(60_000).elect(Some(0), 0, &[0, 1]).wait(ms).end()
+                };
+                trace.verdict_at(&end, NAME).result == CheckResult::Violated
+            };
+            assert_eq!([0, 60_000].map(is_violated), [false, true]);
+        }
+
+        #[test]
+        fn a_proposal_with_an_ineligible_member_may_have_been_refused() {
+            let mut trace = proposed();
+            trace.commit_metadata(broker::trace::MetadataEvent::BrokerFenced { broker: NodeId(1) });
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+        }
+    }
+
+    mod replicas_converge {
+        use super::*;
+
+        const NAME: &str = "replicas-converge";
+
+        fn outcome(third: u32, is_committed: bool) -> CheckResult {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1], batch(0, 2, 0, 1));
+            if third > 0 {
+                trace.append(2, AppendRole::Follower, batch(0, 2, 0, third));
+            }
+            if is_committed {
+                trace.commit(0, 0, 0, 2);
+            }
+            trace.verdict_after(60_000, NAME).result
+        }
+
+        #[test]
+        fn equal_logs_are_accepted() {
+            assert_eq!(outcome(1, true), CheckResult::Held);
+        }
+
+        /// The next leader inherits the high watermark and never reports it. Found by
+        /// museum/swarm-replication, seed 10091.
+        #[test]
+        fn the_last_commit_of_a_stale_unclean_leader_counts_as_committed() {
+            let mut trace = TraceBuilder::started(config());
+            trace.change(Election::Unclean, Some(0), 1, &[0]).lead(0, 1, 0);
+            trace.write(0, &[1, 2], batch(0, 2, 1, 1)).elect(Some(1), 2, &[1, 2]);
+            trace.commit(0, 1, 0, 2).high_watermark(1, 0, 2, 2, None).lead(1, 2, 2);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+        }
+
+        /// The broker led before, and its high watermark is at its log end offset. Found by the random plan
+        /// any-21406.
+        #[test]
+        fn earlier_commits_of_an_unclean_leader_count_as_committed() {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace.append(2, AppendRole::Follower, batch(2, 1, 0, 7)).high_watermark(2, 2, 3, 3, None);
+            trace.write(0, &[1], batch(2, 2, 0, 2)).commit(0, 0, 2, 4);
+            trace.crash(0, CrashMode::Process).crash(1, CrashMode::Process);
+            trace.change(Election::Unclean, Some(2), 1, &[2]).lead(2, 1, 3);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+        }
+
+        #[test]
+        fn l_p5_a_shorter_divergent_or_uncommitted_log_is_rejected() {
+            assert_eq!(outcome(0, true), CheckResult::Violated);
+            assert_eq!(outcome(9, true), CheckResult::Violated);
+            assert_eq!(outcome(1, false), CheckResult::Violated);
+        }
+    }
+
+    mod isr_full {
+        use super::*;
+
+        const NAME: &str = "isr-full";
+
+        #[test]
+        fn elr_5_records_without_an_eligible_leader_are_lost() {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).register_partition(|state| {
+                (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
+            });
+            let (resource, name) = (ConfigResource::Topic("orders".into()), "min.insync.replicas".to_owned());
+            trace.wait(10).commit_metadata(MetadataEvent::ConfigChanged { resource, name, value: None });
+            trace.at_same_time().register_partition(|state| state.elr = vec![]);
+            let result = trace.verdict_after(60_000, NAME);
+            assert_eq!((result.result, result.permitted[0].records), (CheckResult::PermittedLoss, 2));
+        }
+
+        #[test]
+        fn a_full_isr_and_one_without_a_dead_member_are_accepted() {
+            assert_eq!(TraceBuilder::started(config()).verdict_after(60_000, NAME).result, CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            trace.crash(2, CrashMode::Process).elect(Some(0), 0, &[0, 1]);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+        }
+
+        #[test]
+        fn l_p7_a_replica_outside_or_no_leader_is_rejected() {
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0, 1]);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(None, 1, &[0]);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Violated);
+        }
+    }
+
+    mod reassignment {
+        use super::*;
+
+        const NAME: &str = "reassignment-completes";
+
+        fn moving() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.register_partition(|state| (state.adding, state.removing) = (nodes(&[2]), nodes(&[1])));
+            trace
+        }
+
+        #[test]
+        fn a_reassignment_that_ends_is_accepted() {
+            let mut trace = moving();
+            trace.register_partition(|state| (state.adding, state.removing) = (vec![], vec![]));
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(TraceBuilder::started(config()).outcome(NAME), CheckResult::Vacuous);
+        }
+
+        #[test]
+        fn l_p6_a_reassignment_that_never_completes_is_rejected() {
+            assert_eq!(moving().verdict_after(60_000, NAME).result, CheckResult::Violated);
+        }
+    }
+
+    mod brokers_unfenced {
+        use super::*;
+
+        const NAME: &str = "brokers-unfenced";
+
+        #[test]
+        fn brokers_that_serve_are_accepted() {
+            assert_eq!(TraceBuilder::started(config()).outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn l_p1_a_broker_that_stays_fenced_is_rejected_after_a_while() {
+            for (ms, expected) in [(60_000, CheckResult::Violated), (5_000, CheckResult::Held)] {
+                let mut trace = TraceBuilder::started(config());
+                trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(1) });
+                assert_eq!(trace.verdict_after(ms, NAME).result, expected, "{ms} ms");
+            }
+        }
+    }
+}

@@ -1,0 +1,314 @@
+//! Checks of the metadata log and its snapshots.
+//!
+//! - `snapshot-at-log-start`: the start offset of the metadata log advances only up to a
+//!   snapshot.
+//! - `metadata-log-matching` (P-12, Q-17): all nodes have the same metadata at the same offset.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LeaderEpoch, Offset};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TruncationReason};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
+use state::{Model, Step};
+
+use crate::{Check, Findings, Interest, Violation};
+
+/// Checks that each node has a snapshot on disk that ends at the start offset of its metadata log. A
+/// snapshot covers only committed records, its epoch is that of the last record it covers, and a leader never
+/// loads one. Source: KIP-630, AK `SnapshotAtLogStart`.
+#[derive(Debug, Default)]
+pub struct SnapshotAtLogStart {
+    /// The end offsets of the snapshots, by host and disk.
+    ends: VecMap<(HostId, u32), VecSet<Offset>>,
+}
+
+impl SnapshotAtLogStart {
+    fn check_log_start(&self, key: (HostId, u32), start: Offset) -> Option<String> {
+        let has_one = start == 0 || self.ends.get(&key).is_some_and(|ends| ends.contains(&start));
+        (!has_one).then(|| format!("the metadata log starts at offset {start}, but no snapshot ends there"))
+    }
+
+    fn written(&mut self, host: HostId, offset: Offset, epoch: LeaderEpoch, model: &Model) -> Option<String> {
+        self.ends.entry((host, model.metadata_log_generation(host))).or_default().insert(offset);
+        let (_, log) = model.metadata_log()?;
+        let committed = log.committed.end();
+        if offset > committed {
+            return Some(format!(
+                "a snapshot ends at offset {offset}, beyond the committed offset {committed}"
+            ));
+        }
+        let found = log.committed.epoch_at(offset - 1)?;
+        (found != epoch)
+            .then(|| format!("the snapshot that ends at offset {offset} has epoch {epoch}, expected {found}"))
+    }
+}
+
+impl Check for SnapshotAtLogStart {
+    fn interest(&self) -> Interest {
+        Interest::SNAPSHOT.and(Interest::LOG_START).and(Interest::LOG_OPENED).and(Interest::TRUNCATED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        let key = (host, model.metadata_log_generation(host));
+        let problem = match observation {
+            Observation::SnapshotWritten { offset, epoch, .. } => self.written(host, *offset, *epoch, model),
+            Observation::SnapshotLoaded { offset, .. } => {
+                self.ends.entry(key).or_default().insert(*offset);
+                let leads = model
+                    .quorum_state(host)
+                    .is_some_and(|quorum_state| quorum_state.role == QuorumRole::Leader);
+                leads.then(|| {
+                    format!("loaded a snapshot that ends at offset {offset} while it is the quorum leader")
+                })
+            }
+            Observation::Truncated { log, to, reason: TruncationReason::Snapshot, .. }
+                if log.is_metadata() =>
+            {
+                self.ends.entry(key).or_default().insert(*to);
+                return;
+            }
+            Observation::LogStartAdvanced { log, to, .. } if log.is_metadata() => {
+                self.check_log_start(key, *to)
+            }
+            Observation::LogOpened { log, log_start, .. } if log.is_metadata() && *log_start > 0 => {
+                self.check_log_start(key, *log_start)
+            }
+            _ => return,
+        };
+        findings.count_comparison(1);
+        if let Some(description) = problem {
+            let summary = format!("{}: {description}", model.name(host));
+            let log = model.metadata_log().map(|(log, _)| log);
+            findings.violation(Violation::detected_at(event, model, log, summary));
+        }
+    }
+}
+
+/// Checks that all controllers apply the same committed record at each offset, and that all nodes report the
+/// same metadata digest at an offset, whether they replayed the log or started from a snapshot. Source: P-12,
+/// Q-17, VK `MetadataLogMatching`.
+#[derive(Debug, Default)]
+pub struct MetadataLogMatching {
+    records: VecMap<Offset, (HostId, MetadataEvent)>,
+    applied: VecMap<Offset, (HostId, u64)>,
+    snapshots: VecMap<Offset, (HostId, u64)>,
+    /// The hosts that were already reported. Each is reported once, because a node that diverges stays
+    /// diverged.
+    reported: VecSet<HostId>,
+}
+
+/// Compares `reported` with the first value reported for `offset`. Returns `None` if this is the first,
+/// `Some(None)` if they agree, and otherwise the host that reported the different value.
+fn compare_with_first<T: Clone>(
+    known: &mut VecMap<Offset, (HostId, T)>,
+    offset: Offset,
+    host: HostId,
+    reported: &T,
+    is_same: fn(&T, &T) -> bool,
+) -> Option<Option<HostId>> {
+    match known.get(&offset) {
+        None => {
+            known.insert(offset, (host, reported.clone()));
+            None
+        }
+        Some((other, known)) => Some((!is_same(known, reported)).then_some(*other)),
+    }
+}
+
+/// Returns whether two events describe the same metadata record. Ignores `min.insync.replicas`, which comes
+/// from the reporting node's configuration and not from the record.
+fn is_same_record(one: &MetadataEvent, other: &MetadataEvent) -> bool {
+    use MetadataEvent::PartitionChanged;
+    match (one, other) {
+        _ if one == other => true,
+        (
+            PartitionChanged { log, election, state },
+            PartitionChanged { log: other_log, election: other_election, state: other_state },
+        ) => {
+            let state = PartitionSnapshot { min_isr: other_state.min_isr, ..state.clone() };
+            (log, election, &state) == (other_log, other_election, other_state)
+        }
+        _ => false,
+    }
+}
+
+impl Check for MetadataLogMatching {
+    fn interest(&self) -> Interest {
+        Interest::METADATA.and(Interest::METADATA_APPLIED).and(Interest::SNAPSHOT)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        let (offset, compared, description) = match observation {
+            Observation::MetadataCommitted { offset, record: data } if model.node_of(host).is_some() => (
+                *offset,
+                compare_with_first(&mut self.records, *offset, host, data, is_same_record),
+                "the record at",
+            ),
+            Observation::MetadataApplied { offset, digest } => (
+                *offset,
+                compare_with_first(&mut self.applied, *offset, host, digest, u64::eq),
+                "the applied metadata below",
+            ),
+            Observation::SnapshotWritten { offset, digest, .. }
+            | Observation::SnapshotLoaded { offset, digest, .. } => (
+                *offset,
+                compare_with_first(&mut self.snapshots, *offset, host, digest, u64::eq),
+                "the snapshot below",
+            ),
+            _ => return,
+        };
+        findings.examined += 1;
+        let Some(other) = compared else { return };
+        findings.evaluations += 1;
+        let Some(other) = other.filter(|_| self.reported.insert(host)) else { return };
+        let (name, other) = (model.name(host), model.name(other));
+        let summary =
+            format!("{name}: {description} offset {offset} of the metadata log differs from that of {other}");
+        let log = model.metadata_log().map(|(log, _)| log);
+        findings.violation(Violation::detected_at(event, model, log, summary));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::{LogId, NodeId};
+    use broker::trace::Election;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod snapshot_start {
+        use super::*;
+
+        fn written(offset: Offset, epoch: LeaderEpoch) -> Observation {
+            Observation::SnapshotWritten { offset, epoch, digest: 7 }
+        }
+
+        fn starts(to: Offset) -> Observation {
+            Observation::LogStartAdvanced { log: LogId::metadata(), from: 0, to }
+        }
+
+        fn outcome(records: &[Observation]) -> CheckResult {
+            let mut trace = committed_quorum();
+            records.iter().for_each(|data| {
+                trace.node(0, data.clone());
+            });
+            trace.outcome("snapshot-at-log-start")
+        }
+
+        #[test]
+        fn a_log_that_starts_at_a_snapshot_is_accepted() {
+            assert_eq!(outcome(&[written(1, 1), starts(1)]), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_14_a_start_without_a_snapshot_is_rejected() {
+            assert_eq!(outcome(&[starts(1)]), CheckResult::Violated);
+            let opened = Observation::LogOpened {
+                log: LogId::metadata(),
+                log_start: 1,
+                log_end: 1,
+                high_watermark: 1,
+                batches: vec![],
+            };
+            assert_eq!(outcome(&[opened]), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_14_a_snapshot_of_uncommitted_records_or_with_the_wrong_epoch_is_rejected() {
+            assert_eq!(outcome(&[written(2, 1)]), CheckResult::Violated);
+            assert_eq!(outcome(&[written(1, 3)]), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_15_a_leader_that_loads_a_snapshot_is_rejected() {
+            let leads = Observation::QuorumRoleChanged {
+                epoch: 1,
+                role: QuorumRole::Leader,
+                leader: Some(NodeId(0)),
+            };
+            let loaded = Observation::SnapshotLoaded { offset: 1, epoch: 1, digest: 7 };
+            assert_eq!(outcome(std::slice::from_ref(&loaded)), CheckResult::Held);
+            assert_eq!(outcome(&[leads, loaded]), CheckResult::Violated);
+        }
+    }
+
+    mod log_matching {
+        use super::*;
+
+        fn outcome(records: &[(u32, Observation)]) -> CheckResult {
+            let mut trace = TraceBuilder::with(quorum());
+            records.iter().for_each(|(host, data)| {
+                trace.node(*host, data.clone());
+            });
+            trace.outcome("metadata-log-matching")
+        }
+
+        fn fenced(broker: i32) -> Observation {
+            let record = MetadataEvent::BrokerFenced { broker: NodeId(broker) };
+            Observation::MetadataCommitted { offset: 4, record }
+        }
+
+        fn applied(digest: u64) -> Observation {
+            Observation::MetadataApplied { offset: 256, digest }
+        }
+
+        fn loaded(digest: u64) -> Observation {
+            Observation::SnapshotLoaded { offset: 256, epoch: 1, digest }
+        }
+
+        #[test]
+        fn nodes_that_agree_are_accepted() {
+            let reported = [
+                (0, fenced(1)),
+                (1, fenced(1)),
+                (0, applied(7)),
+                (2, applied(7)),
+                (0, loaded(9)),
+                (1, loaded(9)),
+            ];
+            assert_eq!(outcome(&reported), CheckResult::Held);
+            assert_eq!(
+                outcome(&reported[..1]),
+                CheckResult::Vacuous,
+                "a single node has nothing to be compared with"
+            );
+        }
+
+        /// Returns a partition change with this ISR, as reported by a node that is configured with this
+        /// `min.insync.replicas`.
+        fn partition(isr: &[i32], min_isr: i32) -> Observation {
+            let state = PartitionSnapshot {
+                leader: Some(NodeId(0)),
+                leader_epoch: 1,
+                partition_epoch: 1,
+                replicas: nodes(&[0, 1]),
+                isr: nodes(isr),
+                min_isr,
+                elr: vec![],
+                last_known_elr: vec![],
+                adding: vec![],
+                removing: vec![],
+                is_recovering: false,
+            };
+            let record = MetadataEvent::PartitionChanged { log: log(), election: Election::None, state };
+            Observation::MetadataCommitted { offset: 4, record }
+        }
+
+        #[test]
+        fn different_min_isr_configs_are_accepted_but_different_records_are_not() {
+            let reported = |isr: &[i32]| outcome(&[(0, partition(&[0, 1], 2)), (1, partition(isr, 1))]);
+            assert_eq!((reported(&[0, 1]), reported(&[0])), (CheckResult::Held, CheckResult::Violated));
+        }
+
+        #[test]
+        fn q_17_nodes_that_differ_are_rejected() {
+            assert_eq!(outcome(&[(0, fenced(1)), (1, fenced(2))]), CheckResult::Violated);
+            assert_eq!(outcome(&[(0, applied(7)), (1, applied(8))]), CheckResult::Violated);
+            assert_eq!(outcome(&[(0, loaded(7)), (1, loaded(8))]), CheckResult::Violated);
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! `migration-driver-works`: the migration driver fails only as Kafka's does, and otherwise keeps writing.
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, LogId};
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use broker::zk::migration::{DriverState, Failure, MigrationEvent};
+use broker::zk::{ZkModeEvent, ZnodeWrite};
+use broker::zookeeper::ZooKeeperEvent;
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
+use state::{Model, Step};
+
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::properties::zk_mode::Writes;
+use crate::{Check, Findings, Interest, Violation};
+
+/// The time for a driver to make its next write, beyond a ZooKeeper session timeout. Source: ours.
+const SLACK: Duration = Duration::from_secs(20);
+
+/// Checks that the migration does not break down, and that the driver makes progress while changes wait for it and
+/// nothing is disturbed (`ZkWriteBehindLag`).
+///
+/// A version conflict on `/migration` stops the driver, as in Kafka. It is accepted only after the driver's own
+/// first write, and only if it has lost its connection since, or a former driver has written last. Source: KIP-866,
+/// KAFKA-16171, KAFKA-16667.
+#[derive(Debug, Default)]
+pub struct DriverWorks {
+    writes: Writes,
+    terms: VecMap<HostId, DriverTerm>,
+    /// The quorum epoch of the controller that last wrote `/migration`.
+    last_writer: Option<LeaderEpoch>,
+    /// The last time that a driver wrote, or could not be expected to.
+    progressed_at: Instant,
+    is_reported: bool,
+}
+
+/// What is known of the driver of one controller since it became active.
+#[derive(Debug, Default)]
+struct DriverTerm {
+    epoch: LeaderEpoch,
+    has_written: bool,
+    was_disconnected: bool,
+    has_failed: bool,
+}
+
+impl DriverWorks {
+    fn on_write(&mut self, write: &ZnodeWrite) {
+        let ZnodeWrite::Migration(progress) = write else { return };
+        self.last_writer = progress.map(|progress| progress.kraft_controller_epoch);
+        for term in self.terms.values_mut().filter(|term| Some(term.epoch) == self.last_writer) {
+            term.has_written = true;
+        }
+    }
+
+    /// Returns why a driver should not have failed, unless Kafka's would have failed too.
+    fn on_failure(&mut self, host: HostId, failure: Failure, model: &Model) -> Option<&'static str> {
+        let is_deposed = model.cluster().kraft_controller() != Some(host);
+        let term = self.terms.get_mut(&host)?;
+        term.has_failed = true;
+        match failure {
+            _ if is_deposed => None,
+            Failure::VersionConflict if !term.has_written => {
+                Some("to learn the version by an unconditional write after its takeover")
+            }
+            Failure::VersionConflict => (!term.was_disconnected && self.last_writer == Some(term.epoch))
+                .then_some("no conflict, because it wrote last and did not lose its connection"),
+            Failure::Replaced => model.znode_fault().is_none().then_some("to keep /controller"),
+            // Unless the migration has broken down, the driver has read `/migration` from a server that lags.
+            Failure::CopyNotRecorded => None,
+        }
+    }
+
+    fn on_driver_event(&mut self, host: HostId, event: &MigrationEvent, model: &Model) -> Option<String> {
+        self.progressed_at = model.now();
+        match event {
+            MigrationEvent::State(DriverState::WaitForControllerQuorum) => {
+                let epoch = model.quorum_state(host).map_or(-1, |state| state.epoch);
+                self.terms.insert(host, DriverTerm { epoch, ..DriverTerm::default() });
+            }
+            // What it wrote before was the creation of `/migration`.
+            MigrationEvent::Claimed { .. } => self.terms.get_mut(&host)?.has_written = false,
+            MigrationEvent::Failed(failure) => {
+                let (name, expected) = (model.name(host), self.on_failure(host, *failure, model)?);
+                return Some(format!(
+                    "the migration driver of {name} stopped: {failure}; expected {expected}"
+                ));
+            }
+            _ => {}
+        }
+        None
+    }
+}
+
+impl Check for DriverWorks {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_NODE.and(Interest::METADATA).and(Interest::TICK)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        if let Some(breakdown) = model.cluster().migration().breakdown() {
+            let summary = format!("the migration broke down ({breakdown:?}), which no fault explains");
+            let lost = Anomaly::new(AnomalyKind::Lost, [Subject::Quorum.whole()], summary).at(None, 0..0);
+            findings.count_comparison(1);
+            return findings.anomaly(lost.reported_under(LogId::metadata().partition).with_record_count(1));
+        }
+        self.writes.first_report(event).into_iter().for_each(|write| self.on_write(write));
+        match observation {
+            Observation::ZooKeeper(ZooKeeperEvent::Disconnected { .. }) => {
+                self.terms.get_mut(&host).into_iter().for_each(|term| term.was_disconnected = true);
+            }
+            Observation::ZkMode(ZkModeEvent::Migration(data)) => {
+                findings.count_comparison(1);
+                if let Some(summary) = self.on_driver_event(host, data, model) {
+                    findings.violation(Violation::detected_at(event, model, None, summary));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        let term = model.cluster().kraft_controller().and_then(|host| self.terms.get(&host));
+        let is_due = model.is_dual_writing()
+            && (model.cluster().migration().is_zookeeper_behind() || model.write_behind_since().is_some())
+            && term.is_some_and(|term| !term.has_failed)
+            && model.has_zookeeper_quorum()
+            && model.config().has_reliable_network();
+        let Some(undisturbed) = model.undisturbed_since().filter(|_| is_due) else {
+            return self.progressed_at = event.at;
+        };
+        let waited = event.at - self.progressed_at.max(undisturbed);
+        let bound = model.config().broker_session_timeout + model.nodes_clock_loss() + SLACK;
+        if waited > bound && !std::mem::replace(&mut self.is_reported, true) {
+            let summary = format!(
+                "the migration driver has written nothing for {} s although changes wait, expected a write within {} s",
+                waited.as_secs(),
+                bound.as_secs()
+            );
+            findings.violation(Violation::detected_at(event, model, None, summary));
+        }
+    }
+}

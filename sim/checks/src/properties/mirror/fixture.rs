@@ -1,0 +1,223 @@
+//! Hand-written traces of two clusters, `a` and `b`, with one flow, the topic `t` and the group `g`.
+
+use std::ops::Range;
+use std::sync::{Arc, LazyLock};
+
+use broker::ids::{LogId, Offset, TopicId, TopicPartition};
+use broker::time::Instant;
+use broker::trace::{AppendRole, MetadataEvent, Observation};
+use plan::history::{Acks, CopiedRecord, HistoryEvent, MirrorEvent, PositionReason, Value};
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use plan::{HostId, Plan, Seed};
+use scenarios::Language;
+use scenarios::model::Failover;
+use state::{CheckerConfig, ContributingEvent, EndOfRun, FinalCluster, FinalLog, FinalRecord, SiteModel};
+
+use crate::Finding;
+use crate::fixture::{TraceBuilder, batch};
+use crate::properties::group::fixture::group_config;
+
+const SCENARIO: &str = "format = 1\nname = 'x'\ncluster = [{ name = 'a' }, { name = 'b' }]
+    mirror = [{ from = 'a', to = 'b' }]\ntopic = [{ name = 't' }]\ngroup = [{ id = 'g', topics = ['t'] }]";
+
+/// Returns the log of `t/0` on the first cluster, or of its copy on the second.
+pub fn log(cluster: usize) -> LogId {
+    LogId { partition: TopicPartition::new(["t", "a.t"][cluster], 0), topic_id: TopicId::from_u128(7) }
+}
+
+pub fn source() -> TopicPartition {
+    log(0).partition
+}
+
+fn value(offset: Offset) -> Value {
+    Value::new(Value::INCARNATIONS, offset as u64)
+}
+
+/// A trace in which `a` has acknowledged the offsets 0..10, and a source task has started.
+pub struct Trace {
+    model: SiteModel,
+    last: TraceEvent,
+    /// The source offset of each record of the copy.
+    copies: Vec<Offset>,
+}
+
+impl Trace {
+    pub fn new() -> Trace {
+        Trace::with("")
+    }
+
+    /// Like [`Trace::new`], with this `name = value` among the configs of the flow.
+    pub fn with(config: &str) -> Trace {
+        static LANGUAGE: LazyLock<Language> = LazyLock::new(Language::default);
+        let mut parsed = LANGUAGE.parse("x.toml", SCENARIO).unwrap();
+        if let Some((name, value)) = config.split_once('=') {
+            parsed.scenario.sites.mirrors[0]
+                .config
+                .insert(name.trim().to_owned(), value.trim_matches([' ', '\'']).to_owned());
+        }
+        let plan = Plan::build(&parsed, Seed(1)).unwrap();
+        let model = SiteModel::new(&plan, plan.sites.as_ref().unwrap());
+        let record = MetadataEvent::TopicCreated { topic: "t".to_owned(), topic_id: log(0).topic_id };
+        let data = EventData::Node(Observation::MetadataCommitted { offset: 0, record });
+        let mut trace = Trace {
+            model,
+            last: TraceEvent { event: 0, at: Instant::ZERO, host: None, data },
+            copies: Vec::new(),
+        };
+        trace.model.observe_metadata(0, &trace.last);
+        trace.append(0, 0..10);
+        let values = (0..10).map(value).collect();
+        let acked = HistoryEvent::Acked {
+            partition: source(),
+            acks: Acks::All,
+            is_idempotent: true,
+            base_offset: Some(0),
+            values,
+        };
+        trace.event(0, plan.setup, EventData::Client(acked));
+        trace
+            .event(
+                0,
+                trace.model.sites.mirrors[0].nodes[0],
+                EventData::World(WorldEvent::Started { incarnation: 0 }),
+            )
+            .restart();
+        trace
+    }
+
+    fn event(&mut self, cluster: usize, host: HostId, data: EventData) -> &mut Trace {
+        self.last = TraceEvent {
+            event: self.last.event + 1,
+            at: Instant(self.last.at.0 + 1),
+            host: Some(host),
+            data,
+        };
+        self.model.observe(cluster, &self.last);
+        self
+    }
+
+    fn append(&mut self, cluster: usize, offsets: Range<Offset>) -> &mut Trace {
+        let batch = batch(offsets.start, offsets.end - offsets.start, 0, 0);
+        self.event(
+            cluster,
+            HostId(0),
+            EventData::Node(Observation::Appended { log: log(cluster), role: AppendRole::Leader(0), batch }),
+        )
+    }
+
+    pub fn node(&mut self, cluster: usize, observation: Observation) -> &mut Trace {
+        self.event(cluster, HostId(0), EventData::Node(observation))
+    }
+
+    pub fn wait(&mut self, seconds: u64) -> &mut Trace {
+        self.last.at.0 += seconds * 1_000_000;
+        self
+    }
+
+    pub fn mirror(&mut self, event: MirrorEvent) -> &mut Trace {
+        self.event(0, self.model.sites.mirrors[0].nodes[0], EventData::Client(HistoryEvent::Mirror(event)))
+    }
+
+    pub fn restart(&mut self) -> &mut Trace {
+        self.mirror(MirrorEvent::TaskStarted { task: 0, partitions: vec![(source(), None)] })
+    }
+
+    pub fn store(&mut self, offset: Offset) -> &mut Trace {
+        self.mirror(MirrorEvent::PositionStored { partition: source(), offset })
+    }
+
+    pub fn read(&mut self, offsets: Range<Offset>) -> &mut Trace {
+        self.mirror(MirrorEvent::Read {
+            partition: source(),
+            records: offsets.map(|offset| (offset, value(offset))).collect(),
+        })
+    }
+
+    pub fn write(&mut self, offsets: Range<Offset>) -> &mut Trace {
+        let first = self.copies.len() as Offset;
+        self.copies.extend(offsets.clone());
+        let records = offsets.zip(first..).map(|(upstream, downstream)| CopiedRecord {
+            upstream,
+            downstream,
+            value: value(upstream),
+        });
+        self.append(1, first..self.copies.len() as Offset)
+            .mirror(MirrorEvent::Copied { partition: source(), records: records.collect() })
+    }
+
+    pub fn copy(&mut self, offsets: Range<Offset>) -> &mut Trace {
+        self.read(offsets.clone()).write(offsets)
+    }
+
+    pub fn checkpoint(&mut self, upstream: Offset, downstream: Offset) -> &mut Trace {
+        self.mirror(MirrorEvent::Checkpointed {
+            group: "g".into(),
+            partition: source(),
+            upstream,
+            downstream,
+        })
+    }
+
+    pub fn delete_below(&mut self, to: Offset) -> &mut Trace {
+        self.event(0, HostId(0), EventData::Node(Observation::LogStartAdvanced { log: log(0), from: 0, to }))
+    }
+
+    pub fn lose_source(&mut self) -> &mut Trace {
+        self.model.lose_site(0, ContributingEvent::event(&self.last, "loss".to_owned()));
+        self
+    }
+
+    pub fn lose_target(&mut self) -> &mut Trace {
+        self.model.lose_site(1, ContributingEvent::event(&self.last, "loss".to_owned()));
+        self
+    }
+
+    pub fn delete_copy(&mut self) -> &mut Trace {
+        let record = MetadataEvent::TopicDeleted { topic: "a.t".to_owned(), topic_id: log(1).topic_id };
+        self.event(1, HostId(0), EventData::Node(Observation::MetadataCommitted { offset: 1, record }));
+        self.model.observe_metadata(1, &self.last);
+        self
+    }
+
+    /// Moves the group to `b`, where it gets this position in the copy and then receives these offsets.
+    pub fn fail_over(
+        &mut self,
+        (offset, reason): (Offset, PositionReason),
+        received: Range<Offset>,
+    ) -> &mut Trace {
+        self.model.begin_failover(
+            Failover::to("b"),
+            0,
+            ContributingEvent::event(&self.last, "failover".to_owned()),
+        );
+        self.model.start_groups(1, self.last.at);
+        let member = self.model.sites.all[1].standby_members[0].host;
+        let records = received.map(|offset| (offset, value(self.copies[offset as usize]))).collect();
+        self.event(
+            1,
+            member,
+            EventData::Client(HistoryEvent::Positioned { partition: log(1).partition, offset, reason }),
+        );
+        self.event(
+            1,
+            member,
+            EventData::Client(HistoryEvent::Polled { partition: log(1).partition, records }),
+        )
+    }
+
+    pub fn finding(&mut self, check: &str) -> Finding {
+        let held = (0..).zip(&self.copies).map(|(offset, upstream)| FinalRecord {
+            offset,
+            value: value(*upstream),
+            key: None,
+        });
+        let target = FinalCluster {
+            logs: [(log(1).partition, FinalLog::from_iter(held))].into_iter().collect(),
+            ..FinalCluster::default()
+        };
+        self.model.finish(vec![FinalCluster::default(), target], Some(self.last.at));
+        let first = TraceBuilder::started(CheckerConfig { has_mirrors: true, ..group_config() });
+        let end = EndOfRun { sites: Some(Arc::new(self.model.clone())), ..first.end() };
+        first.verdict_at(&end, check)
+    }
+}

@@ -1,0 +1,234 @@
+//! Checks that the errors that a producer sees are legitimate. A cause may explain their consequences,
+//! so the errors themselves must be checked first.
+//!
+//! - `rejections-legal` (REP-10): a broker rejects a batch only if the condition of the error holds.
+//! - `retries-legal` (KIP-91): a producer retries within `retries`, and no request times out early.
+
+use broker::collections::VecSet;
+use broker::time::{Duration, Instant};
+use broker::trace::{Observation, ProduceRejection};
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, TraceEvent};
+use state::{LogModel, Model, SendLimits, Step};
+
+use crate::{Check, Findings, Interest, Violation};
+
+/// A broker returns `NOT_LEADER_OR_FOLLOWER` only if it does not lead or is shutting down;
+/// `NOT_ENOUGH_REPLICAS` only for `acks=all` and while the last ISR that it knows to be committed is too
+/// small; `MESSAGE_TOO_LARGE` and `INVALID_TIMESTAMP` only beyond the topic's limits. Source: REP-10;
+/// KIP-937, `Partition.appendRecordsToLeader`.
+#[derive(Debug, Default)]
+pub struct RejectionsLegal {
+    shutting_down: VecSet<HostId>,
+    reported: VecSet<usize>,
+}
+
+impl RejectionsLegal {
+    /// Returns the reason why a rejection is illegitimate, or `None` if it is legitimate.
+    fn check_rejection(
+        &self,
+        host: HostId,
+        log: &LogModel,
+        rejection: ProduceRejection,
+        model: &Model,
+    ) -> Option<String> {
+        let replica = log.replica(host)?;
+        // Outside clients may change settings that the plan does not know.
+        let mut configs = model
+            .topic_configs(&log.id.partition.topic)
+            .iter()
+            .filter(|_| !model.config().has_external_clients)
+            .peekable();
+        match rejection {
+            ProduceRejection::NotLeader => {
+                (replica.led_until == u64::MAX && !replica.is_offline && !self.shutting_down.contains(&host))
+                    .then(|| "although it is the leader".to_owned())
+            }
+            ProduceRejection::NotEnoughReplicas { acks: -1 } => {
+                let needed =
+                    configs.map(|config| config.min_insync_replicas as usize).max()?.min(log.most_replicas);
+                (replica.known_isr_size >= needed).then(|| {
+                    format!(
+                        "with {} replicas in sync, expected that error only with fewer than {needed}",
+                        replica.known_isr_size
+                    )
+                })
+            }
+            ProduceRejection::NotEnoughReplicas { acks } => {
+                Some(format!("for acks={acks}, expected it only for acks=all"))
+            }
+            ProduceRejection::TooLarge { bytes } => {
+                let limit = configs.map(|config| config.max_message_bytes).min()?;
+                (bytes as i64 <= limit.into())
+                    .then(|| format!("for {bytes} bytes, expected it only above max.message.bytes={limit}"))
+            }
+            ProduceRejection::InvalidTimestamp { timestamp } => {
+                configs.peek()?;
+                let age = model.now().as_unix_ms().saturating_sub(timestamp);
+                let error = model.config().max_clock_skew.as_millis() as i64 + 1;
+                let is_valid = configs.all(|config| {
+                    age.saturating_add(error) <= config.timestamp_before_max_ms
+                        && error.saturating_sub(age) <= config.timestamp_after_max_ms
+                });
+                is_valid.then(|| format!("for a record that is {age} ms old, which the topic's limits allow"))
+            }
+        }
+    }
+}
+
+impl Check for RejectionsLegal {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_NODE
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(data), Some(host)) = (&event.data, event.host) else { return };
+        match (data, step.log) {
+            (Observation::BrokerState { state: broker::node::SHUTTING_DOWN }, _) => {
+                _ = self.shutting_down.insert(host)
+            }
+            (Observation::BrokerState { .. }, _) => _ = self.shutting_down.remove(&host),
+            (Observation::ProduceRejected { log, rejection }, Some(index)) => {
+                findings.count_comparison(1);
+                if let Some(reason) = self
+                    .check_rejection(host, model.log(index), *rejection, model)
+                    .filter(|_| self.reported.insert(index))
+                {
+                    let summary =
+                        format!("{log}: {} returns {} {reason}", model.name(host), rejection.error_name());
+                    findings.violation(Violation::detected_at(event, model, Some(index), summary));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// A producer retries a batch at most `retries` times, and after `REQUEST_TIMED_OUT` only if the batch, or a
+/// [disturbance](Model::disturbed_for) that holds up an earlier request on its connection, is old enough.
+/// Source: KIP-91.
+///
+/// Retries are in the history only if they can matter to the application: without idempotence, or with a
+/// limit on `retries`.
+#[derive(Debug, Default)]
+pub struct RetriesLegal {
+    reported: VecSet<HostId>,
+}
+
+/// Returns whether a request of this producer can have timed out. That fails the younger requests on its
+/// connection too.
+fn can_time_out(host: HostId, sent_at: Instant, limits: &SendLimits, model: &Model) -> bool {
+    let (config, client) = (model.config(), model.client(host));
+    // The oldest request may be a Metadata request, or one that was sent before the disturbance began.
+    let earliest =
+        (limits.request_timeout.min(limits.delivery_timeout) / 4).saturating_sub(config.max_clock_gain);
+    let oldest = client.oldest_in_flight().map_or(sent_at, |other| other.min(sent_at));
+    let disturbed = model.disturbed_for(limits.max_recovery_time, &[host]).unwrap_or(Duration::ZERO);
+    disturbed.max(model.now() - oldest) >= earliest
+        || !client.indeterminate.is_empty()
+        || !config.has_reliable_network()
+        || config.quotas_of(host).next().is_some()
+}
+
+impl Check for RetriesLegal {
+    fn interest(&self) -> Interest {
+        Interest::FAILED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Client(HistoryEvent::Retried { partition, records, error }), Some(host)) =
+            (&event.data, event.host)
+        else {
+            return;
+        };
+        let Some(writer) = model.config().producer_of(records.0) else { return };
+        let limits = &writer.limits;
+        findings.count_comparison(1);
+        let description = match step.sent_at {
+            // The parts of a batch that is split are new batches.
+            _ if step.retries >= limits.retries
+                && limits.counts_retry(error)
+                && error != "MESSAGE_TOO_LARGE" =>
+            {
+                format!(
+                    "was sent {} times, last after {error}, which is more than retries={} allows",
+                    step.retries + 2,
+                    limits.retries
+                )
+            }
+            Some(sent_at)
+                if error == "REQUEST_TIMED_OUT"
+                    && !can_time_out(host, sent_at, limits, model)
+                    && !model.client(host).was_injected(error, sent_at) =>
+            {
+                format!(
+                    "got {error} after {} ms, expected no timeout before request.timeout.ms={}",
+                    (event.at - sent_at).as_millis(),
+                    limits.request_timeout.as_millis()
+                )
+            }
+            _ => return,
+        };
+        if self.reported.insert(host) {
+            let summary = format!("{}: a batch for {partition} {description}", model.name(host));
+            findings.violation(Violation::detected_at(event, model, model.log_of(partition), summary));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::*;
+
+    #[test]
+    fn a_rejection_needs_its_condition() {
+        use ProduceRejection::*;
+        let aged = |ms: i64| InvalidTimestamp { timestamp: Instant::ZERO.as_unix_ms() - ms };
+        for (host, isr, rejection, expected) in [
+            (0, &[0][..], NotEnoughReplicas { acks: -1 }, Held),
+            (0, &[0, 1], NotEnoughReplicas { acks: -1 }, Violated),
+            (0, &[0], NotEnoughReplicas { acks: 1 }, Violated),
+            (1, &[0, 1], NotLeader, Held),
+            (0, &[0, 1], NotLeader, Violated),
+            (0, &[0, 1], TooLarge { bytes: 1_048_589 }, Held),
+            (0, &[0, 1], TooLarge { bytes: 1_048_588 }, Violated),
+            (0, &[0, 1], aged(60_000), Held),
+            (0, &[0, 1], aged(59_000), Violated),
+        ] {
+            let mut trace =
+                TraceBuilder::started(config().with_setting("message.timestamp.before.max.ms", "60000"));
+            trace
+                .elect(Some(0), 0, isr)
+                .isr_committed(0, 0, isr)
+                .node(host, Observation::ProduceRejected { log: log(), rejection });
+            assert_eq!(trace.outcome("rejections-legal"), expected, "{rejection:?} from {host} with {isr:?}");
+        }
+    }
+
+    fn retried(error: &str) -> HistoryEvent {
+        let records = (values(0..1)[0], values(0..1)[0]);
+        HistoryEvent::Retried { partition: partition(), records, error: error.to_owned() }
+    }
+
+    #[test]
+    fn a_batch_is_retried_at_most_retries_times() {
+        for (retries, expected) in [(2, Held), (3, Violated)] {
+            let mut trace = TraceBuilder::started(config().with_producer(|one| one.limits.retries = 2));
+            trace.send(values(0..1));
+            (0..retries).for_each(|_| _ = trace.client(PRODUCER, retried("NETWORK_EXCEPTION")));
+            assert_eq!(trace.outcome("retries-legal"), expected, "{retries} retries");
+        }
+    }
+
+    #[test]
+    fn a_request_does_not_time_out_early() {
+        for (ms, expected) in [(30_000, Held), (1_000, Violated)] {
+            let mut trace = TraceBuilder::started(config());
+            trace.send(values(0..1)).wait(ms).client(PRODUCER, retried("REQUEST_TIMED_OUT"));
+            assert_eq!(trace.outcome("retries-legal"), expected, "{ms} ms");
+        }
+    }
+}

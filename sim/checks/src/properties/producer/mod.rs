@@ -1,0 +1,40 @@
+//! Checks of the guarantees given to producers.
+//!
+//! | file | checks |
+//! |---|---|
+//! | `errors.rs` | `rejections-legal`, `retries-legal` |
+//! | `no_duplicates.rs` | `no-duplicates` |
+//! | `order.rs` | `producer-order`, `key-order` |
+//! | `broker_state.rs` | `producer-state-is-fold`, `retry-same-offset`, `producer-id-unique` |
+//! | `writes_succeed.rs` | `writes-succeed`, `no-fatal-errors` |
+
+mod broker_state;
+mod errors;
+mod no_duplicates;
+mod order;
+mod writes_succeed;
+
+pub use broker_state::{ProducerIdUnique, ProducerStateIsFold, RetrySameOffset};
+pub use errors::{RejectionsLegal, RetriesLegal};
+pub use no_duplicates::NoDuplicates;
+pub use order::{KeyOrder, ProducerOrder};
+pub use writes_succeed::{NoFatalErrors, WritesSucceed};
+
+use std::collections::BTreeMap;
+
+use broker::ids::Offset;
+use plan::history::Value;
+
+use state::{EndOfRun, FinalLog, LogModel};
+
+/// Returns the records that the final history of a log has held, in no particular order: those that are still
+/// there, and those of [`LogModel::delivered`] and [`LogModel::acked_records`] that were deleted or compacted
+/// away.
+fn written_records<'a>(log: &'a LogModel, end: &'a EndOfRun) -> impl Iterator<Item = (Offset, Value)> {
+    let final_log = end.logs.get(&log.id.partition).filter(|_| !log.is_deleted);
+    let is_removed = move |offset: Offset| final_log.is_none_or(|log| log.value_at(offset).is_none());
+    let delivered = log.delivered.iter().copied().filter(|(offset, _)| !log.is_forked_at(*offset));
+    let removed: BTreeMap<Offset, Value> =
+        log.acked_records().chain(delivered).filter(|(offset, _)| is_removed(*offset)).collect();
+    final_log.into_iter().flat_map(FinalLog::iter).map(|record| (record.offset, record.value)).chain(removed)
+}

@@ -1,0 +1,565 @@
+//! `no-duplicates` (D-4, D-5): an idempotent producer's record appears in the log only once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, ProducerEpoch, ProducerId, TopicPartition};
+use broker::trace::{AppendRole, BatchSummary, Observation, TruncationReason};
+use plan::HostId;
+use plan::history::{Acks, HistoryEvent, Value};
+use plan::trace::{EventData, TraceEvent};
+use state::ranges::RangeSet;
+use state::{CheckerConfig, EndOfRun, Model, SUMMARISED, Step, TopicDeletion};
+
+use super::written_records;
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::dense_map::DenseMap;
+use crate::{Check, Findings, Interest};
+
+#[derive(Debug, Clone, Copy)]
+struct Sequence {
+    epoch: ProducerEpoch,
+    last: i32,
+    end: Offset,
+}
+
+impl Sequence {
+    fn of(batch: &BatchSummary) -> Sequence {
+        let records = batch.last_offset - batch.base_offset;
+        let last = (i64::from(batch.base_sequence) + records) & i64::from(i32::MAX);
+        Sequence { epoch: batch.producer_epoch, last: last as i32, end: batch.last_offset + 1 }
+    }
+
+    /// Returns the reason why `batch` may not follow this sequence, or `None` if it may.
+    fn check_next_batch(&self, batch: &BatchSummary) -> Option<String> {
+        if batch.producer_epoch < self.epoch {
+            return Some(format!(
+                "producer epoch {}, expected at least {}",
+                batch.producer_epoch, self.epoch
+            ));
+        }
+        let expected = match batch.producer_epoch > self.epoch {
+            true => 0,
+            false => self.last.wrapping_add(1) & i32::MAX,
+        };
+        (batch.base_sequence != expected)
+            .then(|| format!("sequence {}, expected {expected}", batch.base_sequence))
+    }
+}
+
+/// In the batches that leaders append, each idempotent producer's sequence numbers are consecutive and unique
+/// (D-4). Clients never see a record of such a producer at two offsets (D-5). Source: KIP-98, IDM-1 to IDM-4.
+///
+/// The records of other producers are compared as clients see them, because an election may remove a copy
+/// that was read. They are compared again at the end of the run, together with records that an application
+/// resent.
+#[derive(Debug, Default)]
+pub struct NoDuplicates {
+    sequences: VecMap<(usize, HostId), VecMap<ProducerId, Sequence>>,
+    /// The workloads whose producers are idempotent.
+    idempotent: VecSet<u32>,
+    /// For each producer, a map from record number to partition (upper 16 bits) and offset.
+    locations: VecMap<u32, DenseMap>,
+    /// The ids of old records that were dropped from `locations` to save memory.
+    summarised: RangeSet,
+    /// A map from each record that an application resent to the original record.
+    originals: BTreeMap<Value, Value>,
+    /// The partitions that `locations` refers to. `None` if the topic was deleted.
+    partitions: Vec<Option<TopicPartition>>,
+    /// The duplicates that were reported, with their offsets.
+    reported: BTreeSet<(Value, Offset)>,
+}
+
+impl NoDuplicates {
+    const OFFSET_BITS: u32 = 48;
+
+    fn on_append(
+        &mut self,
+        log: usize,
+        host: HostId,
+        role: AppendRole,
+        batch: &BatchSummary,
+        findings: &mut Findings,
+    ) -> Option<String> {
+        // A group's coordinator writes the offsets of a transaction under its producer's id, without
+        // sequences.
+        if batch.producer_id < 0 || batch.base_sequence < 0 || batch.is_control {
+            return None;
+        }
+        let last =
+            self.sequences.entry((log, host)).or_default().insert(batch.producer_id, Sequence::of(batch));
+        if role == AppendRole::Follower {
+            return None;
+        }
+        findings.count_comparison(1);
+        last?.check_next_batch(batch)
+    }
+
+    fn on_node_event(
+        &mut self,
+        event: &TraceEvent,
+        log: usize,
+        host: HostId,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let EventData::Node(observation) = &event.data else { return };
+        match observation {
+            Observation::Appended { role, batch, .. } => {
+                if let Some(description) = self.on_append(log, host, *role, batch, findings) {
+                    let (id, base) = (&model.log(log).id, batch.base_offset);
+                    let summary = format!(
+                        "{id}: the leader appended a batch of producer id {} at offset {base} with {description}",
+                        batch.producer_id
+                    );
+                    let anomaly =
+                        Anomaly::new(AnomalyKind::SequenceGap, [Subject::Sequences(log).at(base)], summary);
+                    findings.anomaly(anomaly.at(log, base..batch.last_offset + 1));
+                }
+            }
+            Observation::Truncated {
+                reason: TruncationReason::OutOfRange | TruncationReason::MovedToTieredStorage,
+                ..
+            }
+            | Observation::LogCreated { .. }
+            | Observation::LogDeleted { .. } => {
+                self.sequences.remove(&(log, host));
+            }
+            Observation::Truncated { to, .. } => {
+                // The sequence before the truncation point is no longer known, so accept whatever comes next.
+                if let Some(producers) = self.sequences.get_mut(&(log, host)) {
+                    producers.retain(|_, sequence| sequence.end <= *to);
+                }
+            }
+            Observation::LogOpened { batches, .. } => {
+                let has_sequence = |batch: &&BatchSummary| batch.producer_id >= 0 && batch.base_sequence >= 0;
+                let idempotent = batches.iter().filter(|batch| has_sequence(batch) && !batch.is_control);
+                // `collect` would keep the capacity for all batches.
+                let mut folded = VecMap::new();
+                idempotent.for_each(|batch| _ = folded.insert(batch.producer_id, Sequence::of(batch)));
+                self.sequences.insert((log, host), folded);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the records that may be duplicated and were not compared during the run, as (original record,
+    /// record, log, offset). The result is sorted, so that duplicates are adjacent.
+    fn copies(&self, end: &EndOfRun, model: &Model) -> Vec<(Value, Value, usize, Offset)> {
+        let resending: VecSet<u32> = self.originals.keys().map(|value| value.load()).collect();
+        let is_watched =
+            |value: Value| !self.idempotent.contains(&value.load()) || resending.contains(&value.load());
+        let mut copies = Vec::new();
+        for (index, log) in model.all_logs() {
+            let watched =
+                written_records(log, end).filter(|(_, value)| !log.forks.is_empty() || is_watched(*value));
+            copies.extend(watched.map(|(offset, value)| {
+                (*self.originals.get(&value).unwrap_or(&value), value, index, offset)
+            }));
+        }
+        copies.sort_unstable();
+        copies
+    }
+
+    fn check_records(
+        &mut self,
+        partition: &TopicPartition,
+        records: impl Iterator<Item = (Offset, Value)>,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let known = self.partitions.iter().position(|known| known.as_ref() == Some(partition));
+        let number = known.unwrap_or_else(|| {
+            self.partitions.push(Some(partition.clone()));
+            self.partitions.len() - 1
+        });
+        let log = model.log_of(partition);
+        let summarised = log.map_or(0, |log| model.log(log).summary.end);
+        // The values of external clients are not ids, and may be equal.
+        let config = model.config();
+        let is_id = |value: &Value| {
+            !(config.has_external_clients || config.settings.has_mirrored_topics)
+                || config.producer_of(*value).is_some()
+        };
+        for (offset, value) in records.filter(|(_, value)| is_id(value)) {
+            if offset < summarised {
+                findings.skip(1, SUMMARISED);
+                continue;
+            }
+            findings.examined += 1;
+            let location = ((number as u64) << Self::OFFSET_BITS) | offset as u64;
+            let old = self.locations.entry(value.producer()).or_default().set(value.n(), location);
+            findings.evaluations += u64::from(old.is_some());
+            let earlier = match old.filter(|old| *old != location).map(Self::decode) {
+                // A record read from a deleted topic may have been resent to the re-created one.
+                Some((number, at)) => self.partitions[number].as_ref().map(|old| (format!("{old}:{at}"), at)),
+                None if old.is_none() && self.summarised.contains(value.0 as i64) => {
+                    Some(("a much earlier offset".to_owned(), summarised - 1))
+                }
+                None => None,
+            };
+            if let Some(earlier) = earlier {
+                self.report(value, earlier, (partition, offset), model, findings);
+            }
+        }
+    }
+
+    /// Returns the index into `partitions` and the offset of an entry of `locations`.
+    fn decode(location: u64) -> (usize, Offset) {
+        ((location >> Self::OFFSET_BITS) as usize, (location & ((1 << Self::OFFSET_BITS) - 1)) as Offset)
+    }
+
+    /// Reports a record that was already seen at another position, which is given as a description and an
+    /// offset.
+    fn report(
+        &mut self,
+        value: Value,
+        (old_location, old_offset): (String, Offset),
+        (partition, offset): (&TopicPartition, Offset),
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let (log, n, producer) = (model.log_of(partition), value.n(), value.producer());
+        let summary = format!(
+            "record {n} of producer {producer} is duplicated: at {old_location} and at \
+                 {partition}:{offset}"
+        );
+        let mut scopes = Vec::from(Scope::of_record(partition, value));
+        let forked = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
+        scopes.extend(
+            forked
+                .filter(|(log, at)| model.log(*log).is_forked_at(*at))
+                .map(|(log, at)| Subject::Branch(log).at(at)),
+        );
+        // Two diverged logs may each hold the record once. The end of the run shows whether one holds it
+        // twice. Each duplicate is counted once.
+        let is_conflict = scopes.len() > 2 || !self.reported.insert((value, offset.max(old_offset)));
+        if is_conflict && scopes.len() == 2 && !self.idempotent.contains(&value.load()) {
+            return;
+        }
+        let kind = if is_conflict { AnomalyKind::Conflict } else { AnomalyKind::Duplicate };
+        findings.anomaly(Anomaly::new(kind, scopes, summary).at(log, offset..offset + 1).since(0));
+    }
+}
+
+impl Check for NoDuplicates {
+    fn new(config: &CheckerConfig) -> Self {
+        let idempotent = config.producers.iter().filter(|producer| producer.is_idempotent());
+        let idempotent = idempotent.map(|producer| producer.number).collect();
+        NoDuplicates { idempotent, ..NoDuplicates::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        Interest::PARTITION_APPENDED
+            .and(Interest::TRUNCATED)
+            .and(Interest::LOG_OPENED)
+            .and(Interest::SENT)
+            .and(Interest::ACKED)
+            .and(Interest::POLLED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::Node(_) => {
+                let Some((log, host)) = step.log.zip(event.host) else { return };
+                if !model.log(log).id.is_metadata() {
+                    self.on_node_event(event, log, host, model, findings);
+                }
+            }
+            EventData::Client(HistoryEvent::Acked {
+                partition,
+                acks: Acks::All,
+                base_offset: Some(base),
+                values,
+                ..
+            }) => {
+                let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
+                self.check_records(partition, records, model, findings);
+            }
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                self.check_records(partition, records.iter().copied(), model, findings);
+            }
+            EventData::Client(HistoryEvent::SentAgain { value, original: failed }) => {
+                let first = self.originals.get(failed).unwrap_or(failed);
+                self.originals.insert(*value, *first);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _findings: &mut Findings,
+    ) {
+        for known in &mut self.partitions {
+            known.take_if(|partition| deletion.includes(partition));
+        }
+    }
+
+    fn summarise(&mut self, _log: usize, model: &Model) {
+        let end = |partition: &Option<TopicPartition>| {
+            Some(model.log(model.log_of(partition.as_ref()?)?).summary.end)
+        };
+        let ends: Vec<Option<Offset>> = self.partitions.iter().map(end).collect();
+        let is_old = |(number, offset): (usize, Offset)| ends[number].is_some_and(|end| offset < end);
+        for (producer, locations) in self.locations.iter_mut() {
+            let id = |n| Value::new(*producer, n).0 as i64;
+            locations.remove(
+                |_, location| is_old(Self::decode(location)),
+                |numbers| self.summarised.insert_range(id(numbers.start), id(numbers.end)),
+            );
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let copies = self.copies(end, model);
+        findings.examined += copies.len() as u64;
+        findings.evaluations += copies.len() as u64;
+        for pair in copies.windows(2) {
+            let ((first, before, earlier_log, earlier), (original, value, log, offset)) = (pair[0], pair[1]);
+            // A record of a deleted topic may have been sent again to its successor.
+            let is_resent_to_successor = earlier_log != log && model.log(earlier_log).is_deleted;
+            if first != original || is_resent_to_successor || self.reported.contains(&(value, offset)) {
+                continue;
+            }
+            let partition = &model.log(log).id.partition;
+            let kind = if before == value { AnomalyKind::Duplicate } else { AnomalyKind::Resent };
+            let summary = format!(
+                "record {} of producer {} is duplicated: at offset {earlier} and at {partition}:{offset}",
+                first.n(),
+                first.producer()
+            );
+            findings.anomaly(
+                Anomaly::new(kind, Scope::of_record(partition, value), summary).at(log, offset..offset + 1),
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::{NodeId, TopicId};
+    use reports::model::Anomaly as Harm;
+    use state::NotIdempotent;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    const NAME: &str = "no-duplicates";
+    const NEW: TopicId = TopicId::from_u128(99);
+
+    fn produced(base: i64, epoch: i16, base_sequence: i32) -> BatchSummary {
+        BatchSummary { producer_id: 9, producer_epoch: epoch, base_sequence, ..batch(base, 2, 0, 1) }
+    }
+
+    fn outcome(batches: &[BatchSummary]) -> CheckResult {
+        let mut trace = TraceBuilder::started(config());
+        for batch in batches {
+            trace.write(0, &[1], *batch);
+        }
+        trace.outcome(NAME)
+    }
+
+    #[test]
+    fn sequences_that_follow_each_other_are_accepted() {
+        let wrapped = [produced(0, 0, i32::MAX - 1), produced(2, 0, 0)];
+        assert_eq!(outcome(&wrapped), CheckResult::Held);
+        assert_eq!(outcome(&[produced(0, 0, 0), produced(2, 0, 2), produced(4, 1, 0)]), CheckResult::Held);
+    }
+
+    #[test]
+    fn equal_values_of_external_clients_are_not_duplicates() {
+        let external = Value(u64::from_be_bytes(*b"abcdefgh"));
+        for (value, is_violated) in [(external, false), (values(0..1)[0], true)] {
+            let mut trace = TraceBuilder::started(CheckerConfig { has_external_clients: true, ..config() });
+            trace.poll(0, vec![value, value]);
+            assert_eq!(trace.outcome(NAME) == CheckResult::Violated, is_violated, "{value:?}");
+        }
+    }
+
+    #[test]
+    fn the_offsets_of_a_transaction_have_no_sequences() {
+        assert_eq!(outcome(&[produced(0, 0, 0), produced(2, 0, -1), produced(4, 0, 2)]), CheckResult::Held);
+    }
+
+    #[test]
+    fn d_4_repeated_sequence_gap_and_stale_epoch_are_rejected() {
+        for second in [produced(2, 0, 0), produced(2, 0, 5), produced(2, 1, 3)] {
+            assert_eq!(outcome(&[produced(0, 0, 0), second]), CheckResult::Violated, "{second:?}");
+        }
+        assert_eq!(outcome(&[produced(0, 1, 0), produced(2, 0, 2)]), CheckResult::Violated);
+    }
+
+    /// Another batch expired after being rejected. Only the batches in flight behind it get new sequence
+    /// numbers.
+    #[test]
+    fn records_resent_with_new_sequences_may_be_duplicated() {
+        for (error, handed_over, wanted) in [
+            ("REQUEST_TIMED_OUT", 1..3, CheckResult::PermittedLoss),
+            ("REQUEST_TIMED_OUT", 1..2, CheckResult::Violated),
+            ("TimeoutException", 1..3, CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0]).send(values(handed_over)).wait(120_000).fail(error, values(1..2));
+            trace.poll(0, values(2..3)).poll(1, values(2..3));
+            assert_eq!(trace.outcome(NAME), wanted);
+        }
+    }
+
+    /// Retention deletes the first two records. A producer that got acknowledgements for both does not write
+    /// the second one again.
+    #[test]
+    fn record_deleted_before_its_acknowledgement_may_be_written_again() {
+        for (acked, start, wanted) in [
+            (1..2, 2, CheckResult::PermittedLoss),
+            (1..3, 2, CheckResult::Violated),
+            (1..2, 1, CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(config().with_setting("retention.ms", "1"));
+            trace.write(0, &[1, 2], batch(0, 4, 0, 1)).send(values(1..5)).ack(0, values(acked));
+            trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: start });
+            trace.poll(1, values(2..3)).poll(4, values(2..3));
+            assert_eq!(trace.outcome(NAME), wanted);
+        }
+    }
+
+    /// The producer gets metadata from a broker that does not know the re-created topic, writes to the old
+    /// topic, where its sequences are out of order, and then returns to the new one. From the random plan
+    /// safe-820022063.
+    #[test]
+    fn producer_redirected_to_a_deleted_topic_may_write_duplicates() {
+        for (found, wanted) in [(log().topic_id, CheckResult::PermittedLoss), (NEW, CheckResult::Violated)] {
+            let mut trace = TraceBuilder::started(config());
+            trace.delete_topic().create("orders", NEW, 4).send(values(1..3));
+            let (topic, topic_id) = ("orders".to_owned(), found);
+            trace.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id });
+            let (topic, topic_id) = ("orders".to_owned(), NEW);
+            trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
+            trace.poll(0, values(2..3)).poll(1, values(2..3));
+            assert_eq!(trace.outcome(NAME), wanted);
+        }
+    }
+
+    #[test]
+    fn only_a_stale_leader_causes_duplicates_and_only_of_in_flight_records() {
+        for (by, original, wanted) in [
+            (1, 2..3, CheckResult::PermittedLoss),
+            (0, 2..3, CheckResult::Violated),
+            (1, 1..2, CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(config());
+            trace.send(values(1..3)).ack(0, values(1..2)).poll(0, values(1..3));
+            let (partition, first, by) = (partition(), values(2..3)[0], NodeId(by));
+            trace.client(PRODUCER, HistoryEvent::OutOfSequence { partition, first, identity: (7, 0, 1), by });
+            trace.poll(2, values(original));
+            assert_eq!(trace.outcome(NAME), wanted, "{by}");
+        }
+    }
+
+    #[test]
+    fn batch_leaves_the_duplicate_cache_only_after_five_others_and_an_election() {
+        for (batches, last_epoch, wanted) in
+            [(6, 1, CheckResult::PermittedLoss), (5, 1, CheckResult::Violated), (6, 0, CheckResult::Violated)]
+        {
+            let mut trace = TraceBuilder::started(config());
+            trace.send(values(1..7));
+            for n in 0..batches {
+                let epoch = if n + 1 == batches { last_epoch } else { 0 };
+                let one = batch(n.into(), 1, epoch, 1);
+                trace.write(
+                    0,
+                    &[],
+                    BatchSummary { producer_id: 7, producer_epoch: 0, base_sequence: n, ..one },
+                );
+            }
+            trace.poll(0, values(1..2)).ack(4, values(5..6));
+            let (partition, first, by) = (partition(), values(1..2)[0], NodeId(0));
+            trace.client(PRODUCER, HistoryEvent::OutOfSequence { partition, first, identity: (7, 0, 0), by });
+            trace.poll(6, values(1..2));
+            assert_eq!(trace.outcome(NAME), wanted, "{batches} {last_epoch}");
+        }
+    }
+
+    #[test]
+    fn a_loss_does_not_explain_later_duplicates_or_reordering() {
+        for (check, original, wanted) in [
+            (NAME, 2..3, CheckResult::Violated),
+            (NAME, 4..5, CheckResult::Held),
+            ("producer-order", 1..2, CheckResult::Violated),
+            ("producer-order", 4..5, CheckResult::Held),
+        ] {
+            let mut unclean = config();
+            unclean.topics.get_mut("orders").expect("it is there").unclean_elections = true;
+            let mut trace = TraceBuilder::started(unclean);
+            trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
+            trace
+                .elect(Some(1), 1, &[1])
+                .lead(1, 1, 0)
+                .add_final_records(0, None, values(2..4))
+                .add_final_records(0, None, values(original));
+            assert_eq!(trace.outcome(check), wanted, "{check}");
+        }
+    }
+
+    #[test]
+    fn truncation_resets_expected_sequences() {
+        let mut trace = TraceBuilder::started(config());
+        trace.write(0, &[], produced(0, 0, 0)).write(0, &[], produced(2, 0, 2)).truncate(0, 4, 2);
+        trace.write(0, &[], produced(2, 0, 2));
+        assert_eq!(trace.outcome(NAME), CheckResult::Held);
+    }
+
+    #[test]
+    fn application_resend_is_a_permitted_duplicate() {
+        // Record 1 expires, and so does its resend, record 7. Record 8 is the last resend.
+        for (held, wanted) in [(vec![1, 8], CheckResult::PermittedLoss), (vec![2, 8], CheckResult::Held)] {
+            let mut trace = TraceBuilder::started(config().with_producer(|one| one.resends = true));
+            for (failed, value) in [(1, 7), (7, 8)] {
+                let (failed, value) = (values(failed..8)[0], values(value..9)[0]);
+                trace.client(PRODUCER, HistoryEvent::SentAgain { value, original: failed });
+            }
+            trace.add_final_records(0, None, held.into_iter().map(|n| values(n..9)[0]).collect());
+            assert_eq!(trace.outcome(NAME), wanted);
+        }
+    }
+
+    #[test]
+    fn d_5_a_record_at_two_offsets_is_rejected_for_idempotent_producers() {
+        let mut trace = TraceBuilder::new();
+        trace.poll(0, values(1..3)).poll(2, values(2..3));
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+    }
+
+    #[test]
+    fn without_idempotence_only_retried_records_may_be_duplicated() {
+        let mut loose = config();
+        loose.producers[0].not_idempotent = Some(NotIdempotent::Acks(Acks::Leader));
+        let mut trace = TraceBuilder::started(loose.clone());
+        trace.retry(values(1..3)).add_final_records(0, None, values(1..4)).add_final_records(
+            0,
+            None,
+            values(1..3),
+        );
+        let result = trace.verdict(NAME);
+        let duplicated = &result.permitted[0];
+        assert_eq!((result.result, duplicated.anomaly), (CheckResult::PermittedLoss, Harm::Duplicated));
+        assert_eq!(
+            (duplicated.records, duplicated.offsets, duplicated.reason.as_str()),
+            (2, (3, 4), "acks=1 disables idempotence")
+        );
+        let mut trace = TraceBuilder::started(loose.clone());
+        trace.retry(values(1..3)).add_final_records(0, None, values(1..4)).add_final_records(
+            0,
+            None,
+            values(3..4),
+        );
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        let mut trace = TraceBuilder::started(loose);
+        trace.add_final_records(0, None, values(1..4));
+        assert_eq!(trace.outcome(NAME), CheckResult::Held);
+    }
+}

@@ -1,0 +1,568 @@
+//! Checks that records are stored in the order in which they were sent.
+//!
+//! - `key-order` (H-5): the records with one key are in one partition.
+//! - `producer-order` (H-5): a producer's records are stored in the order in which they were sent.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicPartition};
+use plan::HostId;
+use plan::history::{Acks, HistoryEvent, Value};
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use state::{CheckerConfig, EndOfRun, LogModel, Model, Step, TopicDeletion};
+
+use super::written_records;
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::dense_map::DenseMap;
+use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+
+/// The records with one key are in one partition, so that they are read in order.
+/// Source: H-5, KIP-195.
+///
+/// The anomaly counts the records that are in another partition than the first of their key and producer. It
+/// names the keys, and the readers that received some of them before earlier ones.
+#[derive(Debug, Default)]
+pub struct KeyOrder {
+    /// For each reader and producer, the position in delivery order at which each record was first delivered.
+    /// Covers only topics that gain partitions.
+    delivered: VecMap<String, VecMap<u32, DenseMap>>,
+    deliveries: u64,
+}
+
+/// One record of a topic that gained partitions: its key, its identity and its partition.
+type KeyedRecord = (u32, Value, i32);
+
+impl KeyOrder {
+    fn on_poll(&mut self, reader: String, records: &[(i64, Value)]) {
+        let seen = self.delivered.entry(reader).or_default();
+        for (_, value) in records {
+            self.deliveries += 1;
+            let table = seen.entry(value.producer()).or_default();
+            if table.get(value.n()).is_none() {
+                table.set(value.n(), self.deliveries);
+            }
+        }
+    }
+
+    /// Returns how many records a reader first received before an earlier record in another partition. `sent`
+    /// holds the records of one key and producer in send order.
+    fn early(&self, sent: &[KeyedRecord], reader: &str) -> u64 {
+        let Some(seen) = self.delivered.get(reader) else { return 0 };
+        let mut early = 0;
+        // The position and partition of the latest delivery so far.
+        let mut newest: Option<(u64, i32)> = None;
+        for (_, value, partition) in sent {
+            let Some(at) = seen.get(&value.producer()).and_then(|table| table.get(value.n())) else {
+                continue;
+            };
+            match newest {
+                Some((last, elsewhere)) if at < last => early += u64::from(elsewhere != *partition),
+                _ => newest = Some((at, *partition)),
+            }
+        }
+        early
+    }
+
+    /// Finds the keys whose records are spread over several partitions.
+    fn moved(&mut self, sent: &[KeyedRecord], findings: &mut Findings) -> MovedKeys {
+        let mut moved = MovedKeys::default();
+        for of_one_key in sent.chunk_by(|a, b| a.0 == b.0 && a.1.producer() == b.1.producer()) {
+            let (key, _, first_partition) = of_one_key[0];
+            let displaced =
+                of_one_key.iter().filter(|(_, _, partition)| *partition != first_partition).count() as u64;
+            findings.evaluations += 1;
+            if displaced == 0 {
+                continue;
+            }
+
+            moved.keys.insert(key);
+            let first = of_one_key
+                .iter()
+                .find(|(_, _, partition)| *partition != first_partition)
+                .map(|(_, value, _)| *value);
+            let earliest = moved.earliest.entry(of_one_key[0].1.load()).or_insert(Value(u64::MAX));
+            *earliest = first.map_or(*earliest, |first| first.min(*earliest));
+            *moved.by_workload.entry(of_one_key[0].1.load()).or_default() += displaced;
+            for reader in self.delivered.keys() {
+                let early = self.early(of_one_key, reader);
+                if early > 0 {
+                    *moved.early.entry(reader.clone()).or_default() += early;
+                }
+            }
+        }
+        moved
+    }
+}
+
+/// The records and keys whose order was lost because the key moved to another partition.
+#[derive(Debug, Default)]
+struct MovedKeys {
+    /// For each workload, the number of records in a different partition than the first record with their key
+    /// and producer.
+    by_workload: VecMap<u32, u64>,
+    /// For each workload, the first record that is in a different partition.
+    earliest: VecMap<u32, Value>,
+    keys: VecSet<u32>,
+    /// For each reader, the number of records received before an earlier record with the same key.
+    early: VecMap<String, u64>,
+}
+
+impl MovedKeys {
+    /// Returns, for example, `keys k3, k7 moved; group-0 got 2 records too early`.
+    fn describe(&self) -> String {
+        const NAMED: usize = 5;
+        let named: Vec<String> = self.keys.iter().take(NAMED).map(|key| format!("k{key}")).collect();
+        let keys = match self.keys.len() {
+            1 => format!("key {}", named[0]),
+            few if few <= NAMED => format!("keys {}", named.join(", ")),
+            many => format!("{many} keys ({}, …)", named.join(", ")),
+        };
+        let early = self.early.iter().map(|(reader, records)| {
+            let noun = if *records == 1 { "record" } else { "records" };
+            format!("; {reader} got {records} {noun} too early")
+        });
+        format!("{keys} moved{}", early.collect::<String>())
+    }
+}
+
+/// Returns the records of a topic whose keys decide their partitions, sorted; nothing if every key is in one
+/// partition.
+fn keyed(end: &EndOfRun, topic: &str, model: &Model, findings: &mut Findings) -> Vec<KeyedRecord> {
+    let keyed_writers = model.config().producers.iter().filter(|one| one.partitions_by_key);
+    let loads: Vec<u32> = keyed_writers.map(|one| one.number).collect();
+    let records = || {
+        let matching = end.logs.iter().filter(|(partition, _)| *partition.topic == *topic);
+        let all = matching.flat_map(|(partition, records)| {
+            records.iter().filter_map(move |record| Some((record.key?, record.value, partition.partition)))
+        });
+        all.filter(|(_, value, _)| loads.contains(&value.load()))
+    };
+    let mut partitions = DenseMap::default();
+    let has_moved = records().any(|(key, _, partition)| {
+        findings.count_comparison(1);
+        partitions.set(key.into(), partition as u64).is_some_and(|other| other != partition as u64)
+    });
+    let mut keyed: Vec<KeyedRecord> = if has_moved { records().collect() } else { Vec::new() };
+    keyed.sort_unstable();
+    keyed
+}
+
+/// Returns whether a record's partition follows from its key and a partition count that the topic can have had.
+fn follows_hash((key, value, partition): KeyedRecord, topic: &str, model: &Model) -> bool {
+    let config = model.config();
+    let Some(hash) = config.producer_of(value).and_then(|producer| producer.key_hash) else { return false };
+    let planned =
+        config.topics.get(topic).filter(|_| !config.topic_deletions.values().any(|one| one == topic));
+    let fewest = planned.map_or(1, |spec| spec.partitions.max(1) as usize);
+    let partial =
+        model.partial_topics().get(topic).into_iter().flat_map(|partial| partial.counts.iter().copied());
+    let hashed = hash.of(format!("k{key}").as_bytes()) as usize;
+    (fewest..=model.logs_of(topic).count()).chain(partial).any(|count| hashed % count == partition as usize)
+}
+
+/// Reports records whose key another producer sent only to other partitions. Each producer is compared with the
+/// first producer of the key that uses the same hash function, then with the first producer of the key.
+fn compare_producers(sent: &[KeyedRecord], topic: &str, model: &Model, findings: &mut Findings) {
+    let hash = |records: &[KeyedRecord]| model.config().producer_of(records[0].1).map(|one| one.key_hash);
+    let mut displaced: VecMap<(u32, u32), (u32, u64)> = VecMap::new();
+    for of_one_key in sent.chunk_by(|a, b| a.0 == b.0) {
+        let producers: Vec<&[KeyedRecord]> = of_one_key.chunk_by(|a, b| a.1.load() == b.1.load()).collect();
+        for &own in &producers[1..] {
+            let peer = producers.iter().copied().find(|other| hash(other) == hash(own)).unwrap_or(own);
+            for run in own.chunk_by(|a, b| a.2 == b.2) {
+                let (key, value, partition) = run[0];
+                let differs = |other: &&[KeyedRecord]| other.iter().all(|record| record.2 != partition);
+                let Some(other) = [peer, producers[0]].into_iter().find(differs) else { continue };
+                if hash(other) == hash(own)
+                    && follows_hash(run[0], topic, model)
+                    && follows_hash(other[0], topic, model)
+                {
+                    findings.skip(
+                        run.len() as u64,
+                        "two producers sent a key while they knew different partition counts",
+                    );
+                } else {
+                    displaced.entry((other[0].1.load(), value.load())).or_insert((key, 0)).1 +=
+                        run.len() as u64;
+                }
+            }
+        }
+    }
+    for ((one, other), (key, records)) in displaced {
+        let summary = format!(
+            "{topic}: producers {one} and {other} sent key k{key} to different partitions, expected one"
+        );
+        let anomaly =
+            Anomaly::new(AnomalyKind::Reordered, [Subject::SharedKeys(one, other).whole()], summary);
+        findings.anomaly(
+            anomaly.reported_under(TopicPartition::new(topic, WHOLE_TOPIC)).with_record_count(records),
+        );
+    }
+}
+
+impl Check for KeyOrder {
+    fn interest(&self) -> Interest {
+        Interest::POLLED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+        let config = model.config();
+        if let (EventData::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
+            (&event.data, event.host)
+            && config.partition_additions.values().any(|topic| *partition.topic == **topic)
+        {
+            self.on_poll(config.group_of(host).map_or_else(|| model.name(host), str::to_owned), records);
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let writers = model.config().producers.iter().filter(|one| one.partitions_by_key);
+        let topics: VecSet<&str> = writers.map(|one| one.topic.as_str()).collect();
+        for topic in topics.into_iter().filter(|topic| model.partition_count(topic) > 1) {
+            let sent = keyed(end, topic, model, findings);
+            compare_producers(&sent, topic, model, findings);
+            let moved = self.moved(&sent, findings);
+            let kind = if model.config().may_be_read(topic) {
+                AnomalyKind::Reordered
+            } else {
+                AnomalyKind::Conflict
+            };
+            for (load, records) in &moved.by_workload {
+                let scope = Subject::Keys(topic.into()).at(moved.earliest[load].0 as i64);
+                let summary = format!(
+                    "{topic}: expected each key of a producer in one partition, but {}",
+                    moved.describe()
+                );
+                let anomaly = Anomaly::new(kind, [scope], summary)
+                    .reported_under(TopicPartition::new(topic, WHOLE_TOPIC));
+                findings.anomaly(Anomaly {
+                    detail: format!(", and {}", moved.describe()),
+                    ..anomaly.with_record_count(*records)
+                });
+            }
+        }
+    }
+}
+
+/// A map from producer number to its highest offset and the record number at that offset.
+type HighestOffsets = VecMap<u32, (Offset, u64)>;
+
+/// For each partition and idempotent producer, later records have higher offsets, both in acknowledgements
+/// (`acks=all`) and in what each consumer reads. Source: H-5, KIP-98, `max.in.flight.requests.per.connection`
+/// <= 5.
+///
+/// Retries may reorder the records of other producers. Those are counted in the final contents of the logs.
+#[derive(Debug, Default)]
+pub struct ProducerOrder {
+    idempotent: VecSet<u32>,
+    /// Each producer's highest known offset, from acknowledgements (`None`) or from one consumer's reads.
+    last: VecMap<(Option<HostId>, TopicPartition), HighestOffsets>,
+}
+
+impl ProducerOrder {
+    /// Returns the records of a log that were not compared during the run, in send order, each with its first
+    /// offset.
+    fn sent_order(&self, log: &LogModel, end: &EndOfRun) -> Vec<(Value, Offset)> {
+        let unchecked = written_records(log, end)
+            .filter(|(_, value)| !log.forks.is_empty() || !self.idempotent.contains(&value.load()));
+        let mut locations: Vec<(Value, Offset)> = unchecked.map(|(offset, value)| (value, offset)).collect();
+        locations.sort_unstable();
+        locations.dedup_by_key(|(value, _)| *value);
+        locations
+    }
+
+    fn check_records(
+        &mut self,
+        reader: Option<HostId>,
+        partition: &TopicPartition,
+        records: impl Iterator<Item = (Offset, Value)>,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let log = model.log_of(partition);
+        let last = self.last.entry((reader, partition.clone())).or_default();
+        for (offset, value) in records {
+            if !self.idempotent.contains(&value.load()) {
+                continue;
+            }
+            findings.examined += 1;
+            let Some(known) = last.get_mut(&value.producer()) else {
+                last.insert(value.producer(), (offset, value.n()));
+                continue;
+            };
+            findings.evaluations += 1;
+            let (old_offset, old_n) = *known;
+            let is_in_order = (offset > old_offset) == (value.n() > old_n);
+            if offset > old_offset {
+                *known = (offset, value.n());
+            }
+            if is_in_order {
+                continue;
+            }
+            let (n, producer) = (value.n(), value.producer());
+            let summary = format!(
+                "{partition}: record {n} of producer {producer} is at offset {offset} and record {old_n} at \
+                 {old_offset}, expected send order"
+            );
+            let mut scopes = Vec::from(Scope::of_record(partition, Value::new(producer, n.min(old_n))));
+            let locations = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
+            scopes.extend(
+                locations
+                    .filter(|(log, at)| model.log(*log).is_forked_at(*at))
+                    .map(|(log, at)| Subject::Branch(log).at(at)),
+            );
+            // An acknowledgement with an old offset does not mean that the log is reordered: the leader
+            // treated the batch as a duplicate.
+            let is_transactional =
+                model.config().producer_of(value).is_some_and(|one| one.transactional_id.is_some());
+            let is_false_duplicate = is_transactional && reader.is_none() && offset <= old_offset;
+            let kind = if scopes.len() > 2 || is_false_duplicate {
+                AnomalyKind::Conflict
+            } else {
+                AnomalyKind::Reordered
+            };
+            if scopes.len() > 2 {
+                *known = (offset, n);
+            }
+            scopes.extend(is_false_duplicate.then(|| Subject::Records(None).at(value.0 as i64)));
+            let offsets = offset.min(old_offset)..offset.max(old_offset) + 1;
+            findings.anomaly(Anomaly::new(kind, scopes, summary).at(log, offsets).since(0));
+        }
+    }
+}
+
+impl Check for ProducerOrder {
+    fn new(config: &CheckerConfig) -> Self {
+        let idempotent = config.producers.iter().filter(|producer| producer.is_idempotent());
+        let idempotent = idempotent.map(|producer| producer.number).collect();
+        ProducerOrder { idempotent, ..ProducerOrder::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        Interest::ACKED.and(Interest::POLLED).and(Interest::POSITIONED).and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::Client(HistoryEvent::Acked {
+                partition,
+                acks: Acks::All,
+                is_idempotent: true,
+                base_offset: Some(base),
+                values,
+            }) => {
+                let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
+                self.check_records(None, partition, records, model, findings);
+            }
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                self.check_records(event.host, partition, records.iter().copied(), model, findings);
+            }
+            EventData::Client(HistoryEvent::Positioned { partition, .. }) => {
+                self.last.remove(&(event.host, partition.clone()));
+            }
+            EventData::World(WorldEvent::Started { .. }) => {
+                self.last.retain(|(reader, _), _| reader.is_none() || *reader != event.host);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _findings: &mut Findings,
+    ) {
+        self.last.retain(|(_, partition), _| !deletion.includes(partition));
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (index, log) in model.all_logs() {
+            // The record with the highest offset of what one producer has sent so far.
+            let mut newest: Option<(Value, Offset)> = None;
+            for (value, offset) in self.sent_order(log, end) {
+                findings.count_comparison(1);
+                let Some((overtaken, last)) =
+                    newest.filter(|(earlier, last)| earlier.producer() == value.producer() && offset < *last)
+                else {
+                    newest = Some((value, offset));
+                    continue;
+                };
+                if self.idempotent.contains(&value.load())
+                    && !log.is_forked_at(offset)
+                    && !log.is_forked_at(last)
+                {
+                    continue; // already reported during the run
+                }
+                let (partition, n, producer) = (&log.id.partition, value.n(), value.producer());
+                let summary = format!(
+                    "{partition}: records of producer {producer} are not in send order: record {n} is at \
+                     offset {offset}, and one sent before it at offset {last}"
+                );
+                // Only a delay of the earlier record can change the order, unless sequence numbers were
+                // involved.
+                let suspects = [Some(overtaken), self.idempotent.contains(&value.load()).then_some(value)];
+                let scopes = suspects.into_iter().flatten().flat_map(|one| Scope::of_record(partition, one));
+                findings.anomaly(
+                    Anomaly::new(AnomalyKind::Reordered, scopes, summary).at(index, offset..offset + 1),
+                );
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use reports::model::Anomaly as Harm;
+    use state::{CheckerConfig, NotIdempotent};
+
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod key_order {
+        use plan::history::{HistoryEvent, MirrorEvent};
+
+        use super::*;
+
+        const NAME: &str = "key-order";
+
+        /// Records 1, 2 and 3 have the same key. The first two are in partition 0 and the third is in
+        /// `partition`.
+        fn growing(partition: i32) -> TraceBuilder {
+            growing_with(config(), partition)
+        }
+
+        fn growing_with(config: CheckerConfig, partition: i32) -> TraceBuilder {
+            let mut trace = TraceBuilder::keyed(config);
+            trace.send(values(1..3)).grow();
+            trace.add_final_records(0, Some(7), values(1..3)).add_final_records(
+                partition,
+                Some(7),
+                values(3..4),
+            );
+            trace
+        }
+
+        #[test]
+        fn a_key_in_two_partitions_is_a_violation_unless_partitions_were_added() {
+            for (partition, expected) in [(0, CheckResult::Held), (1, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::keyed(config());
+                trace.add_partition().add_final_records(0, Some(7), values(1..3)).add_final_records(
+                    partition,
+                    Some(7),
+                    values(3..4),
+                );
+                assert_eq!(trace.outcome(NAME), expected, "{partition}");
+            }
+        }
+
+        #[test]
+        fn a_request_of_mirror_maker_explains_only_later_records_of_its_topic() {
+            use CheckResult::{PermittedLoss, Violated};
+            for (copy, first_moved, expected) in
+                [("orders", 3, PermittedLoss), ("orders", 2, Violated), ("a.orders", 3, Violated)]
+            {
+                let request = MirrorEvent::PartitionsRequested { copy: copy.into(), count: 2 };
+                let mut trace = TraceBuilder::keyed(config());
+                trace.send(values(0..3)).client(CONSUMER, HistoryEvent::Mirror(request));
+                trace.add_partition().send(values(3..5));
+                trace.add_final_records(0, Some(7), values(0..first_moved));
+                trace.add_final_records(1, Some(7), values(first_moved..5));
+                assert_eq!(trace.outcome(NAME), expected, "{copy}, record {first_moved}");
+            }
+        }
+
+        #[test]
+        fn a_newer_record_of_a_key_that_moved_may_be_read_first() {
+            let mut trace = growing(1);
+            trace.poll(0, values(1..2)).poll(0, values(3..4)).poll(1, values(2..3));
+            let result = trace.verdict(NAME);
+            let early = &result.permitted[0];
+            assert_eq!((result.result, early.anomaly), (CheckResult::PermittedLoss, Harm::Reordered));
+            assert_eq!((early.records, early.partition_label()), (1, "orders".to_owned()));
+            let reason = "partitions were added to orders, and key k7 moved; host 5 got 1 record too early";
+            assert_eq!(early.reason, reason);
+            assert_eq!(early.responsible[0].fault.as_deref(), Some("grow#1"));
+        }
+
+        #[test]
+        fn key_move_is_reported_even_if_records_were_read_in_order() {
+            let mut trace = growing(1);
+            trace.poll(0, values(1..3)).poll(1, values(3..4)).poll(0, values(1..3));
+            let result = trace.verdict(NAME);
+            assert_eq!(result.permitted[0].reason, "partitions were added to orders, and key k7 moved");
+        }
+
+        #[test]
+        fn without_readers_no_record_is_delivered_early() {
+            let mut config = config();
+            config.consumers.iter_mut().for_each(|consumer| consumer.is_verifier = true);
+            let result = growing_with(config, 1).verdict(NAME);
+            assert_eq!(
+                (result.result, result.explained, result.permitted.len()),
+                (CheckResult::PermittedLoss, 1, 0)
+            );
+        }
+
+        #[test]
+        fn within_one_partition_other_checks_look_at_the_order() {
+            let mut trace = growing(0);
+            trace.poll(0, values(3..4)).poll(0, values(1..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+    }
+
+    mod order {
+        use super::*;
+
+        #[test]
+        fn with_one_request_in_flight_a_retry_explains_no_reordering() {
+            for (in_order, expected) in [(false, CheckResult::PermittedLoss), (true, CheckResult::Violated)] {
+                let config = config().with_producer(|one| {
+                    (one.not_idempotent, one.retries_in_order) = (Some(NotIdempotent::Disabled), in_order)
+                });
+                let mut trace = TraceBuilder::started(config);
+                trace.send(values(0..2)).retry(values(0..1)).poll(0, values(1..2)).poll(1, values(0..1));
+                assert_eq!(trace.outcome("producer-order"), expected, "{in_order}");
+            }
+        }
+
+        const NAME: &str = "producer-order";
+
+        #[test]
+        fn late_acknowledgements_with_ordered_offsets_are_accepted() {
+            let mut trace = TraceBuilder::new();
+            trace.ack(2, values(3..5)).ack(0, values(1..3)).poll(0, values(1..5));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn h_5_a_later_record_below_an_earlier_one_is_rejected() {
+            let mut trace = TraceBuilder::new();
+            trace.ack(0, values(3..5)).ack(2, values(1..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::new();
+            trace.poll(0, values(3..5)).poll(2, values(1..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn without_idempotence_only_retried_records_may_be_overtaken() {
+            let mut unchecked = config();
+            unchecked.producers[0].not_idempotent = Some(NotIdempotent::Disabled);
+            let outcome = |held: &[std::ops::Range<u64>]| {
+                let mut trace = TraceBuilder::started(unchecked.clone());
+                trace.retry(values(1..3));
+                held.iter().for_each(|held| _ = trace.add_final_records(0, None, values(held.clone())));
+                trace.verdict(NAME)
+            };
+            let overtaken = outcome(&[3..5, 1..3, 5..6]);
+            assert_eq!((overtaken.result, overtaken.permitted[0].records), (CheckResult::PermittedLoss, 2));
+            assert_eq!(outcome(&[1..3, 4..5, 3..4]).result, CheckResult::Violated);
+            // A retry of the later record cannot put it before the earlier one.
+            assert_eq!(outcome(&[1..3, 0..1]).result, CheckResult::Violated);
+            // A second copy does not change where the first one stands.
+            assert_eq!(outcome(&[1..3, 1..2, 3..5]).result, CheckResult::Held);
+        }
+    }
+}

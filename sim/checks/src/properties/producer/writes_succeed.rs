@@ -1,0 +1,488 @@
+//! Sends succeed, and clients keep running.
+//!
+//! - `writes-succeed`: every record that an application sends is acknowledged.
+//! - `no-fatal-errors`: no client exits with an error.
+
+use std::collections::BTreeMap;
+
+use broker::ids::TopicPartition;
+use plan::history::{FENCED_INSTANCE_ID, HistoryEvent, Value};
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use state::ranges::RangeSet;
+use state::{ACKED_BY_DELETED_TOPIC, ContributingEvent, EndOfRun, Model, Rejection, Step, TopicDeletion};
+
+use super::written_records;
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::{Check, Findings, Interest, Violation, WHOLE_TOPIC};
+
+/// Every record that an application sends is acknowledged or, with `acks=0`, is in the log at the end.
+/// Source: H-1, extended by this project.
+///
+/// A transactional application retries aborted work, which `exactly-once` checks. Of its sends, only
+/// rejections count here.
+#[derive(Debug, Default)]
+pub struct WritesSucceed {
+    /// For each partition, the first event that sent records with `acks=0`, and all records sent that way.
+    sent_without_acks: BTreeMap<TopicPartition, (ContributingEvent, RangeSet)>,
+}
+
+/// Reports records that failed with this error.
+fn report_failed(
+    event: &TraceEvent,
+    partition: TopicPartition,
+    (error, values): (&str, &[Value]),
+    model: &Model,
+    findings: &mut Findings,
+) {
+    let Some((host, writer)) =
+        event.host.zip(values.first().and_then(|value| model.config().producer_of(*value)))
+    else {
+        return;
+    };
+    let kind = match writer.transactional_id {
+        None if error != ACKED_BY_DELETED_TOPIC => AnomalyKind::Failed,
+        Some(_) if Rejection::of(error).is_some() => AnomalyKind::Rejected,
+        _ => return,
+    };
+    let (name, records) = (model.name(host), values.len() as u64);
+    findings.count_comparison(records);
+    let summary = format!(
+        "{name}: {records} records for {} fail with {error}, which neither a configured limit nor an unavailable partition explains",
+        partition.topic
+    );
+    let anomaly =
+        Anomaly::new(kind, [Subject::Response(host).whole()], summary).in_log(model.log_of(&partition));
+    findings.anomaly(anomaly.reported_under(partition).with_record_count(records));
+}
+
+impl Check for WritesSucceed {
+    fn interest(&self) -> Interest {
+        Interest::ACKED.and(Interest::FAILED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::Client(HistoryEvent::Failed { partition, error, values, .. }) => {
+                report_failed(event, partition.clone(), (error, values), model, findings);
+            }
+            EventData::Client(HistoryEvent::Refused { topic, value, error, .. }) => {
+                report_failed(
+                    event,
+                    TopicPartition::new(topic.clone(), WHOLE_TOPIC),
+                    (error, &[*value]),
+                    model,
+                    findings,
+                );
+            }
+            EventData::Client(HistoryEvent::Acked {
+                partition,
+                base_offset,
+                values,
+                acks,
+                is_idempotent,
+            }) => {
+                findings.count_comparison(values.len() as u64);
+                if base_offset.is_none() && *acks == plan::history::Acks::None {
+                    let first = || {
+                        ContributingEvent::event(
+                            event,
+                            format!("records are produced to {partition} with acks=0"),
+                        )
+                    };
+                    let (_, sent) = self
+                        .sent_without_acks
+                        .entry(partition.clone())
+                        .or_insert_with(|| (first(), RangeSet::default()));
+                    values.iter().for_each(|value| _ = sent.insert(value.0 as i64));
+                } else if base_offset.is_none()
+                    && !is_idempotent
+                    && model.deleted_logs(partition).next().is_none()
+                {
+                    // Only a duplicate sequence number, or a response about a deleted topic, comes without an
+                    // offset.
+                    let summary = format!(
+                        "{} records for {partition} were acknowledged, but the Produce response has no \
+                         base offset",
+                        values.len()
+                    );
+                    findings.violation(Violation::detected_at(
+                        event,
+                        model,
+                        model.log_of(partition),
+                        summary,
+                    ));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        findings: &mut Findings,
+    ) {
+        for (_, (_, values)) in
+            self.sent_without_acks.extract_if(.., |partition, _| deletion.includes(partition))
+        {
+            findings.skip(values.count(), REMOVED);
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (partition, (first, values)) in std::mem::take(&mut self.sent_without_acks) {
+            let log =
+                model.log_of(&partition).filter(|_| end.is_drained && end.logs.contains_key(&partition));
+            let Some((index, log)) = log.map(|index| (index, model.log(index))) else {
+                findings.skip(values.count(), "the run ended before the partition had settled");
+                continue;
+            };
+            let mut in_log = RangeSet::default();
+            written_records(log, end).for_each(|(_, value)| _ = in_log.insert(value.0 as i64));
+            let lost = values.ranges().flatten().filter(|value| !in_log.contains(*value));
+            let mut lost: Vec<Value> = lost.map(|value| Value(value as u64)).collect();
+            if log.start > 0 || log.compacted.end > 0 {
+                // A record that was read at an offset which deletion and compaction have not reached is lost
+                // all the same.
+                let removed_end = log.start.max(log.compacted.end).min(log.committed.end());
+                let mut read = RangeSet::default();
+                log.delivered
+                    .range((removed_end, Value(0))..)
+                    .for_each(|(_, value)| _ = read.insert(value.0 as i64));
+                let unknown = lost.extract_if(.., |value| !read.contains(value.0 as i64));
+                findings.skip(unknown.count() as u64, REMOVED);
+            }
+            let total = lost.len();
+            for lost in lost.chunk_by(|one, next| one.0 + 1 == next.0) {
+                let summary =
+                    format!("{partition} lacks {total} of the records that were produced with acks=0");
+                let ids = lost[0].0 as i64..lost[0].0 as i64 + lost.len() as i64;
+                let anomaly = Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], summary);
+                findings.anomaly(
+                    anomaly.in_log(index).with_record_count(lost.len() as u64).with_evidence([first.clone()]),
+                );
+            }
+        }
+    }
+}
+
+const REMOVED: &str = "records sent with acks=0 may have been deleted or compacted";
+
+/// No client exits with an error, and no static member is fenced. Source: KIP-345, KIP-1050; ours.
+#[derive(Debug, Default)]
+pub struct NoFatalErrors;
+
+impl Check for NoFatalErrors {
+    fn interest(&self) -> Interest {
+        Interest::STOPPED.and(Interest::GROUP_CLIENT)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host.filter(|host| !model.is_server(*host)) else { return };
+        let error = match &event.data {
+            EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
+                if !kind.is_controlled_shutdown() && reason.error() != Some(FENCED_INSTANCE_ID) =>
+            {
+                reason.to_string()
+            }
+            EventData::Client(HistoryEvent::GroupFenced { .. }) => FENCED_INSTANCE_ID.to_owned(),
+            EventData::World(_) => return findings.count_comparison(1),
+            _ => return,
+        };
+        findings.count_comparison(1);
+        let summary = format!(
+            "{} exits with {error}, which neither its settings nor the faults explain",
+            model.name(host)
+        );
+        findings.anomaly(Anomaly::new(AnomalyKind::Exited, [Subject::Client(host).whole()], summary));
+    }
+
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let members = model.config().groups.values().flat_map(|group| &group.members);
+        members.filter(|member| model.is_running(**member)).for_each(|_| findings.count_comparison(1));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::io::ExitReason;
+    use broker::time::Duration;
+    use plan::history::Acks;
+    use reports::model::Anomaly as Harm;
+    use state::CheckerConfig;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+    use crate::properties::group::fixture::{GROUP, group_config};
+
+    const NAME: &str = "writes-succeed";
+
+    /// Returns a configuration with `delivery.timeout.ms=5000`.
+    fn short_timeout_config() -> CheckerConfig {
+        config().with_producer(|one| one.limits.delivery_timeout = Duration::from_secs(5))
+    }
+
+    #[test]
+    fn what_is_acknowledged_is_accepted() {
+        let mut trace = TraceBuilder::new();
+        trace.ack(0, values(1..3));
+        assert_eq!(trace.outcome(NAME), CheckResult::Held);
+    }
+
+    #[test]
+    fn a_send_may_fail_only_after_all_its_retries() {
+        for (retries, expected) in [(1, CheckResult::Violated), (2, CheckResult::PermittedLoss)] {
+            let mut trace = TraceBuilder::started(config().with_producer(|one| one.limits.retries = 2));
+            trace.send(values(0..4)).retry(values(2..4));
+            (0..retries).for_each(|_| _ = trace.retry(values(0..2)));
+            trace.fail("NOT_ENOUGH_REPLICAS", values(0..2));
+            assert_eq!(trace.outcome("writes-succeed"), expected, "after {retries} retries");
+        }
+    }
+
+    #[test]
+    fn a_delivery_timeout_explains_nothing_while_the_partition_is_available() {
+        type Meanwhile = fn(&mut TraceBuilder);
+        let cases: [(Meanwhile, CheckResult); 4] = [
+            (|_| (), CheckResult::Violated),
+            (|trace| _ = trace.elect(Some(0), 0, &[0]), CheckResult::PermittedLoss),
+            (|trace| _ = trace.wait(30_000).fire_admin_fault(CONFIGURE), CheckResult::PermittedLoss),
+            (
+                |trace| _ = trace.wait(30_000).write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1),
+                CheckResult::PermittedLoss,
+            ),
+        ];
+        for (number, (meanwhile, expected)) in cases.into_iter().enumerate() {
+            let mut trace = TraceBuilder::started(config());
+            let sent_at = trace.send(values(0..2)).at();
+            meanwhile(&mut trace);
+            let left = 120_001 - (trace.at() - sent_at).as_millis() as u64;
+            trace.wait(left).fail("TimeoutException", values(0..2));
+            assert_eq!(trace.outcome(NAME), expected, "case {number}");
+        }
+    }
+
+    #[test]
+    fn an_acknowledgement_without_idempotence_names_an_offset() {
+        let mut trace = TraceBuilder::started(config());
+        let (partition, acks, values) = (partition(), Acks::Leader, values(0..2));
+        trace.client(
+            PRODUCER,
+            HistoryEvent::Acked { partition, acks, is_idempotent: false, base_offset: None, values },
+        );
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+    }
+
+    #[test]
+    fn a_producer_refuses_a_record_only_for_its_size_or_a_full_buffer() {
+        for (error, bytes, in_flight, expected) in [
+            ("RecordTooLargeException", Some((1 << 20) + 1), 0, CheckResult::PermittedLoss),
+            ("RecordTooLargeException", Some(1 << 20), 0, CheckResult::Violated),
+            ("BufferExhaustedException", None, 2_048, CheckResult::PermittedLoss),
+            ("BufferExhaustedException", None, 2_047, CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(config());
+            let (topic, value, error) =
+                ("orders".into(), Value::new(PRODUCER_NUMBER, 9_999), error.to_owned());
+            trace.send(values(0..in_flight)).wait(60_000);
+            trace.client(
+                PRODUCER,
+                HistoryEvent::Refused { topic, value, error, setting: String::new(), bytes },
+            );
+            assert_eq!(trace.outcome(NAME), expected, "{bytes:?} bytes, {in_flight} in flight");
+        }
+    }
+
+    #[test]
+    fn failed_sends_are_counted_with_their_error_and_the_limit_that_was_reached() {
+        let config = short_timeout_config().with_setting("cleanup.policy", "compact");
+        let mut trace = TraceBuilder::with(config.with_producer(|one| one.limits.has_keys = false));
+        trace.send(values(1..9)).ack(0, values(1..3)).wait(5_000);
+        trace.fail("TimeoutException", values(3..5)).fail("TimeoutException", values(5..7));
+        trace.fail("INVALID_RECORD", values(7..9));
+        let result = trace.verdict(NAME);
+        assert_eq!((result.result, result.examined), (CheckResult::PermittedLoss, 8));
+        let listed: Vec<_> = result.permitted.iter().map(|one| (one.records, one.reason.as_str())).collect();
+        let (late, keyless) = (
+            "TimeoutException (delivery.timeout.ms=5000)",
+            "INVALID_RECORD (cleanup.policy=compact, no key)",
+        );
+        assert_eq!(listed, [(4, late), (2, keyless)]);
+        assert!(result.permitted.iter().all(|one| one.anomaly == Harm::Failed));
+        assert_eq!(result.permitted[0].remedy.prevented_by().as_deref(), Some("delivery.timeout.ms=120000"));
+    }
+
+    #[test]
+    fn a_send_that_fails_before_any_limit_is_reached_is_a_violation() {
+        for error in [
+            "TimeoutException",
+            "INVALID_RECORD",
+            "MESSAGE_TOO_LARGE",
+            "RECORD_LIST_TOO_LARGE",
+            "INVALID_TIMESTAMP",
+        ] {
+            let mut trace = TraceBuilder::started(short_timeout_config());
+            // The setting that the producer blames does not count.
+            let (setting, values) = (Some("delivery.timeout.ms=5000".to_owned()), values(1..3));
+            trace.send(values.clone()).wait(4_000);
+            let failed = HistoryEvent::Failed {
+                partition: partition(),
+                is_definite: true,
+                error: error.to_owned(),
+                setting,
+                values,
+            };
+            trace.client(PRODUCER, failed);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "{error}");
+        }
+    }
+
+    #[test]
+    fn a_longer_timeout_is_no_remedy_for_a_deleted_topic() {
+        let mut trace = TraceBuilder::started(short_timeout_config());
+        trace.send(values(3..5)).delete_topic().wait(5_000).fail("TimeoutException", values(3..5));
+        assert_eq!(trace.verdict(NAME).permitted[0].remedy.prevented_by(), None);
+    }
+
+    #[test]
+    fn a_timeout_below_min_insync_replicas_names_that_setting() {
+        let mut trace = TraceBuilder::started(short_timeout_config());
+        trace.elect(Some(0), 0, &[0]).send(values(3..5)).wait(5_000).fail("TimeoutException", values(3..5));
+        let reason = trace.verdict(NAME).permitted[0].reason.clone();
+        assert_eq!(
+            reason,
+            "ISR below min.insync.replicas=2 (1 in sync, NOT_ENOUGH_REPLICAS), then TimeoutException (delivery.timeout.ms=5000)"
+        );
+    }
+
+    #[test]
+    fn acks_0_records_are_looked_up_in_the_final_log() {
+        let sent_without_acks = || HistoryEvent::Acked {
+            partition: partition(),
+            acks: Acks::None,
+            is_idempotent: false,
+            base_offset: None,
+            values: values(1..4),
+        };
+        for (in_log, lost) in [(1..4, None), (2..3, Some(2))] {
+            let mut trace = TraceBuilder::started(config().with_producer(|one| one.acks = Acks::None));
+            trace.client(PRODUCER, sent_without_acks()).add_final_records(0, None, values(in_log));
+            let result = trace.verdict(NAME);
+            let loss = result.permitted.first();
+            assert_eq!(loss.map(|one| (one.anomaly, one.records)), lost.map(|lost| (Harm::Lost, lost)));
+        }
+    }
+
+    #[test]
+    fn record_refused_by_the_client_has_no_partition() {
+        let mut trace =
+            TraceBuilder::with(config().with_producer(|one| one.limits.max_record_bytes = 2 << 20));
+        let (error, setting) = ("RecordTooLargeException".to_owned(), "max.request.size=1048576".to_owned());
+        let value = values(3..4)[0];
+        trace.client(
+            PRODUCER,
+            HistoryEvent::Refused { topic: "orders".into(), value, error, setting, bytes: None },
+        );
+        assert_eq!(trace.verdict(NAME).permitted[0].partition_label(), "orders");
+    }
+
+    #[test]
+    fn aborted_sends_are_not_failures() {
+        let mut config = config();
+        config.producers[0].transactional_id = Some("copy".to_owned());
+        let mut trace = TraceBuilder::with(config);
+        trace.fail("the transaction was aborted", values(3..5));
+        assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+    }
+
+    #[test]
+    fn kip_345_only_a_new_coordinator_may_fence_a_member_and_only_one_that_was_not_persisted() {
+        for (is_written, is_new, expected) in [
+            (false, true, CheckResult::PermittedLoss),
+            (true, true, CheckResult::Violated),
+            (false, false, CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).owns(1, vec![partition()]);
+            if is_new {
+                trace.coordinate(1);
+            }
+            let group = GROUP.into();
+            trace.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost: true, is_saved: true });
+            trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written });
+            assert_eq!(trace.outcome("no-fatal-errors"), expected, "{is_written} {is_new}");
+        }
+    }
+
+    #[test]
+    fn an_instance_id_is_unreleased_only_within_a_session_after_a_crash() {
+        let crash = StopKind::Crash(scenarios::model::CrashMode::Process);
+        let leave = StopKind::Halt { reason: ExitReason::ControlledShutdown };
+        for (kind, down_ms, expected) in [
+            (crash.clone(), 2_000, CheckResult::PermittedLoss),
+            (crash, 50_000, CheckResult::Violated),
+            (leave, 2_000, CheckResult::Violated),
+        ] {
+            let mut config = group_config();
+            let group = config.groups.get_mut(GROUP).unwrap();
+            (group.is_static, group.session_timeout.1) = (true, Duration::from_secs(45));
+            let mut trace = TraceBuilder::started(config);
+            trace.coordinate(0).owns(1, vec![partition()]);
+            trace.world(CONSUMER, WorldEvent::Stopped { kind }).wait(down_ms);
+            trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });
+            let kind = StopKind::Halt { reason: ExitReason::fatal("UNRELEASED_INSTANCE_ID") };
+            trace.world(CONSUMER, WorldEvent::Stopped { kind });
+            assert_eq!(trace.outcome("no-fatal-errors"), expected, "after {down_ms} ms");
+        }
+    }
+
+    #[test]
+    fn an_injected_error_explains_only_that_error_of_that_client() {
+        for (host, error, expected) in [
+            (PRODUCER, "INVALID_TOPIC_EXCEPTION", CheckResult::PermittedLoss),
+            (PRODUCER, "UNKNOWN_SERVER_ERROR", CheckResult::Violated),
+            (CONSUMER, "INVALID_TOPIC_EXCEPTION", CheckResult::Violated),
+        ] {
+            let (fault, api, broker) = ("f".to_owned(), broker::wire::ApiKey::Produce, plan::HostId(0));
+            let injected =
+                WorldEvent::ErrorInjected { fault, api, error: error.to_owned(), is_applied: false, broker };
+            let mut trace = TraceBuilder::started(config());
+            trace.send(values(0..1)).world(host, injected).fail("INVALID_TOPIC_EXCEPTION", values(0..1));
+            assert_eq!(trace.outcome(NAME), expected, "{error} for {host}");
+        }
+    }
+
+    #[test]
+    fn an_injected_error_explains_only_an_immediate_exit() {
+        for (ms, expected) in [(0, CheckResult::PermittedLoss), (1_000, CheckResult::Violated)] {
+            let (api, broker) = (broker::wire::ApiKey::JoinGroup, plan::HostId(0));
+            let (fault, error) = ("f".to_owned(), "INVALID_GROUP_ID".to_owned());
+            let kind = StopKind::Halt { reason: ExitReason::fatal(&error) };
+            let mut trace = TraceBuilder::started(group_config());
+            trace
+                .wait(1)
+                .world(CONSUMER, WorldEvent::ErrorInjected { fault, api, error, is_applied: false, broker });
+            trace.wait(ms).at_same_time().world(CONSUMER, WorldEvent::Stopped { kind });
+            assert_eq!(trace.outcome("no-fatal-errors"), expected, "after {ms} ms");
+        }
+    }
+
+    #[test]
+    fn an_exit_is_explained_only_if_its_error_was_legitimate() {
+        for (largest_record, reason, expected) in [
+            (100, ExitReason::ControlledShutdown, CheckResult::Held),
+            (2 << 20, ExitReason::fatal("MESSAGE_TOO_LARGE"), CheckResult::PermittedLoss),
+            (100, ExitReason::fatal("MESSAGE_TOO_LARGE"), CheckResult::Violated),
+            (2 << 20, ExitReason::fatal("INVALID_TXN_STATE"), CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(
+                transform_config().with_producer(|one| one.limits.max_record_bytes = largest_record),
+            );
+            trace.send(values(1..2)).fail("MESSAGE_TOO_LARGE", values(1..2)).exit(PRODUCER, reason.clone());
+            assert_eq!(trace.outcome("no-fatal-errors"), expected, "{largest_record} {reason}");
+        }
+    }
+}

@@ -1,0 +1,388 @@
+//! Checks that what the metadata quorum has committed or acknowledged survives crashes.
+//!
+//! - `quorum-commit-durable`: committed metadata is never lost.
+//! - `quorum-high-watermark-monotone`: the quorum's high watermark never decreases.
+//! - `synced-before-promised` (D-2): a voter acknowledges only what it has synced.
+
+use broker::collections::VecSet;
+use broker::ids::Offset;
+use broker::trace::{Observation, QuorumRole};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use state::{CheckerConfig, LogModel, Model, Replica, Step};
+
+use super::commit::find_conflict;
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::{Check, Findings, Interest, Violation};
+
+/// No leader of the latest epoch lacks a committed record or commits conflicting records. Every
+/// node's log matches the committed log below its high watermark. The latest committed record is always
+/// on some voter's disk. Source: KIP-595, VK `NoLogDivergence`, `LeaderHasAllAckedValues`,
+/// `AckedValueNotLost`.
+///
+/// This holds under any number of power losses, because committed records are synced on a majority. Only disk
+/// replacements may lose them.
+#[derive(Debug, Default)]
+pub struct QuorumCommitDurable;
+
+/// Returns whether this replica would still have the latest committed record after a power loss now.
+fn has_durable_commit(replica: &Replica, log: &LogModel) -> bool {
+    let boundary = log.committed.end();
+    let has_commit =
+        !replica.chain.is_anchored() || replica.chain.hash_at(boundary) == log.committed.hash_at(boundary);
+    let is_behind = replica.chain.end() < boundary;
+    !is_behind && has_commit && (replica.power_loss.is_none() || replica.flushed >= boundary)
+}
+
+fn is_commit_lost(log: &LogModel, model: &Model) -> bool {
+    log.committed.end() > 0
+        && !model
+            .controllers()
+            .any(|host| log.replica(host).is_some_and(|replica| has_durable_commit(replica, log)))
+}
+
+fn check_observation(
+    step: &Step,
+    model: &Model,
+    log: &LogModel,
+    host: HostId,
+    observation: &Observation,
+) -> Option<&'static str> {
+    match observation {
+        Observation::HighWatermark { .. } => find_conflict(step, log, host),
+        Observation::QuorumRoleChanged { .. } => None,
+        _ => is_commit_lost(log, model).then_some("no voter has the newest committed record any more"),
+    }
+}
+
+impl Check for QuorumCommitDurable {
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_HIGH_WATERMARK
+            .and(Interest::QUORUM_ROLE)
+            .and(Interest::LOG_OPENED)
+            .and(Interest::TRUNCATED)
+            .and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (Some((index, log)), Some(host)) = (model.metadata_log(), event.host) else { return };
+        let description = match &event.data {
+            EventData::World(WorldEvent::Stopped { .. }) => {
+                is_commit_lost(log, model).then_some("no voter has the newest committed record any more")
+            }
+            EventData::Node(Observation::QuorumRoleChanged { role, .. }) if *role != QuorumRole::Leader => {
+                return;
+            }
+            EventData::Node(observation @ Observation::QuorumRoleChanged { .. }) => {
+                check_observation(step, model, log, host, observation)
+            }
+            EventData::Node(observation) if step.log == Some(index) => {
+                check_observation(step, model, log, host, observation)
+            }
+            _ => return,
+        };
+        findings.evaluations += u64::from(log.committed.end() > 0);
+        findings.examined += 1;
+        let report = |kind, description| {
+            let summary = format!("{}: {description} (metadata log)", model.name(host));
+            Anomaly::new(kind, [Subject::Quorum.whole()], summary).in_log(index)
+        };
+        if step.is_quorum_incomplete {
+            let (from, to) = (log.start, log.committed.end());
+            let lost = report(AnomalyKind::Lost, "a leader of the quorum lacks committed records");
+            findings.anomaly(lost.at(index, from..to).with_record_count((to - from) as u64));
+        } else if let Some(description) = description {
+            findings.anomaly(report(AnomalyKind::Incomplete, description));
+        }
+    }
+}
+
+/// The offsets that one node has reported since it last booted.
+#[derive(Debug, Clone, Copy, Default)]
+struct ReportedOffsets {
+    committed: Option<Offset>,
+    applied: Option<Offset>,
+    digested: Option<Offset>,
+}
+
+/// The metadata log's high watermark, as exposed by leaders of the latest epoch, never decreases from one
+/// leader to the next. Within one boot of a node, neither its high watermark nor its applied offset
+/// decreases. Source: Q-8, AK `MonotonicHighWatermark`.
+#[derive(Debug, Default)]
+pub struct QuorumHighWatermarkMonotone {
+    exposed: Offset,
+    /// The reported offsets, indexed by host.
+    reported_offsets: Vec<ReportedOffsets>,
+}
+
+/// Stores `now` in `last`, and returns a description of the violation if it is lower than the previous value.
+fn check_monotone(last: &mut Option<Offset>, now: Offset, description: &str) -> Option<String> {
+    let before = last.replace(now).filter(|before| *before > now)?;
+    Some(format!("{description} decreases from {before} to {now}"))
+}
+
+impl Check for QuorumHighWatermarkMonotone {
+    fn new(config: &CheckerConfig) -> Self {
+        let reported_offsets = vec![ReportedOffsets::default(); config.hosts.len()];
+        QuorumHighWatermarkMonotone { reported_offsets, ..QuorumHighWatermarkMonotone::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_HIGH_WATERMARK
+            .and(Interest::METADATA)
+            .and(Interest::METADATA_APPLIED)
+            .and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(reported_offsets) =
+            event.host.and_then(|host| self.reported_offsets.get_mut(host.0 as usize))
+        else {
+            return;
+        };
+        let problem = match &event.data {
+            EventData::Node(Observation::HighWatermark { log, to, leader, .. }) if log.is_metadata() => {
+                let own = check_monotone(&mut reported_offsets.committed, *to, "its high watermark");
+                let is_exposed = leader.is_some() && step.is_current_leader;
+                let lower = is_exposed && *to < self.exposed;
+                let before = self.exposed;
+                if is_exposed {
+                    self.exposed = before.max(*to);
+                }
+                own.or_else(|| {
+                    lower.then(|| {
+                        format!("it exposes high watermark {to} after an earlier leader exposed {before}")
+                    })
+                })
+            }
+            EventData::Node(Observation::MetadataCommitted { offset, .. })
+                if event.host.is_some_and(|host| model.node_of(host).is_some()) =>
+            {
+                check_monotone(
+                    &mut reported_offsets.applied,
+                    *offset,
+                    "the metadata offset that its controller has applied",
+                )
+            }
+            EventData::Node(Observation::MetadataApplied { offset, .. }) => check_monotone(
+                &mut reported_offsets.digested,
+                *offset,
+                "the metadata offset that it has applied",
+            ),
+            EventData::Node(_) => return,
+            _ => {
+                *reported_offsets = ReportedOffsets::default();
+                return;
+            }
+        };
+        findings.count_comparison(1);
+        if let (Some(description), Some(host)) = (problem, event.host) {
+            let summary = format!("{}: {description} (metadata log)", model.name(host));
+            findings.violation(Violation::detected_at(
+                event,
+                model,
+                model.metadata_log().map(|(log, _)| log),
+                summary,
+            ));
+        }
+    }
+}
+
+/// A voter that fetches the metadata log at an offset thereby acknowledges everything below it. It must have
+/// synced those records, or the leader could commit records that a power loss destroys. Source: D-2, K04,
+/// KIP-595, VK `RaftFsync`.
+///
+/// Other checks cover the remaining cases: `one-vote` for votes, and `quorum-commit-on-majority` for the
+/// leader's own records. An `acks=all` acknowledgement guarantees replicas, not syncs (Kafka's default).
+#[derive(Debug, Default)]
+pub struct SyncedBeforePromised {
+    voters: VecSet<HostId>,
+    /// The nodes already reported, so that each is reported once.
+    reported: VecSet<HostId>,
+}
+
+impl Check for SyncedBeforePromised {
+    fn new(config: &CheckerConfig) -> Self {
+        let voters = Model::new(config.clone()).controllers().collect();
+        SyncedBeforePromised { voters, ..SyncedBeforePromised::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_FETCHED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::QuorumFetched { offset, .. }) = &event.data else { return };
+        let (Some(host), Some((index, log))) = (event.host, model.metadata_log()) else { return };
+        if !self.voters.contains(&host) {
+            return;
+        }
+        findings.count_comparison(1);
+        let flushed: Offset = log.replica(host).map_or(0, |replica| replica.flushed);
+        if *offset > flushed && self.reported.insert(host) {
+            let name = model.name(host);
+            let summary = format!(
+                "{name} fetches the metadata log at offset {offset}, but has synced it only up to {flushed}"
+            );
+            let violation = Violation::detected_at(event, model, Some(index), summary);
+            findings.violation(violation.with_offsets(flushed, *offset));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::{LogId, NodeId};
+    use broker::trace::{AppendRole, BatchSummary, TruncationReason};
+    use plan::trace::{CrashMode, WorldEvent};
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod durable {
+        use super::*;
+
+        const NAME: &str = "quorum-commit-durable";
+
+        fn reopened(host: u32, trace: &mut TraceBuilder, batches: &[BatchSummary]) {
+            trace.world(host, WorldEvent::Started { incarnation: 1 });
+            let log_end = batches.last().map_or(0, |batch| batch.last_offset + 1);
+            let (log, batches) = (LogId::metadata(), batches.to_vec());
+            trace.node(
+                host,
+                Observation::LogOpened { log, log_start: 0, log_end, high_watermark: 0, batches },
+            );
+        }
+
+        fn leads(epoch: i32, leader: i32) -> Observation {
+            Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, leader: Some(NodeId(leader)) }
+        }
+
+        #[test]
+        fn power_loss_of_all_voters_loses_nothing_synced() {
+            let mut trace = committed_quorum();
+            (0..3).for_each(|host| {
+                trace.crash(host, CrashMode::Power);
+            });
+            reopened(0, &mut trace, &[batch(0, 1, 1, 1)]);
+            reopened(2, &mut trace, &[]);
+            trace.node(0, leads(2, 0));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_11_a_committed_record_that_no_disk_has_is_rejected() {
+            let mut trace = TraceBuilder::with(quorum());
+            for (host, role) in [(0, AppendRole::Leader(1)), (1, AppendRole::Follower)] {
+                trace.quorum_append(host, role, batch(0, 1, 1, 1));
+            }
+            trace.quorum_commit(0, 1, 1);
+            (0..2).for_each(|host| {
+                trace.crash(host, CrashMode::Power);
+            });
+            reopened(1, &mut trace, &[]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_6_a_leader_that_lacks_a_committed_record_is_rejected() {
+            let mut trace = committed_quorum();
+            trace.node(2, leads(2, 2));
+            assert_eq!(trace.verdict(NAME).count, 1);
+            let mut trace = committed_quorum();
+            trace.node(1, leads(2, 1));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_4_another_committed_history_is_rejected() {
+            let mut trace = committed_quorum();
+            for host in [1, 2] {
+                let reason = TruncationReason::DivergingEpoch;
+                trace.node(host, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
+            }
+            trace.quorum_append(2, AppendRole::Leader(2), batch(0, 1, 2, 5));
+            trace.quorum_append(1, AppendRole::Follower, batch(0, 1, 2, 5));
+            trace.quorum_commit(2, 2, 1);
+            let result = trace.verdict(NAME);
+            assert!(
+                result
+                    .violations
+                    .iter()
+                    .any(|violation| violation.summary.contains("conflict with already committed"))
+            );
+        }
+    }
+
+    mod high_watermark {
+        use super::*;
+
+        const NAME: &str = "quorum-high-watermark-monotone";
+
+        fn two_batches() -> TraceBuilder {
+            let mut trace = committed_quorum();
+            for (host, role) in [(0, AppendRole::Leader(1)), (1, AppendRole::Follower)] {
+                trace.quorum_append(host, role, batch(1, 1, 1, 2)).quorum_flush(host, 2);
+            }
+            trace.quorum_commit(0, 1, 2);
+            trace
+        }
+
+        #[test]
+        fn increasing_high_watermarks_are_accepted_and_a_boot_resets_them() {
+            let mut trace = two_batches();
+            trace.quorum_high_watermark(1, 0, 2, None).world(1, WorldEvent::Started { incarnation: 1 });
+            trace.quorum_high_watermark(1, 0, 1, None);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_8_decreasing_high_watermark_or_applied_offset_is_rejected() {
+            let mut trace = two_batches();
+            trace.quorum_high_watermark(1, 0, 2, None).quorum_high_watermark(1, 2, 1, None);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            let mut trace = two_batches();
+            for offset in [512, 256] {
+                trace.node(1, Observation::MetadataApplied { offset, digest: 0 });
+            }
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_8_a_later_leader_that_exposes_less_is_rejected() {
+            let mut trace = two_batches();
+            trace.quorum_commit(1, 2, 1);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod synced_promise {
+        use super::*;
+
+        fn outcome(config: CheckerConfig, is_synced: bool) -> CheckResult {
+            let mut trace = TraceBuilder::with(config);
+            trace.quorum_append(1, AppendRole::Follower, batch(0, 1, 1, 1));
+            if is_synced {
+                trace.quorum_flush(1, 1);
+            }
+            trace.node(1, Observation::QuorumFetched { epoch: 1, offset: 1 });
+            trace.outcome("synced-before-promised")
+        }
+
+        #[test]
+        fn a_voter_that_synced_is_accepted() {
+            assert_eq!(outcome(quorum(), true), CheckResult::Held);
+        }
+
+        #[test]
+        fn k04_a_voter_that_did_not_sync_is_rejected() {
+            assert_eq!(outcome(quorum(), false), CheckResult::Violated);
+        }
+
+        #[test]
+        fn observer_need_not_sync_before_fetching() {
+            assert_eq!(outcome(config(), false), CheckResult::Vacuous);
+        }
+    }
+}

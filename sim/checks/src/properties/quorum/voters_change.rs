@@ -1,0 +1,136 @@
+//! `voters-one-at-a-time`: the metadata quorum's voter set changes by one voter at a time.
+
+use broker::collections::VecMap;
+use broker::ids::{NodeId, Offset};
+use broker::trace::{Observation, QuorumRole};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use state::{Model, Step};
+
+use crate::{Check, Findings, Interest, Violation};
+
+/// A leader writes a new voter set only if the previous one is committed, a record of its own epoch is
+/// committed, and the two sets differ by one voter. Every majority of one set then overlaps every majority of
+/// the other. Source: Q-16, KIP-853, VK 853.
+#[derive(Debug, Default)]
+pub struct VotersOneAtATime {
+    /// Each node's latest voter set, with the offset of its record.
+    known: VecMap<HostId, (Offset, Vec<NodeId>)>,
+}
+
+fn check_voter_change(
+    model: &Model,
+    host: HostId,
+    offset: Offset,
+    (old_offset, old): (Offset, &[NodeId]),
+    new: &[NodeId],
+) -> Option<String> {
+    let removed = old.iter().filter(|voter| !new.contains(voter)).count();
+    let added = new.iter().filter(|voter| !old.contains(voter)).count();
+    let ids = |voters: &[NodeId]| voters.iter().map(|voter| voter.0).collect::<Vec<i32>>();
+    if removed + added > 1 {
+        return Some(format!(
+            "the voter set changes from {:?} to {:?} in one step, expected one voter at a time",
+            ids(old),
+            ids(new)
+        ));
+    }
+    let (_, log) = model.metadata_log()?;
+    let replica = log.replica(host)?;
+    let high_watermark = replica.high_watermark;
+    if removed + added == 1 && old_offset >= high_watermark {
+        return Some(format!(
+            "the voter set changes at offset {offset} before the change at offset {old_offset} is committed"
+        ));
+    }
+    let epoch = model.quorum_state(host)?.epoch;
+    let committed = replica.chain.epoch_at(high_watermark - 1);
+    (removed + added == 1 && committed != Some(epoch))
+        .then(|| format!("the voter set changes before any record of epoch {epoch} is committed"))
+}
+
+impl Check for VotersOneAtATime {
+    fn interest(&self) -> Interest {
+        Interest::VOTERS.and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let (offset, voters) = match &event.data {
+            EventData::Node(Observation::VotersChanged { offset, voters }) => (*offset, voters),
+            EventData::Node(Observation::VotersKnown { offset, voters }) => {
+                self.known.insert(host, (*offset, voters.clone()));
+                return;
+            }
+            EventData::World(WorldEvent::Started { .. }) => {
+                self.known.remove(&host);
+                return;
+            }
+            _ => return,
+        };
+        let before = self.known.insert(host, (offset, voters.clone()));
+        let Some((old_offset, old)) = before else { return };
+        // Followers may fetch, or truncate, several changes at once.
+        let leads =
+            model.quorum_state(host).is_some_and(|quorum_state| quorum_state.role == QuorumRole::Leader);
+        if !leads || offset <= old_offset {
+            return;
+        }
+        findings.count_comparison(1);
+        if let Some(description) = check_voter_change(model, host, offset, (old_offset, &old), voters) {
+            let summary = format!("{}: {description}", model.name(host));
+            let log = model.metadata_log().map(|(log, _)| log);
+            findings.violation(Violation::detected_at(event, model, log, summary));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    const NAME: &str = "voters-one-at-a-time";
+
+    fn voters(offset: Offset, ids: &[i32]) -> Observation {
+        Observation::VotersChanged { offset, voters: nodes(ids) }
+    }
+
+    /// Node 0 leads `epoch`; a record of epoch 1 is committed; it booted with three voters.
+    fn leading(epoch: i32) -> TraceBuilder {
+        let mut trace = committed_quorum();
+        let leader = Some(NodeId(0));
+        trace.node(0, Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, leader });
+        trace.node(0, Observation::VotersKnown { offset: -1, voters: nodes(&[0, 1, 2]) });
+        trace
+    }
+
+    #[test]
+    fn one_change_that_waits_for_the_one_before_is_accepted() {
+        let mut trace = leading(1);
+        trace.node(0, voters(1, &[0, 1, 2, 3]));
+        assert_eq!(trace.outcome(NAME), CheckResult::Held);
+    }
+
+    #[test]
+    fn q_16_two_voters_at_once_are_rejected() {
+        let mut trace = leading(1);
+        trace.node(0, voters(1, &[0, 1, 3]));
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+    }
+
+    #[test]
+    fn k09b_a_second_change_before_the_first_is_committed_is_rejected() {
+        let mut trace = leading(1);
+        trace.node(0, voters(1, &[0, 1, 2, 3])).node(0, voters(2, &[0, 1, 2]));
+        assert_eq!(trace.verdict(NAME).count, 1);
+    }
+
+    #[test]
+    fn k09_a_change_before_anything_of_the_epoch_is_committed_is_rejected() {
+        let mut trace = leading(2);
+        trace.node(0, voters(1, &[0, 1, 2, 3]));
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+    }
+}

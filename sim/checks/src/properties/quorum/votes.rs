@@ -1,0 +1,384 @@
+//! Checks of votes and epochs in the metadata quorum.
+//!
+//! - `quorum-election-safety`: each epoch has at most one leader.
+//! - `one-vote`: a node casts one vote per epoch, and persists it before granting it.
+//! - `quorum-epoch-monotone`: quorum epochs never decrease.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LeaderEpoch, NodeId};
+use broker::trace::{AppendRole, Observation, QuorumRole};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
+use state::{Model, Step};
+
+use crate::{Check, Findings, Interest, Violation};
+
+/// The epochs and votes persisted in all nodes' `quorum-state` files, by host and disk. A replaced disk
+/// starts empty.
+#[derive(Debug, Default)]
+struct PersistedState {
+    epochs: VecMap<(HostId, u32), LeaderEpoch>,
+    votes: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
+}
+
+impl PersistedState {
+    /// Records a persisted epoch. Returns the previous epoch if that was higher.
+    fn record_epoch(&mut self, host: HostId, epoch: LeaderEpoch, model: &Model) -> Option<LeaderEpoch> {
+        self.epochs
+            .insert((host, model.metadata_log_generation(host)), epoch)
+            .filter(|before| *before > epoch)
+    }
+
+    /// Records a persisted vote. Returns a description of the violation if the node already voted for another
+    /// candidate in this epoch.
+    fn record_vote(
+        &mut self,
+        host: HostId,
+        epoch: LeaderEpoch,
+        vote: NodeId,
+        model: &Model,
+    ) -> Option<String> {
+        check_same_vote(
+            *self.votes.entry((host, model.metadata_log_generation(host), epoch)).or_insert(vote),
+            vote,
+            epoch,
+        )
+    }
+
+    fn has(&self, host: HostId, epoch: LeaderEpoch, vote: NodeId, model: &Model) -> bool {
+        self.votes.get(&(host, model.metadata_log_generation(host), epoch)) == Some(&vote)
+    }
+}
+
+/// Returns a description of the violation if two votes in one epoch differ.
+fn check_same_vote(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<String> {
+    (known != vote).then(|| {
+        format!("voted for node {known} and then for node {vote} in quorum epoch {epoch}, expected one vote")
+    })
+}
+
+/// In every epoch of the metadata quorum at most one node leads: in memory, in `quorum-state` files and in
+/// the log. Source: Q-1, KIP-595, KIP-996 `ElectionSafety`.
+#[derive(Debug, Default)]
+pub struct QuorumElectionSafety {
+    leaders: VecMap<LeaderEpoch, NodeId>,
+    reported: VecSet<LeaderEpoch>,
+}
+
+impl QuorumElectionSafety {
+    fn leads(
+        &mut self,
+        epoch: LeaderEpoch,
+        leader: NodeId,
+        model: &Model,
+        findings: &mut Findings,
+    ) -> Option<String> {
+        findings.evaluations += 1;
+        let known = *self.leaders.entry(epoch).or_insert(leader);
+        let is_wrong =
+            known != leader && !model.cluster().may_elect_again(epoch) && self.reported.insert(epoch);
+        is_wrong.then(|| format!("nodes {known} and {leader} both lead the metadata quorum in epoch {epoch}"))
+    }
+}
+
+impl Check for QuorumElectionSafety {
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_ROLE.and(Interest::QUORUM_STATE).and(Interest::QUORUM_APPENDED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        let node = model.node_of(host);
+        let problem = match observation {
+            Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, .. } => {
+                node.and_then(|node| self.leads(*epoch, node, model, findings))
+            }
+            Observation::Appended { log, role: AppendRole::Leader(epoch), .. } if log.is_metadata() => {
+                node.and_then(|node| self.leads(*epoch, node, model, findings))
+            }
+            Observation::QuorumRoleChanged { epoch, leader: Some(leader), .. }
+            | Observation::QuorumStatePersisted { epoch, leader: Some(leader), .. } => {
+                self.leads(*epoch, *leader, model, findings)
+            }
+            _ => return,
+        };
+        findings.examined += 1;
+        if let Some(description) = problem {
+            let summary = format!("{}: {description}", model.name(host));
+            findings.violation(Violation::detected_at(event, model, None, summary));
+        }
+    }
+}
+
+/// A quorum node votes for at most one candidate per epoch, even across restarts, and persists its vote
+/// before it grants it. Source: Q-2, KIP-595, AK `QuorumState`.
+///
+/// A node whose disk was replaced has lost its votes and is treated as new.
+#[derive(Debug, Default)]
+pub struct OneVote {
+    on_disk: PersistedState,
+    /// The granted votes, by host, disk and epoch.
+    granted_votes: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
+}
+
+impl Check for OneVote {
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_STATE.and(Interest::VOTE)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        let problem = match observation {
+            Observation::QuorumStatePersisted { epoch, voted_for: Some(vote), .. } => {
+                self.on_disk.record_vote(host, *epoch, *vote, model)
+            }
+            Observation::VoteGranted { epoch, candidate } => {
+                let key = (host, model.metadata_log_generation(host), *epoch);
+                let known = *self.granted_votes.entry(key).or_insert(*candidate);
+                let early = (!self.on_disk.has(host, *epoch, *candidate, model)).then(|| {
+                    format!(
+                        "grants its vote for epoch {epoch} to node {candidate} before the vote is durable"
+                    )
+                });
+                check_same_vote(known, *candidate, *epoch).or(early)
+            }
+            _ => return,
+        };
+        findings.count_comparison(1);
+        if let Some(description) = problem {
+            let summary = format!("{} {description}", model.name(host));
+            findings.violation(Violation::detected_at(event, model, None, summary));
+        }
+    }
+}
+
+/// Neither the epoch in a node's `quorum-state` nor the epoch that it acts in ever decreases. A node is
+/// leader, follower or candidate only in an epoch that it has persisted. Source: Q-3, AK `MonotonicEpoch`.
+///
+/// A node whose disk was replaced is treated as new.
+#[derive(Debug, Default)]
+pub struct QuorumEpochMonotone {
+    on_disk: PersistedState,
+}
+
+impl QuorumEpochMonotone {
+    fn check_role_epoch(
+        &self,
+        host: HostId,
+        epoch: LeaderEpoch,
+        role: QuorumRole,
+        step: &Step,
+        model: &Model,
+    ) -> Option<String> {
+        let durable = self.on_disk.epochs.get(&(host, model.metadata_log_generation(host))).copied();
+        let before = step.quorum_state_before.map(|before| before.epoch);
+        if let Some(newest) = before.max(durable).filter(|newest| *newest > epoch) {
+            return Some(format!("goes back to quorum epoch {epoch} from epoch {newest}"));
+        }
+        let needs_persisted_epoch =
+            matches!(role, QuorumRole::Leader | QuorumRole::Candidate | QuorumRole::Follower);
+        (needs_persisted_epoch && durable != Some(epoch)).then(|| {
+            let durable = durable.map_or("nothing".to_owned(), |epoch| format!("epoch {epoch}"));
+            format!("is {role:?} in epoch {epoch}, but has {durable} on disk")
+        })
+    }
+}
+
+impl Check for QuorumEpochMonotone {
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_STATE.and(Interest::QUORUM_ROLE)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        let problem = match observation {
+            Observation::QuorumStatePersisted { epoch, .. } => {
+                let higher_epoch = self.on_disk.record_epoch(host, *epoch, model);
+                higher_epoch
+                    .map(|before| format!("persists quorum epoch {epoch} after the newer epoch {before}"))
+            }
+            Observation::QuorumRoleChanged { epoch, role, .. } => {
+                self.check_role_epoch(host, *epoch, *role, step, model)
+            }
+            _ => return,
+        };
+        findings.count_comparison(1);
+        if let Some(description) = problem {
+            let summary = format!("{} {description} (metadata quorum)", model.name(host));
+            findings.violation(Violation::detected_at(event, model, None, summary));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use plan::trace::{CrashMode, WorldEvent};
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    fn persisted(epoch: LeaderEpoch, vote: i32) -> Observation {
+        Observation::QuorumStatePersisted { epoch, voted_for: Some(NodeId(vote)), leader: None }
+    }
+
+    fn granted(epoch: LeaderEpoch, candidate: i32) -> Observation {
+        Observation::VoteGranted { epoch, candidate: NodeId(candidate) }
+    }
+
+    mod election {
+        use super::*;
+
+        const NAME: &str = "quorum-election-safety";
+
+        fn leads(epoch: LeaderEpoch, leader: i32) -> Observation {
+            let leader = Some(NodeId(leader));
+            Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, leader }
+        }
+
+        #[test]
+        fn a_durable_vote_and_one_leader_are_accepted() {
+            let mut trace = TraceBuilder::new();
+            trace
+                .node(1, persisted(1, 0))
+                .node(1, granted(1, 0))
+                .node(0, leads(1, 0))
+                .node(1, persisted(2, 1));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_1_two_leaders_of_one_epoch_are_rejected() {
+            let mut trace = TraceBuilder::new();
+            trace.node(0, leads(1, 0)).node(1, leads(1, 1));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn only_an_epoch_in_which_a_voter_forgot_its_vote_may_have_a_second_leader() {
+            for (voted_in, wanted) in [(1, CheckResult::Held), (0, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::new();
+                trace.node(2, persisted(voted_in, 0)).node(0, leads(1, 0)).crash(2, CrashMode::Wipe);
+                trace.node(1, leads(1, 1));
+                assert_eq!(trace.outcome(NAME), wanted, "{voted_in}");
+            }
+        }
+
+        #[test]
+        fn q_2_two_votes_or_a_vote_that_is_not_durable_are_rejected() {
+            let mut trace = TraceBuilder::new();
+            trace.node(1, persisted(1, 0)).node(1, persisted(1, 2));
+            assert_eq!(trace.outcome("one-vote"), CheckResult::Violated);
+            let mut trace = TraceBuilder::new();
+            trace.node(1, granted(1, 0)).node(1, persisted(1, 0));
+            assert_eq!(trace.outcome("one-vote"), CheckResult::Violated);
+        }
+
+        #[test]
+        fn voter_with_a_replaced_disk_may_vote_again() {
+            let mut trace = TraceBuilder::new();
+            trace
+                .node(1, persisted(3, 0))
+                .crash(1, CrashMode::Wipe)
+                .node(1, persisted(2, 0))
+                .node(1, granted(2, 0));
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Held);
+            let mut trace = TraceBuilder::new();
+            trace.node(1, persisted(3, 0)).crash(1, CrashMode::Power).node(1, persisted(2, 0));
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_3_a_durable_epoch_that_falls_is_rejected() {
+            let mut trace = TraceBuilder::new();
+            trace.node(1, persisted(3, 0)).node(1, persisted(2, 0));
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Violated);
+        }
+    }
+
+    mod one_vote {
+        use super::*;
+
+        const NAME: &str = "one-vote";
+
+        #[test]
+        fn a_durable_vote_that_is_repeated_is_accepted() {
+            let mut trace = TraceBuilder::with(quorum());
+            trace.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Process);
+            trace
+                .world(1, WorldEvent::Started { incarnation: 1 })
+                .node(1, granted(1, 0))
+                .node(1, persisted(2, 2));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_2_a_second_vote_is_rejected_across_restarts() {
+            let mut trace = TraceBuilder::with(quorum());
+            trace.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Power);
+            trace.world(1, WorldEvent::Started { incarnation: 1 }).node(1, persisted(1, 2));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_2_a_vote_that_is_given_before_it_is_durable_is_rejected() {
+            let mut trace = TraceBuilder::with(quorum());
+            trace.node(1, granted(1, 0)).node(1, persisted(1, 0));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod epoch {
+        use super::*;
+
+        fn persisted(epoch: LeaderEpoch) -> Observation {
+            Observation::QuorumStatePersisted { epoch, voted_for: None, leader: None }
+        }
+
+        fn is(epoch: LeaderEpoch, role: QuorumRole) -> Observation {
+            Observation::QuorumRoleChanged { epoch, role, leader: None }
+        }
+
+        fn outcome(events: &[Observation]) -> CheckResult {
+            let mut trace = TraceBuilder::with(quorum());
+            events.iter().for_each(|data| {
+                trace.node(1, data.clone());
+            });
+            trace.outcome("quorum-epoch-monotone")
+        }
+
+        #[test]
+        fn epochs_that_rise_on_disk_first_are_accepted() {
+            let events = [
+                is(0, QuorumRole::Unattached),
+                persisted(1),
+                is(1, QuorumRole::Candidate),
+                is(1, QuorumRole::Leader),
+                persisted(3),
+                is(3, QuorumRole::Follower),
+                is(3, QuorumRole::Prospective),
+            ];
+            assert_eq!(outcome(&events), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_3_epochs_that_fall_are_rejected() {
+            assert_eq!(outcome(&[persisted(3), persisted(2)]), CheckResult::Violated);
+            let higher_epoch = [persisted(3), is(3, QuorumRole::Follower), is(2, QuorumRole::Unattached)];
+            assert_eq!(outcome(&higher_epoch), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_3_candidacy_in_an_unpersisted_epoch_is_rejected() {
+            assert_eq!(outcome(&[persisted(1), is(2, QuorumRole::Candidate)]), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_3_persisted_epoch_is_checked_across_restarts() {
+            let mut trace = TraceBuilder::with(quorum());
+            trace.node(1, persisted(4)).crash(1, CrashMode::Power);
+            trace.world(1, WorldEvent::Started { incarnation: 1 }).node(1, is(2, QuorumRole::Unattached));
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Violated);
+        }
+    }
+}

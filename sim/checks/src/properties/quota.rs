@@ -1,0 +1,182 @@
+//! `throttling-legal` (KIP-13, KIP-219): a client is throttled only as much as its quota requires.
+
+use std::collections::VecDeque;
+
+use broker::collections::{VecMap, VecSet};
+use broker::metadata::QuotaKey;
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use plan::HostId;
+use plan::history::Value;
+use plan::trace::{EventData, TraceEvent};
+use state::{CheckerConfig, Model, Step};
+
+use crate::{Check, Findings, Interest, Violation};
+
+/// Checks that a client is throttled only if the scenario sets a quota for it, and no longer than it takes to
+/// bring its recent traffic on that broker down to the quota. Source: KIP-13, KIP-219,
+/// `QuotaUtils.throttleTime`.
+#[derive(Debug, Default)]
+pub struct ThrottlingLegal {
+    /// The traffic by broker, client id and name of the quota.
+    traffic: VecMap<(HostId, String, &'static str), Traffic>,
+    reported: VecSet<HostId>,
+}
+
+/// The times and sizes, in bytes, of the requests or responses that can still count towards a quota.
+#[derive(Debug, Default)]
+struct Traffic {
+    recent: VecDeque<(Instant, u64)>,
+    bytes: u64,
+}
+
+impl Traffic {
+    fn add(&mut self, now: Instant, bytes: u64) {
+        self.recent.push_back((now, bytes));
+        self.bytes += bytes;
+    }
+
+    fn expire(&mut self, now: Instant, window: Duration) {
+        while let Some((_, bytes)) = self.recent.pop_front_if(|(at, _)| now - *at > window) {
+            self.bytes -= bytes;
+        }
+    }
+}
+
+/// Returns the shortest and the longest time over which a broker measures a rate: one sample less and one
+/// more than `quota.window.num`.
+fn windows(config: &CheckerConfig) -> (Duration, Duration) {
+    let of_nodes = |extra: i32| {
+        config.settings.nodes.iter().map(move |node| {
+            let samples = node.quota_window_num.saturating_add(extra) as u64;
+            Duration::from_secs(samples * node.quota_window_size_seconds as u64)
+        })
+    };
+    (of_nodes(-1).min().unwrap_or_default(), of_nodes(1).max().unwrap_or_default())
+}
+
+/// Returns the lowest rate, in bytes per second, that the scenario ever sets for a quota of this client id.
+fn lowest_rate(client_id: &str, quota: &str, config: &CheckerConfig) -> Option<u64> {
+    let own = config.quotas.values().filter(|(of, _)| of.as_deref().is_none_or(|of| of == client_id));
+    own.filter_map(|(_, rates)| rates.get(quota).copied()).filter(|rate| *rate > 0).min()
+}
+
+impl ThrottlingLegal {
+    /// Records a broker's quota decision. Returns a description of it if the throttle time is too long.
+    fn check_broker(&mut self, broker: HostId, observation: &Observation, model: &Model) -> Option<String> {
+        let &Observation::QuotaChecked { ref client_id, quota, bytes, throttle_time } = observation else {
+            return None;
+        };
+        let (config, ms) = (model.config(), throttle_time.as_millis() as u64);
+        let Some(rate) = lowest_rate(client_id, quota, config) else {
+            return (ms > 0).then(|| format!("throttles {client_id}, which has no {quota}"));
+        };
+        let (shortest, longest) = windows(config);
+        let traffic = self.traffic.entry((broker, client_id.clone(), quota)).or_default();
+        traffic.expire(model.now(), longest.saturating_add(config.max_clock_loss));
+        let total = traffic.bytes + bytes;
+        // A throttled Fetch returns no records and is not charged (KIP-219).
+        if ms == 0 || quota != QuotaKey::ConsumerByteRate.name() {
+            traffic.add(model.now(), bytes);
+        }
+        let most = (total * 1_000).div_ceil(rate).saturating_sub(shortest.as_millis() as u64);
+        (ms > most).then(|| {
+            format!(
+                "throttles {client_id} for {ms} ms after {total} bytes, expected at most {most} ms with {quota}={rate}"
+            )
+        })
+    }
+}
+
+/// Returns an upper bound on the bytes that a producer has sent, if it has had no reason to send a record
+/// again.
+fn bytes_sent(host: HostId, model: &Model) -> Option<u64> {
+    let newest = model.client(host).newest.filter(|value| value.producer() % Value::INCARNATIONS == 0)?;
+    let is_fault_free =
+        model.fault_free_since(&[host]) == Some(Instant::ZERO) && model.config().settings.changes.is_empty();
+    // Twice the size, for batches that are split and for responses.
+    is_fault_free.then_some(
+        (newest.n() + 1).saturating_mul(2 * model.config().producer_of(newest)?.limits.max_record_bytes),
+    )
+}
+
+/// Returns why a client outside of a group should not be throttled, without relying on the sizes that brokers
+/// report.
+fn check_client(host: HostId, model: &Model) -> Option<String> {
+    let config = model.config();
+    if config.quotas_of(host).next().is_none() {
+        return Some("is throttled although it has no quota".to_owned());
+    }
+    let rate = lowest_rate(config.client_id(host), QuotaKey::ProducerByteRate.name(), config)?;
+    let others = config.producers_sharing_quota(host).into_iter();
+    let mut others = others.filter(|other| *other != host && model.client(*other).newest.is_some());
+    let add = |sum: u64, other| Some(sum.saturating_add(bytes_sent(other, model)?));
+    let (sent, window) = (others.try_fold(bytes_sent(host, model)?, add)?, windows(config).0.as_secs());
+    (sent < rate.saturating_mul(window)).then(|| {
+        format!("is throttled after sending at most {sent} bytes, which is within producer_byte_rate={rate} for {window} s")
+    })
+}
+
+impl Check for ThrottlingLegal {
+    fn interest(&self) -> Interest {
+        Interest::THROTTLED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        // Outside clients may set quotas that the plan does not know.
+        let Some(host) = event.host.filter(|_| !model.config().has_external_clients) else { return };
+        let problem = match &event.data {
+            EventData::Node(observation) => self.check_broker(host, observation, model),
+            _ if model.config().group_of(host).is_none() => check_client(host, model),
+            _ => return,
+        };
+        found.count_comparison(1);
+        if let Some(problem) = problem.filter(|_| self.reported.insert(host)) {
+            let summary = format!("{} {problem}", model.name(host));
+            found.violation(Violation::detected_at(event, model, None, summary));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use plan::history::HistoryEvent;
+
+    use super::*;
+    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::*;
+
+    #[test]
+    fn the_throttle_time_follows_from_the_bytes_in_the_window() {
+        let quota = QuotaKey::ConsumerByteRate.name();
+        let fetch = |ms| {
+            let throttle_time = Duration::from_millis(ms);
+            Observation::QuotaChecked { client_id: "c".to_owned(), quota, bytes: 6_000, throttle_time }
+        };
+        for (pause, ms, expected) in [(11_000, 2_000, Held), (0, 2_001, Violated), (13_000, 1, Violated)] {
+            let mut config = config();
+            config.quotas.insert("limit".to_owned(), (None, BTreeMap::from([(quota.to_owned(), 1_000)])));
+            let mut trace = TraceBuilder::started(config);
+            trace.node(0, fetch(0)).node(0, fetch(2_000)).wait(pause).node(0, fetch(ms));
+            assert_eq!(trace.outcome("throttling-legal"), expected, "{ms} ms after a pause of {pause} ms");
+        }
+    }
+
+    #[test]
+    fn a_producer_is_throttled_only_beyond_a_quota_of_its_own() {
+        for (client, rate, expected) in
+            [(None, 100, Held), (None, 1_000, Violated), (Some("other"), 100, Violated)]
+        {
+            let mut config = config();
+            let rates = BTreeMap::from([("producer_byte_rate".to_owned(), rate)]);
+            config.quotas.insert("limit".to_owned(), (client.map(str::to_owned), rates));
+            config.settings.changes.clear();
+            let mut trace = TraceBuilder::started(config);
+            let tenth = Value::new(Value::INCARNATIONS, 9);
+            trace.send(vec![tenth]).client(PRODUCER, HistoryEvent::Throttled { until: Instant::ZERO });
+            assert_eq!(trace.outcome("throttling-legal"), expected, "{client:?} {rate}");
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! `share-reads-committed`, `share-delivers-all`: which records a share group gets.
+
+use std::ops::Range;
+
+use broker::ids::Offset;
+use broker::share::ShareChange;
+use plan::PlannedShareGroup;
+use plan::trace::TraceEvent;
+use state::ranges::RangeSet;
+use state::{EndOfRun, Model, ShareKey, SharePartition, Step};
+
+use super::Changed;
+use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
+use crate::{Check, Findings, Interest};
+
+/// A member acquires nothing at or above the high watermark. With `read_committed` it acquires no aborted record, and nothing
+/// at or above the last stable offset. Source: KIP-932, KIP-98.
+#[derive(Debug, Default)]
+pub struct ReadsCommitted;
+
+impl Check for ReadsCommitted {
+    fn interest(&self) -> Interest {
+        Interest::SHARE
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(changed @ Changed { key: (_, index), .. }) = &Changed::of(event, model) else { return };
+        let ShareChange::Acquired { member, records, is_read_committed, .. } = changed.change else { return };
+        let log = model.log(*index);
+        let Some(replica) = log.replica(changed.broker) else { return };
+        let (name, end) = match replica.first_unstable_offset.filter(|_| *is_read_committed) {
+            Some(unstable) => ("last stable offset", unstable.min(replica.high_watermark)),
+            None => ("high watermark", replica.high_watermark),
+        };
+        for (first, next) in records.iter().map(|range| (range.first_offset, range.last_offset + 1)) {
+            findings.count_comparison((next - first) as u64);
+            if next > end {
+                let text = format!(
+                    "{member} acquires offset {}, expected only offsets below the {name} {end}",
+                    next - 1
+                );
+                findings.violation(changed.violation(first.max(end)..next, &text));
+            }
+            let aborted = if *is_read_committed { log.aborted_ranges(first, next) } else { Vec::new() };
+            for offsets in aborted.into_iter().map(|(from, to)| from.max(first)..to.min(next)) {
+                // A range can span records that compaction has removed.
+                let Some(offset) = log.first_readable(offsets.start, offsets.end, false) else { continue };
+                let text = format!(
+                    "{member} acquires offset {offset} of an aborted transaction, expected read_committed to skip it"
+                );
+                let scopes = [Subject::Transactions(*index), Subject::Branch(*index)]
+                    .map(|one| one.over(offsets.clone()));
+                findings.anomaly(
+                    changed
+                        .anomaly(AnomalyKind::AbortedRead, scopes.into(), offsets, &text)
+                        .counting_readable(false),
+                );
+            }
+        }
+    }
+
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for ((group, index), partition) in model.shares().partitions.iter() {
+            let (log, spec) = (model.log(*index), model.config().share_groups.get(group));
+            if spec.is_none_or(PlannedShareGroup::is_read_committed) {
+                continue;
+            }
+            let aborted = log.aborted_ranges(0, partition.processed.end());
+            for (from, to) in
+                aborted.into_iter().flat_map(|(from, to)| partition.processed.overlaps(from, to))
+            {
+                let summary = format!(
+                    "share group {group} processed offset {from} of {}, which is aborted",
+                    log.id.partition
+                );
+                let scope = Subject::Reads(*index, Reader::Group(group.clone())).over(from..to);
+                let anomaly = Anomaly::new(AnomalyKind::AbortedRead, [scope], summary).at(*index, from..to);
+                findings.anomaly(anomaly.in_group(group).counting_readable(false));
+            }
+        }
+    }
+}
+
+/// From its first start offset on, a share group processes every record, or else an application gives it up and it has its
+/// dead letter if the group has a topic for them. A processed record gets no dead letter for reaching the limit. Source:
+/// KIP-932, KIP-1191.
+#[derive(Debug, Default)]
+pub struct DeliversAll;
+
+/// Returns the offsets that need nothing further.
+fn handled(key: &ShareKey, partition: &SharePartition, end: &EndOfRun, model: &Model) -> RangeSet {
+    let (mut handled, mut other_record) = (RangeSet::default(), RangeSet::default());
+    // After a truncation, an offset that was processed may hold another record.
+    if let Some((log, values)) =
+        end.logs.get(&model.log(key.1).id.partition).zip(model.shares().processed_values.get(&key.0))
+    {
+        let unprocessed = log.iter().filter(|record| !values.contains(record.value.0 as i64));
+        unprocessed.for_each(|record| _ = other_record.insert(record.offset));
+    }
+    let processed = partition.processed.ranges().flat_map(|range| other_record.gaps(range.start, range.end));
+    let has_topic = model.config().share_groups[&key.0].dead_letter_topic().is_some();
+    let kept = if has_topic { &partition.dead_letters } else { &partition.rejected };
+    let given_up = partition.unprocessable.ranges().flat_map(|range| kept.overlaps(range.start, range.end));
+    processed.chain(given_up).for_each(|(from, to)| handled.insert_range(from, to));
+    handled
+}
+
+impl DeliversAll {
+    fn check(key @ (group, index): &ShareKey, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let (log, none) = (model.log(*index), SharePartition::default());
+        let partition = model.shares().partitions.get(key).unwrap_or(&none);
+        let is_read_committed = model.config().share_groups[group].is_read_committed();
+        let passed = log.committed.end().min(partition.max_start.max(log.start));
+        let to = if end.is_drained { log.committed.end() } else { passed };
+        let Some(start) = model.first_share_start(key) else { return };
+        let from = log.forks.iter().map(|fork| fork.offsets.start).fold(start, Offset::min);
+        findings.count_comparison((to - from).max(0) as u64);
+        let anomaly = |kind, offsets: Range<Offset>, text: &str| {
+            let scopes = Scope::of_unread_by(group, *index, offsets.clone(), is_read_committed);
+            let summary = format!("share group {group}, {}: {text}", log.id.partition);
+            Anomaly::new(kind, scopes, summary)
+                .at(*index, offsets)
+                .in_group(group)
+                .counting_readable(is_read_committed)
+                .since(0)
+        };
+        let handled = handled(key, partition, end, model);
+        // A member may still process records that the start offset has passed, unless the run has waited for it.
+        let is_final = |offsets: &(Offset, Offset)| {
+            end.is_drained || partition.polled.overlaps(offsets.0, offsets.1).is_empty()
+        };
+        for (range, is_passed) in [(from..passed, true), (from.max(passed)..to, false)] {
+            for (from, to) in handled.gaps(range.start, range.end).into_iter().filter(is_final) {
+                let Some(first) = log.first_readable(from, to, is_read_committed) else { continue };
+                let text = match is_passed {
+                    true => {
+                        format!("the start offset reached {passed}, but no member processed offset {first}")
+                    }
+                    false => format!(
+                        "delivery stopped at offset {first}, expected it to reach the high watermark {}",
+                        range.end
+                    ),
+                };
+                findings.anomaly(Anomaly { is_passed, ..anomaly(AnomalyKind::Unread, first..to, &text) });
+            }
+        }
+        let exhausted = partition
+            .exhausted
+            .ranges()
+            .flat_map(|range| partition.dead_letters.overlaps(range.start, range.end));
+        for (from, to) in exhausted.flat_map(|(from, to)| partition.processed.overlaps(from, to)) {
+            let text =
+                format!("offset {from} was processed and has a dead letter, expected only one of these");
+            findings.anomaly(anomaly(AnomalyKind::Duplicate, from..to, &text));
+        }
+    }
+}
+
+impl Check for DeliversAll {
+    fn interest(&self) -> Interest {
+        Interest::NOTHING
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (group, spec) in &model.config().share_groups {
+            let mut own = model.shares().partitions.iter().filter(|((id, _), _)| id == group);
+            if spec.members.iter().any(|member| member.work.poison.is_some())
+                && own.all(|(_, one)| one.poison.count() == 0)
+            {
+                findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");
+            }
+            for (log, _) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
+                Self::check(&(group.clone(), log), end, model, findings);
+            }
+        }
+    }
+}

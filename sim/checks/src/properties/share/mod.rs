@@ -1,0 +1,80 @@
+//! Checks of share groups (KIP-932). All but `share-delivers-all` need only the events of brokers, and so also apply to
+//! external clients. Order is not checked: redelivered records come after later ones.
+//!
+//! | file | checks |
+//! |---|---|
+//! | `locks.rs` | `share-one-holder`, `share-delivery-counts` |
+//! | `progress.rs` | `share-acknowledged-once`, `share-start-offset` |
+//! | `delivery.rs` | `share-reads-committed`, `share-delivers-all` |
+
+mod delivery;
+#[cfg(test)]
+pub(crate) mod fixture;
+mod locks;
+mod progress;
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+
+use broker::ids::Offset;
+use broker::share::ShareChange;
+use broker::trace::Observation;
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
+
+pub use delivery::{DeliversAll, ReadsCommitted};
+pub use locks::{DeliveryCounts, OneHolder};
+pub use progress::{AcknowledgedOnce, StartOffset};
+
+use state::{InFlight, Model, ShareKey, SharePartition};
+
+use crate::Violation;
+use crate::anomaly::{Anomaly, AnomalyKind, Scope};
+
+/// An event of a share-partition, with the model after it.
+struct Changed<'a> {
+    event: &'a TraceEvent,
+    broker: HostId,
+    change: &'a ShareChange,
+    key: ShareKey,
+    partition: &'a SharePartition,
+    model: &'a Model,
+}
+
+impl<'a> Changed<'a> {
+    /// Returns `None` for any other event, and for the events of a deleted topic.
+    fn of(event: &'a TraceEvent, model: &'a Model) -> Option<Changed<'a>> {
+        let EventData::Node(Observation::Share(share)) = &event.data else { return None };
+        let (key, partition) =
+            model.share_partition(share).filter(|((_, log), _)| !model.log(*log).is_deleted)?;
+        Some(Changed { event, broker: event.host?, change: &share.change, key, partition, model })
+    }
+
+    /// Returns the earlier states of those of the event's records that lie within a range.
+    fn before(
+        &self,
+        within: Range<Offset>,
+    ) -> impl Iterator<Item = (Range<Offset>, Option<&'a InFlight>)> + use<'a> {
+        let all = &self.model.shares().step.before;
+        let first = all.partition_point(|(offsets, _)| offsets.end <= within.start);
+        let own = all[first..].iter().take_while(move |(offsets, _)| offsets.start < within.end);
+        own.map(|(offsets, record)| (offsets.clone(), record.as_ref()))
+    }
+
+    fn summary(&self, text: &str) -> String {
+        format!("share group {}, {}: {text}", self.key.0, self.model.log(self.key.1).id.partition)
+    }
+
+    fn violation(&self, offsets: Range<Offset>, text: &str) -> Violation {
+        let violation = Violation::detected_at(self.event, self.model, Some(self.key.1), self.summary(text));
+        violation.with_offsets(offsets.start, offsets.end).in_group(&self.key.0)
+    }
+
+    fn anomaly(&self, kind: AnomalyKind, scopes: Vec<Scope>, offsets: Range<Offset>, text: &str) -> Anomaly {
+        Anomaly::new(kind, scopes, self.summary(text)).at(self.key.1, offsets).in_group(&self.key.0)
+    }
+}
+
+/// Any offset.
+const ALL: Range<Offset> = Offset::MIN..Offset::MAX;

@@ -1,0 +1,154 @@
+//! `share-acknowledged-once`, `share-start-offset`: what is complete stays complete, and nothing else is passed.
+
+use std::ops::Range;
+
+use broker::ids::Offset;
+use broker::share::ShareChange;
+use broker::wire::share::RecordState;
+use plan::trace::TraceEvent;
+use reports::time::seconds;
+use state::{Acknowledgement, Model, Step, batch_offsets};
+
+use super::{ALL, Changed};
+use crate::anomaly::{AnomalyKind, Subject};
+use crate::{Check, Findings, Interest};
+
+/// Once the holder's ACCEPT or REJECT has succeeded, the record is not delivered again. Neither does one succeed at a leader
+/// whose successor has delivered the record. Source: KIP-932, KAFKA-17796, KAFKA-19476.
+#[derive(Debug, Default)]
+pub struct AcknowledgedOnce;
+
+impl AcknowledgedOnce {
+    /// Reports records that are delivered in spite of the state that was stored at the event `stored`.
+    fn report(
+        changed: &Changed<'_>,
+        stored: u64,
+        offsets: Range<Offset>,
+        text: &str,
+        findings: &mut Findings,
+    ) {
+        let scope = Subject::ShareState(changed.key.1, changed.key.0.clone()).at(stored as i64);
+        let count = (offsets.end - offsets.start) as u64;
+        findings.anomaly(
+            changed.anomaly(AnomalyKind::Duplicate, vec![scope], offsets, text).with_record_count(count),
+        );
+    }
+
+    fn check_fencing(changed: &Changed<'_>, stored: &Acknowledgement, findings: &mut Findings) {
+        for (successor, load) in
+            changed.partition.loads.iter().filter(|(_, load)| load.leader_epoch > stored.leader_epoch)
+        {
+            for (from, to) in
+                stored.offsets.iter().flat_map(|range| load.acquired.overlaps(range.start, range.end))
+            {
+                let text = format!(
+                    "the acknowledgement of offset {from} succeeds in leader epoch {}, expected it to be fenced, because {} has \
+                     delivered the record again in epoch {}",
+                    stored.leader_epoch,
+                    changed.model.name(*successor),
+                    load.leader_epoch
+                );
+                Self::report(changed, load.event, from..to, &text, findings);
+            }
+        }
+    }
+}
+
+impl Check for AcknowledgedOnce {
+    fn interest(&self) -> Interest {
+        Interest::SHARE
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(changed) = Changed::of(event, model) else { return };
+        if let Some(stored) = &model.shares().step.stored {
+            Self::check_fencing(&changed, stored, findings);
+        }
+        let ShareChange::Acquired { member, records, .. } = changed.change else { return };
+        for range in records {
+            findings.count_comparison((range.last_offset - range.first_offset + 1) as u64);
+            for (earlier, offsets) in
+                changed.partition.acknowledgements_of(range.first_offset..range.last_offset + 1)
+            {
+                let text = format!(
+                    "{member} acquires offset {}, expected no delivery after its successful acknowledgement at {}",
+                    offsets.start,
+                    seconds(earlier.at.0)
+                );
+                Self::report(&changed, earlier.event, offsets, &text, findings);
+            }
+        }
+    }
+}
+
+/// The start offset passes only records whose delivery is complete and stored, and offsets without a record for the group.
+/// The stored state claims no more than some leader had. Source: KIP-932, KAFKA-18494, KAFKA-19436.
+#[derive(Debug, Default)]
+pub struct StartOffset;
+
+impl StartOffset {
+    fn check_advance(changed: &Changed<'_>, to: Offset, findings: &mut Findings) {
+        let (group, index) = &changed.key;
+        let log = changed.model.log(*index);
+        // An external group can change its isolation level, so it may always skip aborted records.
+        let spec = changed.model.config().share_groups.get(group);
+        let is_read_committed = spec.is_none_or(|spec| spec.is_read_committed());
+        for (offsets, record) in changed.before(ALL) {
+            findings.count_comparison((offsets.end - offsets.start) as u64);
+            let state = match record {
+                Some(record) if record.write.is_some() => "whose acknowledgement is not stored yet",
+                Some(record) if record.state.is_terminal() => continue,
+                Some(_) => "which is still in flight",
+                None => "which was never delivered",
+            };
+            let Some(first) =
+                log.first_readable(offsets.start.max(log.start), offsets.end, is_read_committed)
+            else {
+                continue;
+            };
+            let text =
+                format!("the start offset advances to {to}, expected it to stop at offset {first}, {state}");
+            let scopes = [Subject::Branch(*index), Subject::Transactions(*index)]
+                .map(|one| one.over(first..offsets.end));
+            let anomaly = changed.anomaly(AnomalyKind::Skipped, scopes.into(), first..offsets.end, &text);
+            findings.anomaly(anomaly.counting_readable(is_read_committed).since(0));
+        }
+    }
+}
+
+impl Check for StartOffset {
+    fn interest(&self) -> Interest {
+        Interest::SHARE
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(changed @ Changed { partition, .. }) = Changed::of(event, model) else { return };
+        match changed.change {
+            ShareChange::StartAdvanced { to, .. } => Self::check_advance(&changed, *to, findings),
+            // Without the initialization, the state is from an earlier process of `serve`.
+            ShareChange::Loaded { start_offset, is_reset: false, batches, .. }
+                if partition.state_epoch.is_some() =>
+            {
+                findings.count_comparison(1);
+                let highest = model.shares().step.max_start;
+                if *start_offset > highest {
+                    let text = format!(
+                        "the stored start offset is {start_offset}, expected at most {highest}, that of a leader"
+                    );
+                    findings.violation(changed.violation(highest..*start_offset, &text));
+                }
+                let complete =
+                    batches.iter().filter(|batch| batch.state > RecordState::Acquired).map(batch_offsets);
+                for (from, to) in
+                    complete.flat_map(|offsets| partition.completed.gaps(offsets.start, offsets.end))
+                {
+                    let text = format!(
+                        "offset {from} is stored as complete, expected a leader to have completed it"
+                    );
+                    findings.violation(changed.violation(from..to, &text));
+                }
+            }
+            _ => {}
+        }
+    }
+}

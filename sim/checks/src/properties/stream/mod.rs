@@ -1,0 +1,135 @@
+//! Checks of stream applications.
+//!
+//! | file | checks |
+//! |---|---|
+//! | `results.rs` | the results match the queries |
+//! | `global_tables.rs` | tasks start only after the global tables are restored |
+//! | `history.rs` | when an incorrect result was computed |
+//! | `pull_queries.rs` | the results and the availability of pull queries |
+//! | `pull_tracker.rs` | what the client of pull queries has received |
+//! | `skips.rs` | the input that the comparison leaves out |
+//! | `standbys.rs` | a streams group has standby tasks only if it is configured to |
+//! | `stores.rs` | restored stores and standbys match their changelogs |
+//! | `tasks.rs` | each task has one owner, and tasks are balanced at the end |
+//! | `threads.rs` | one thread of an instance runs a task, and polls in time |
+
+mod global_tables;
+mod history;
+mod pull_queries;
+mod pull_tracker;
+mod results;
+mod skips;
+mod standbys;
+mod stores;
+mod tasks;
+mod threads;
+
+use std::ops::Range;
+
+use broker::ids::{Offset, TopicPartition};
+use plan::trace::TraceEvent;
+use state::StreamSpec;
+use streams::topology::TopicId;
+use streams::value::Record;
+
+pub use global_tables::GlobalTablesRestored;
+pub use pull_queries::{PullQueryAvailability, PullQueryResults};
+pub(crate) use pull_tracker::PullTracker;
+pub use results::StreamResults;
+pub use standbys::StandbysConfigured;
+pub use stores::StoresMatch;
+pub use tasks::{TaskOwnedOnce, TasksBalanced};
+pub use threads::{PollsInTime, TaskLockedOnce};
+
+use state::{ContributingEvent, EndOfRun, LogModel, Model};
+
+use crate::Findings;
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+
+/// The partitions of one topic of an application.
+pub fn partitions<'a>(
+    spec: &'a StreamSpec,
+    topic: TopicId,
+    end: &'a EndOfRun,
+) -> impl Iterator<Item = &'a TopicPartition> {
+    end.contents.keys().filter(move |partition| partition.topic == spec.topology.topics[topic].name)
+}
+
+/// Returns the records that application `name` would read from a partition at the end of the run, each with
+/// its offset and whether the application wrote it itself.
+pub fn committed_records<'a>(
+    name: &str,
+    partition: &TopicPartition,
+    end: &'a EndOfRun,
+    model: &'a Model,
+) -> impl Iterator<Item = (Offset, bool, Record)> + use<'a> {
+    let (config, log) = (model.config(), model.log_of(partition).map(|log| model.log(log)));
+    let (topology, group) = (&config.streams[name].topology, &config.groups[name]);
+    let source = log.zip(topology.find(&partition.topic));
+    end.contents.get(partition).map_or(&[][..], Vec::as_slice).iter().filter_map(
+        move |(offset, value, raw)| {
+            let (log, topic) = source?;
+            let is_aborted = group.is_read_committed && log.aborted_between(*offset, offset + 1) > 0;
+            let is_own = value
+                .and_then(|value| config.producer_of(value))
+                .is_some_and(|one| group.members.contains(&one.host));
+            Some((*offset, is_own, topology.topics[topic].codec.decode(raw).filter(|_| !is_aborted)?))
+        },
+    )
+}
+
+/// Why a store is not compared with its changelog outside of [`known_offsets`].
+const UNKNOWN_CHANGELOG: &str = "the changelog was compacted or deleted, or has not settled";
+
+/// Returns the offsets of a changelog for which the end of the run shows what a store must have had there. The final
+/// contents reach up to the first open transaction.
+fn known_offsets(changelog: &TopicPartition, log: &LogModel, end: &EndOfRun, model: &Model) -> Range<Offset> {
+    let is_known = end.is_drained
+        && end.contents.contains_key(changelog)
+        && model.deleted_logs(changelog).next().is_none()
+        && log.start == 0;
+    let readable = model.first_unstable_offset(log).map_or(Offset::MAX, |offset| offset + 1);
+    if is_known { log.compacted.end..readable } else { 0..0 }
+}
+
+/// A store that lacked a committed record. It is reported at the end of the run, when it is known which records the
+/// cluster has lost.
+#[derive(Debug)]
+struct StaleStore {
+    log: usize,
+    /// The offset of the record.
+    offset: Offset,
+    seen: TraceEvent,
+    summary: String,
+}
+
+impl StaleStore {
+    fn report(&self, model: &Model, findings: &mut Findings) {
+        let what = format!("the store lacks offset {} of {}", self.offset, model.log(self.log).id.partition);
+        findings.anomaly(store_conflict(
+            self.log,
+            self.offset,
+            &self.seen,
+            what,
+            self.summary.clone(),
+            model,
+        ));
+    }
+}
+
+/// Returns the anomaly of a store that differs from its changelog at this offset.
+fn store_conflict(
+    log: usize,
+    offset: Offset,
+    seen: &TraceEvent,
+    what: String,
+    summary: String,
+    model: &Model,
+) -> Anomaly {
+    let anomaly = Anomaly::new(AnomalyKind::Conflict, [Subject::Store(log).at(offset)], summary)
+        .with_evidence([ContributingEvent::event(seen, what)]);
+    // A later loss in the changelog changes what the store is compared with.
+    let is_rewritten =
+        !model.log(log).forks.is_empty() || !model.log(log).compacted.missed_markers.is_empty();
+    if is_rewritten { anomaly } else { anomaly.occurred_at(seen.event) }
+}

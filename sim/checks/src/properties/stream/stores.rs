@@ -1,0 +1,92 @@
+//! `store-restored` (W-2), `standby-committed` (W-3): a state store holds exactly the committed content of
+//! its changelog, and a global store that of its topic.
+
+use broker::collections::{VecMap, sort_by_key};
+use broker::ids::{Offset, TopicPartition};
+use plan::history::{HistoryEvent, StreamEvent};
+use plan::trace::{EventData, TraceEvent};
+use state::{EndOfRun, Model, Step};
+use streams::store::Store;
+use streams::value::{Position, Record};
+
+use super::{UNKNOWN_CHANGELOG, committed_records, known_offsets, store_conflict};
+use crate::{Check, Findings, Interest};
+
+/// A store matches its changelog when its task starts running or, with `STANDBY`, while it is a standby.
+/// A global store counts as that of a running task, and is compared up to once a second.
+/// Stores are compared at the end of the run, when transaction outcomes are known. Offsets that the cleaner
+/// has since compacted are skipped. Source: W-2, W-3.
+#[derive(Debug, Default)]
+pub struct StoresMatch<const STANDBY: bool>(VecMap<(String, TopicPartition), Vec<Report>>);
+
+/// The changelog offset and the digest of a store, with the event that reported them.
+type Report = (Offset, u64, TraceEvent);
+
+/// Returns the committed records of a partition with their offsets, in the form that they have in a store.
+fn store_rows<'a>(
+    name: &str,
+    partition: &TopicPartition,
+    end: &'a EndOfRun,
+    model: &'a Model,
+) -> impl Iterator<Item = (Offset, Record)> {
+    let topology = &model.config().streams[name].topology;
+    let global = topology.find(&partition.topic).and_then(|topic| topology.script.relations.get(topic));
+    committed_records(name, partition, end, model).filter_map(move |(offset, _, record)| {
+        let Some(table) = global else { return Some((offset, record)) };
+        let row = table.schema.widen(record, Position { partition: partition.partition, offset });
+        (!row.key.value.is_null()).then_some((offset, row))
+    })
+}
+
+impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
+    fn interest(&self) -> Interest {
+        Interest::STREAM
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+        if let EventData::Client(HistoryEvent::Stream(StreamEvent::Holds {
+            changelog,
+            offset,
+            digest,
+            is_standby,
+        })) = &event.data
+            && *is_standby == STANDBY
+            && let Some((name, _)) = model.config().stream_of(event)
+        {
+            self.0.entry((name.clone(), changelog.clone())).or_default().push((
+                *offset,
+                *digest,
+                event.clone(),
+            ));
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for ((name, changelog), reports) in &mut self.0 {
+            let Some(index) = model.log_of(changelog) else { continue };
+            let (known, count) = (known_offsets(changelog, model.log(index), end, model), reports.len());
+            reports.retain(|(offset, ..)| known.contains(offset));
+            findings.skip((count - reports.len()) as u64, UNKNOWN_CHANGELOG);
+            sort_by_key(reports, |(offset, ..)| *offset);
+            let (mut store, mut rows) =
+                (Store::default(), store_rows(name, changelog, end, model).peekable());
+            for (offset, digest, event) in reports.iter() {
+                while let Some((_, row)) = rows.next_if(|(at, _)| at < offset) {
+                    store.put(&row);
+                }
+                findings.count_comparison(1);
+                if store.digest() != *digest {
+                    let (instance, store_kind) = (
+                        event.host.map(|host| model.name(host)).unwrap_or_default(),
+                        if STANDBY { "standby" } else { "store" },
+                    );
+                    let summary = format!(
+                        "the {store_kind} of {instance} differs from the committed content of {changelog} below offset {offset}"
+                    );
+                    let what = format!("{instance} reports its {store_kind}");
+                    findings.anomaly(store_conflict(index, *offset, event, what, summary, model));
+                }
+            }
+        }
+    }
+}

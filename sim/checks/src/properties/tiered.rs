@@ -1,0 +1,263 @@
+//! The checks of tiered storage (KIP-405). `retention-legal` covers the limits of remote retention.
+
+use std::ops::Range;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, ProducerId};
+use broker::tiered::{PrefixSource, TieredChange};
+use broker::trace::Observation;
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
+use state::{EndOfRun, LogModel, Model, Replica, Step, agreeing};
+
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::{Check, Findings, Interest, Violation};
+
+/// The replica that an event is about.
+struct Place<'a> {
+    index: usize,
+    log: &'a LogModel,
+    host: HostId,
+    replica: &'a Replica,
+}
+
+/// Returns the change in an event of a tiered partition, unless its topic is deleted.
+fn change<'a>(event: &'a TraceEvent, step: &Step, model: &'a Model) -> Option<(&'a TieredChange, Place<'a>)> {
+    let EventData::Node(Observation::Tiered(tiered)) = &event.data else { return None };
+    let (index, host) = step.log.zip(event.host)?;
+    let log = Some(model.log(index)).filter(|log| !log.is_deleted)?;
+    Some((&tiered.change, Place { index, log, host, replica: log.replica(host)? }))
+}
+
+fn anomaly(kind: AnomalyKind, log: usize, offsets: Range<Offset>, summary: String) -> Anomaly {
+    let records = (offsets.end - offsets.start).unsigned_abs();
+    Anomaly::new(kind, [Subject::Remote(log).over(offsets.clone())], summary)
+        .at(log, offsets)
+        .with_record_count(records)
+}
+
+/// Checks that every offset from the log start offset on is on the leader's disk or in a readable remote segment of
+/// the leader's history. It is evaluated when a replica deletes segments or becomes the leader, and at the end.
+#[derive(Debug, Default)]
+pub struct LogComplete {
+    /// By log, the end of the offsets that were reported.
+    reported: VecMap<usize, Offset>,
+}
+
+impl LogComplete {
+    fn evaluate(&mut self, index: usize, model: &Model, findings: &mut Findings) {
+        let log = model.log(index);
+        findings.evaluations +=
+            u64::from(log.replicas.values().any(|replica| replica.local_start > replica.start));
+        for gap in model.offsets_in_no_tier(log) {
+            let reported = self.reported.entry(index).or_default();
+            let gap = gap.start.max(*reported)..gap.end;
+            if !gap.is_empty() {
+                *reported = gap.end;
+                let summary = format!(
+                    "offsets {gap:?} of {} are neither on the leader's disk nor in the object store",
+                    log.id
+                );
+                findings
+                    .anomaly(anomaly(AnomalyKind::InNoTier, index, gap, summary).counting_readable(false));
+            }
+        }
+    }
+}
+
+impl Check for LogComplete {
+    fn interest(&self) -> Interest {
+        Interest::TIERED.and(Interest::BECAME_LEADER)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let has_deleted = matches!(change(event, step, model), Some((TieredChange::LocalDeleted { .. }, _)));
+        if let Some(index) = step.log.filter(|_| has_deleted || step.takeover.is_some()) {
+            self.evaluate(index, model, findings);
+        }
+    }
+
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        model.logs().for_each(|(index, _)| self.evaluate(index, model, findings));
+    }
+}
+
+/// Checks that local retention deletes only records that are in readable remote segments of the replica's history.
+#[derive(Debug, Default)]
+pub struct LocalDeletionSafe;
+
+impl Check for LocalDeletionSafe {
+    fn interest(&self) -> Interest {
+        Interest::TIERED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let Some((TieredChange::LocalDeleted { offsets }, at)) = change(event, step, model) else { return };
+        findings.count_comparison((offsets.end - offsets.start).unsigned_abs());
+        for gap in at.log.not_uploaded(&at.replica.chain, offsets.clone()) {
+            let summary = format!(
+                "{} deletes offsets {gap:?} of {} from its disk, but no remote segment has these records",
+                model.name(at.host),
+                at.log.id
+            );
+            findings.anomaly(anomaly(AnomalyKind::NotUploaded, at.index, gap, summary));
+        }
+    }
+}
+
+/// Checks that a remote read returns batches of the leader epochs that the broker's log has at their offsets.
+#[derive(Debug, Default)]
+pub struct ReadsMatch {
+    /// By log and first divergent offset, the end of the offsets that were reported.
+    reported: VecMap<(usize, Offset), Offset>,
+}
+
+impl Check for ReadsMatch {
+    fn interest(&self) -> Interest {
+        Interest::TIERED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let Some((TieredChange::Read { segment, offsets }, at)) = change(event, step, model) else { return };
+        findings.count_comparison((offsets.end - offsets.start).unsigned_abs());
+        let divergence = agreeing(segment, &at.replica.chain).end;
+        let reported = self.reported.get(&(at.index, divergence)).copied().unwrap_or(divergence);
+        let wrong = reported.max(offsets.start).max(at.log.start)..offsets.end;
+        if !wrong.is_empty() {
+            self.reported.insert((at.index, divergence), wrong.end);
+            let summary = format!(
+                "{} serves offsets {wrong:?} of {} from a remote segment that has other records there than the log",
+                model.name(at.host),
+                at.log.id
+            );
+            let replaced = (wrong.end.min(at.log.committed.end()) - wrong.start).max(1).unsigned_abs();
+            findings
+                .anomaly(anomaly(AnomalyKind::Misread, at.index, wrong, summary).with_record_count(replaced));
+        }
+    }
+}
+
+/// Checks that a leader uploads only segments below its last stable offset.
+#[derive(Debug, Default)]
+pub struct UploadsStable;
+
+impl Check for UploadsStable {
+    fn interest(&self) -> Interest {
+        Interest::TIERED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let Some((TieredChange::UploadBegan(segment), at)) = change(event, step, model) else { return };
+        findings.count_comparison(1);
+        let stable = at.replica.first_unstable_offset.unwrap_or(Offset::MAX).min(at.replica.high_watermark);
+        if segment.offsets.end > stable {
+            let summary = format!(
+                "{} uploads offsets {:?} of {}, but its last stable offset is {stable}",
+                model.name(at.host),
+                segment.offsets,
+                at.log.id
+            );
+            findings.violation(
+                Violation::detected_at(event, model, step.log, summary)
+                    .with_offsets(stable, segment.offsets.end),
+            );
+        }
+    }
+}
+
+/// Checks that the last remote copy of committed records is deleted only after the log start offset has passed them.
+#[derive(Debug, Default)]
+pub struct RemoteDeletionLegal;
+
+impl Check for RemoteDeletionLegal {
+    fn interest(&self) -> Interest {
+        Interest::TIERED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(Observation::Tiered(tiered)), Some(index)) = (&event.data, step.log) else {
+            return;
+        };
+        let (TieredChange::Recorded(segment, _), log) = (&tiered.change, model.log(index)) else { return };
+        if !step.is_remote_deletion || log.is_deleted {
+            return;
+        }
+        findings.count_comparison(1);
+        for gap in log.not_uploaded(&log.committed, agreeing(segment, &log.committed)) {
+            let summary = format!(
+                "the remote copy of offsets {gap:?} of {} is deleted, but the log start offset is {}",
+                log.id, log.start
+            );
+            findings.anomaly(anomaly(AnomalyKind::Removed, index, gap, summary));
+        }
+    }
+}
+
+/// Checks that a follower which starts from remote state gets the leader epochs and the producers of the records that
+/// it does not copy. After a loss of committed records, only the records that have replaced them are compared.
+#[derive(Debug, Default)]
+pub struct StateMatches;
+
+impl Check for StateMatches {
+    fn interest(&self) -> Interest {
+        Interest::TIERED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let Some((
+            TieredChange::PrefixLoaded { source: PrefixSource::Store, offsets, epochs, producers },
+            at,
+        )) = change(event, step, model)
+        else {
+            return;
+        };
+        let (chain, last) = (&at.replica.chain, offsets.end - 1);
+        let loaded = |offset| epochs.iter().rfind(|(_, start)| *start <= offset).map(|(epoch, _)| *epoch);
+        let is_discarded = |epoch| at.log.forks.iter().any(|fork| fork.contains_batch(last, epoch));
+        if !chain.is_anchored()
+            || [loaded(last), chain.epoch_at(last)].into_iter().flatten().any(is_discarded)
+        {
+            return findings.skip(1, "the state is that of discarded records, or was written before the run");
+        }
+        // A replica that truncates below its local log start offset forgets the producers of earlier records.
+        let truncations = at.log.forks.iter().map(|fork| fork.offsets.start).filter(|start| *start <= last);
+        let offsets = truncations.fold(offsets.start.max(at.log.start), Offset::max)..offsets.end;
+        findings.count_comparison((epochs.len() + producers.len()) as u64);
+        let mut lasts = at.log.batches(chain, offsets.clone()).map(|batch| batch.end().min(offsets.end) - 1);
+        let wrong_epoch = lasts.find(|offset| loaded(*offset) != chain.epoch_at(*offset));
+        let missing = wrong_epoch
+            .map(|offset| ("leader epoch", offset))
+            .or_else(|| Some(("producer state", unknown_batch(&at, offsets.clone(), producers, model)?)));
+        if let Some((what, offset)) = missing {
+            let summary = format!(
+                "{} starts {} from remote state at offset {}, without the {what} of offset {offset}",
+                model.name(at.host),
+                at.log.id,
+                offsets.end
+            );
+            findings.violation(
+                Violation::detected_at(event, model, step.log, summary).with_offsets(offset, offset + 1),
+            );
+        }
+    }
+}
+
+/// Returns the last offset of a producer's last batch in `offsets`, if it is not in `loaded` and cannot have expired.
+fn unknown_batch(
+    at: &Place<'_>,
+    offsets: Range<Offset>,
+    loaded: &[(ProducerId, Offset)],
+    model: &Model,
+) -> Option<Offset> {
+    let mut lasts = VecMap::new();
+    for batch in at.log.batches(&at.replica.chain, offsets).filter(|batch| batch.producer_id >= 0) {
+        lasts.insert(batch.producer_id, batch);
+    }
+    let unknown = lasts.into_values().find(|batch| {
+        !loaded
+            .iter()
+            .any(|(id, last)| *id == batch.producer_id && (batch.is_control || *last == batch.end() - 1))
+            && !model.cluster().nodes().any(|(_, host)| model.may_have_expired(host, batch.max_timestamp))
+    });
+    unknown.map(|batch| batch.end() - 1)
+}

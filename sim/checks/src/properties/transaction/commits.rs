@@ -1,0 +1,105 @@
+//! `transactions-commit`: the transactions of a producer that is in no group are committed.
+
+use std::ops::Range;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use state::{CheckerConfig, EndOfRun, Model, Step};
+
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+
+#[derive(Debug, Default)]
+struct Transaction {
+    /// The identities of its records.
+    records: Option<Range<i64>>,
+    sent: u64,
+    acked: u64,
+    /// The log and the first offset of the last acknowledged batch.
+    location: Option<(usize, Offset)>,
+    is_checkpointed: bool,
+    /// Whether the transaction ended before its producer could have requested the commit.
+    is_abandoned: bool,
+}
+
+impl Transaction {
+    fn is_aborted(&self, model: &Model) -> bool {
+        // At a forked offset the log may have a record of another transaction.
+        self.is_abandoned
+            || self.location.is_some_and(|(log, at)| {
+                !model.log(log).is_forked_at(at) && model.log(log).aborted_between(at, at + 1) > 0
+            })
+    }
+}
+
+/// Checks that every transaction of a producer that is in no group is committed in the log. Such a producer has
+/// no input in Kafka to read again. With checkpoints, only checkpointed transactions count, because the
+/// application replays the others. Source: KIP-98, KIP-939.
+#[derive(Debug, Default)]
+pub struct TransactionsCommit(VecMap<HostId, Vec<Transaction>>);
+
+impl Check for TransactionsCommit {
+    fn new(config: &CheckerConfig) -> Self {
+        let producers = config.producers.iter().filter(|producer| producer.transactions.is_some());
+        TransactionsCommit(producers.map(|producer| (producer.host, Vec::new())).collect())
+    }
+
+    fn interest(&self) -> Interest {
+        Interest::TRANSACTION.and(Interest::SENT).and(Interest::ACKED).and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+        let Some(all) = event.host.and_then(|host| self.0.get_mut(&host)) else { return };
+        if matches!(event.data, EventData::Client(HistoryEvent::TransactionBegun)) {
+            all.push(Transaction::default());
+        }
+        let Some(last) = all.last_mut() else { return };
+        match &event.data {
+            EventData::Client(HistoryEvent::Sent { values, .. }) => {
+                last.records.get_or_insert(values.ids()).end = values.ids().end;
+                last.sent += values.count();
+            }
+            EventData::Client(HistoryEvent::Acked { partition, base_offset, values, .. }) => {
+                last.acked += values.len() as u64;
+                last.location = model.log_of(partition).zip(*base_offset);
+            }
+            EventData::Client(HistoryEvent::TransactionCheckpointed) => last.is_checkpointed = true,
+            EventData::Client(HistoryEvent::TransactionEnded { is_committed: Some(false) }) => {
+                last.is_abandoned = true
+            }
+            EventData::Client(HistoryEvent::TransactionEnded { .. }) => last.acked = last.sent,
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
+                last.is_abandoned |= last.acked < last.sent
+            }
+            _ => {}
+        }
+    }
+
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for producer in &model.config().producers {
+            let replays = producer.has_checkpoints();
+            let all = self.0.get(&producer.host).into_iter().flatten();
+            for one in all.filter(|one| one.is_checkpointed || !replays) {
+                findings.count_comparison(one.sent);
+                let Some(records) = one.records.clone().filter(|_| one.is_aborted(model)) else { continue };
+                let summary = format!(
+                    "a transaction of {} with {} records was aborted, expected it to commit",
+                    model.name(producer.host),
+                    one.sent
+                );
+                let mut scopes = vec![Subject::Records(None).over(records)];
+                scopes.extend(one.location.map(|(log, at)| Subject::Transactions(log).at(at)));
+                let anomaly =
+                    Anomaly::new(AnomalyKind::Uncommitted, scopes, summary).with_record_count(one.sent);
+                findings.anomaly(
+                    anomaly
+                        .reported_under(TopicPartition::new(producer.topic.as_str(), WHOLE_TOPIC))
+                        .since(0),
+                );
+            }
+        }
+    }
+}

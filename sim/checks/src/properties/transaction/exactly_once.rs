@@ -1,0 +1,727 @@
+//! exactly-once (T-9): a transactional application commits exactly one copy of each input record.
+
+use std::collections::BTreeMap;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use plan::HostId;
+use plan::history::{HistoryEvent, Value};
+use plan::trace::{EventData, TraceEvent};
+use state::ranges::RangeSet;
+use state::{ACKED_BY_DELETED_TOPIC, EndOfRun, GroupSpec, LogModel, Model, Step, TopicDeletion};
+
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::properties::group::ExpectedStarts;
+use crate::{Check, Findings, Interest};
+
+/// An input log of a group, with the offsets whose output copies were delivered.
+#[derive(Debug)]
+struct InputLog {
+    group: String,
+    log: usize,
+    copied: RangeSet,
+    /// The highest input offset whose output was delivered. The application has passed all lower ones.
+    last_delivered: Offset,
+}
+
+/// Consecutive output records that one transaction derived from consecutive input records.
+#[derive(Debug, Clone, Copy)]
+struct OutputRun {
+    source: usize,
+    offset: Offset,
+    len: u64,
+    /// The trace event at which the last of the output records was derived.
+    event: u64,
+}
+
+/// An output record that was acknowledged and that no `read_committed` consumer has received yet.
+#[derive(Debug, Clone, Copy)]
+struct PendingOutput {
+    log: usize,
+    offset: Offset,
+    /// Whether its producer was told that its transaction committed.
+    is_committed: bool,
+}
+
+/// An application reads, writes and commits its offsets in transactions. A `read_committed` client never
+/// receives two copies of one input record, and when the run has settled it has received one copy of each.
+/// Source: T-9, KIP-98, KIP-447.
+#[derive(Debug, Default)]
+pub struct ExactlyOnce {
+    sources: Vec<InputLog>,
+    /// The ranges of consecutive output records, keyed by the id of the first record of each.
+    runs: BTreeMap<Value, OutputRun>,
+    /// The ids of the output records that a `read_committed` consumer received.
+    delivered: RangeSet,
+    pending: BTreeMap<Value, PendingOutput>,
+    /// The first and the last output record of each member's open transaction.
+    open: VecMap<HostId, (Value, Value)>,
+    expected_start: ExpectedStarts,
+}
+
+impl ExactlyOnce {
+    fn source(&mut self, group: &str, log: usize) -> usize {
+        self.sources.iter().position(|one| one.log == log && one.group == group).unwrap_or_else(|| {
+            self.sources.push(InputLog {
+                group: group.to_owned(),
+                log,
+                copied: RangeSet::default(),
+                last_delivered: -1,
+            });
+            self.sources.len() - 1
+        })
+    }
+
+    fn record_output(&mut self, host: HostId, value: Value, (source, offset): (usize, Offset), event: u64) {
+        let first = self.open.get(&host).map_or(value, |(first, _)| *first);
+        self.open.insert(host, (first, value));
+        match self.runs.range_mut(first..value).next_back() {
+            Some((start, run))
+                if run.source == source
+                    && start.0 + run.len == value.0
+                    && run.offset + run.len as Offset == offset =>
+            {
+                (run.len, run.event) = (run.len + 1, event);
+            }
+            _ => _ = self.runs.insert(value, OutputRun { source, offset, len: 1, event }),
+        }
+    }
+
+    /// Returns the range that contains an output record, and the offset of the input that it was derived
+    /// from.
+    fn input_of(&self, value: Value) -> Option<(OutputRun, Offset)> {
+        let (start, run) = self.runs.range(..=value).next_back()?;
+        (value.0 - start.0 < run.len).then(|| (*run, run.offset + (value.0 - start.0) as Offset))
+    }
+
+    fn on_ack(&mut self, log: usize, copies: impl Iterator<Item = (Offset, Value)>) {
+        for (offset, value) in copies {
+            if self.input_of(value).is_some() && !self.delivered.contains(value.0 as i64) {
+                self.pending.insert(value, PendingOutput { log, offset, is_committed: false });
+            }
+        }
+    }
+
+    fn on_transaction_ended(&mut self, host: HostId, is_committed: Option<bool>) {
+        let Some((first, last)) = self.open.remove(&host) else { return };
+        match is_committed {
+            Some(true) => self.pending.range_mut(first..=last).for_each(|(_, copy)| copy.is_committed = true),
+            Some(false) => self.pending.extract_if(first..=last, |_, _| true).for_each(drop),
+            None => {}
+        }
+    }
+
+    fn read(
+        &mut self,
+        partition: &TopicPartition,
+        (at, value): (Offset, Value),
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let Some((run, offset)) = self.input_of(value) else { return };
+        findings.count_comparison(1);
+        self.pending.remove(&value);
+        let source = &mut self.sources[run.source];
+        source.last_delivered = source.last_delivered.max(offset);
+        if !self.delivered.insert(value.0 as i64) || source.copied.insert(offset) {
+            return;
+        }
+        self.report_duplicate((run, offset), (partition, at), model, findings);
+    }
+
+    /// Reports that the output record at `at` is the second committed one for the input record at `offset`.
+    fn report_duplicate(
+        &self,
+        (run, offset): (OutputRun, Offset),
+        (partition, at): (&TopicPartition, Offset),
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let InputLog { group, log, .. } = &self.sources[run.source];
+        let (from, output) = (&model.log(*log).id.partition, model.log_of(partition));
+        let summary = format!(
+            "offset {offset} of {from} was transformed twice by {group}, and both outputs are committed: \
+             the second is at {partition}:{at}"
+        );
+        let copies = self.committed_outputs(run.source, offset);
+        let mut scopes = vec![Subject::Input(*log, group.as_str().into()).at(offset)];
+        scopes.extend(copies.iter().map(|(value, _)| Subject::Records(None).at(value.0 as i64)));
+        scopes.extend(output.map(|output| Subject::Transactions(output).at(at)));
+        let happened = copies.iter().map(|(_, event)| *event).fold(run.event, u64::max);
+        let anomaly = Anomaly::new(AnomalyKind::Duplicate, scopes, summary)
+            .at(output, at..at + 1)
+            .reported_under(from.clone());
+        findings.anomaly(match model.log(*log).is_forked_at(offset) {
+            // The two copies may be of different records.
+            true => Anomaly {
+                kind: AnomalyKind::Conflict,
+                scopes: vec![Subject::Branch(*log).at(offset)],
+                ..anomaly.since(0)
+            },
+            false
+                if output.is_some_and(|log| {
+                    model.log(log).compacted.missed_markers.is_empty() && model.log(log).forks.is_empty()
+                }) =>
+            {
+                anomaly.occurred_at(happened)
+            }
+            // An aborted copy becomes visible when its marker is lost, which is later than it was made.
+            false => anomaly,
+        });
+    }
+
+    /// Returns the delivered or committed copies of an input record, each with the event at which it was made.
+    fn committed_outputs(&self, source: usize, offset: Offset) -> Vec<(Value, u64)> {
+        let runs = self.runs.iter().filter(|(_, run)| {
+            run.source == source && (run.offset..run.offset + run.len as Offset).contains(&offset)
+        });
+        let copies = runs.map(|(start, run)| (Value(start.0 + (offset - run.offset) as u64), run.event));
+        let is_committed = |value: &Value| self.pending.get(value).is_some_and(|copy| copy.is_committed);
+        copies.filter(|(value, _)| self.delivered.contains(value.0 as i64) || is_committed(value)).collect()
+    }
+
+    /// Checks a further copy of an input record that was deleted or compacted away before it was delivered.
+    fn check_undelivered_copy(
+        &self,
+        copy: PendingOutput,
+        input: (OutputRun, Offset),
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let output = model.log(copy.log);
+        if output.aborted_between(copy.offset, copy.offset + 1) > 0 {
+            return;
+        }
+        let is_intact = |log: &LogModel| log.forks.is_empty() && log.compacted.missed_markers.is_empty();
+        if copy.is_committed && !output.is_deleted && model.logs_of(&output.id.partition.topic).all(is_intact)
+        {
+            self.report_duplicate(input, (&output.id.partition, copy.offset), model, findings);
+        } else {
+            findings.skip(
+                1,
+                "a second output of an input record was never delivered, and may have been committed",
+            );
+        }
+    }
+
+    /// Reports the inputs whose copies were written and never delivered to `reader`.
+    fn check_pending(&mut self, group: &str, reader: HostId, model: &Model, findings: &mut Findings) {
+        let own = |(value, copy): (&Value, &PendingOutput)| Some((*value, *copy, self.input_of(*value)?));
+        let mut copies: Vec<_> = self.pending.iter().filter_map(own).collect();
+        copies.retain(|(.., (run, _))| self.sources[run.source].group == group);
+        copies.sort_by_key(|(_, copy, _)| !copy.is_committed);
+        for (value, copy, (run, offset)) in copies {
+            if self.sources[run.source].copied.contains(offset) {
+                self.check_undelivered_copy(copy, (run, offset), model, findings);
+                continue;
+            }
+            let InputLog { log, copied, .. } = &mut self.sources[run.source];
+            let output = model.log(copy.log);
+            // `compaction-keeps-latest` checks what the cleaner removes.
+            if output.compacted.next_retained(copy.offset) > copy.offset {
+                // The cleaner also removes aborted records, whose input must still be processed.
+                if copy.is_committed || output.aborted_between(copy.offset, copy.offset + 1) == 0 {
+                    copied.insert(offset);
+                }
+                continue;
+            }
+            copied.insert(offset);
+            // The input of an aborted transaction may be compacted away before it is read again.
+            if !copy.is_committed && model.log(*log).compacted.next_retained(offset) > offset {
+                findings.skip(1, "the outcome of a transaction is unknown, and its input was compacted away");
+                continue;
+            }
+            let position = model.client(reader).reads.get(&copy.log).and_then(|read| read.position);
+            let is_passed = copy.is_committed && position.is_some_and(|position| position > copy.offset);
+            let mut scopes = Scope::of_unread(copy.log, copy.offset..copy.offset + 1, true);
+            scopes.extend([Subject::Records(None).at(value.0 as i64), Subject::Client(reader).whole()]);
+            if !copy.is_committed {
+                scopes.extend(Scope::of_unread_by(group, *log, offset..offset + 1, true));
+            }
+            let kind =
+                if is_passed { AnomalyKind::OutputNotDelivered } else { AnomalyKind::OutputNotProduced };
+            let (from, to) = (&model.log(*log).id.partition, &model.log(copy.log).id.partition);
+            let summary = format!(
+                "the output of {group} for offset {offset} of {from}, at {to}:{}, was never delivered",
+                copy.offset
+            );
+            findings.anomaly(
+                Anomaly::new(kind, scopes, summary).at(copy.log, copy.offset..copy.offset + 1).since(0),
+            );
+        }
+    }
+
+    /// Reports the input records for which no output was written.
+    fn check_inputs(&mut self, (group, spec): (&str, &GroupSpec), model: &Model, findings: &mut Findings) {
+        for (index, log) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
+            findings.evaluations += 1;
+            let (source, partition) = (self.source(group, index), &log.id.partition);
+            let first = if spec.skipping_reset_policy.is_some() {
+                self.expected_start.start_offset(group, partition)
+            } else {
+                0
+            };
+            for (from, to) in self.sources[source].copied.gaps(first, log.committed.end()) {
+                let Some(first) = log.first_readable(from, to, spec.is_read_committed) else { continue };
+                let summary =
+                    format!("no output of {group} for offset {first} of {partition} was ever delivered");
+                let scopes = Scope::of_unread_by(group, index, first..to, spec.is_read_committed);
+                let anomaly =
+                    Anomaly::new(AnomalyKind::OutputNotProduced, scopes, summary).at(index, first..to);
+                let is_passed = first < self.sources[source].last_delivered;
+                findings.anomaly(Anomaly {
+                    is_passed,
+                    ..anomaly.counting_readable(spec.is_read_committed).since(0)
+                });
+            }
+        }
+    }
+}
+
+/// Returns a client that reads everything that a group writes, and only what is committed.
+fn reader_of(group: &GroupSpec, model: &Model) -> Option<HostId> {
+    let whole =
+        model.config().consumers.iter().filter(|one| one.partitions.is_none() && !one.resets_to_latest);
+    let mut readers =
+        whole.filter(|one| one.is_read_committed && Some(&one.topic) == group.output_topic.as_ref());
+    readers.next_back().map(|one| one.host)
+}
+
+impl Check for ExactlyOnce {
+    fn interest(&self) -> Interest {
+        Interest::TRANSACTION
+            .and(Interest::POLLED)
+            .and(Interest::ACKED)
+            .and(Interest::FAILED)
+            .and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host.filter(|_| model.config().has_transactions()) else { return };
+        self.expected_start.observe(event, model);
+        let deleted =
+            |partition| model.deleted_logs(partition).last().and_then(|log| model.index_of(&log.id));
+        match &event.data {
+            EventData::Client(HistoryEvent::Derived { value, from, offset }) => {
+                let Some((group, log)) = model.config().group_of(host).zip(model.log_of(from)) else {
+                    return;
+                };
+                let source = self.source(group, log);
+                self.record_output(host, *value, (source, *offset), event.event);
+            }
+            EventData::Client(HistoryEvent::TransactionBegun) => self.on_transaction_ended(host, None),
+            EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {
+                self.on_transaction_ended(host, *is_committed)
+            }
+            EventData::Client(HistoryEvent::Acked { partition, base_offset: Some(base), values, .. }) => {
+                model
+                    .log_of(partition)
+                    .into_iter()
+                    .for_each(|log| self.on_ack(log, (*base..).zip(values.iter().copied())));
+            }
+            EventData::Client(HistoryEvent::Failed { error, .. }) if error != ACKED_BY_DELETED_TOPIC => {}
+            // These records were acknowledged by a topic that has been deleted.
+            EventData::Client(
+                HistoryEvent::Acked { partition, values, .. }
+                | HistoryEvent::Failed { partition, values, .. },
+            ) => {
+                deleted(partition)
+                    .into_iter()
+                    .for_each(|log| self.on_ack(log, values.iter().map(|value| (0, *value))));
+            }
+            EventData::Client(HistoryEvent::Polled { partition, records })
+                if model.config().reads_transactions(host, &partition.topic) =>
+            {
+                records.iter().for_each(|record| self.read(partition, *record, model, findings));
+            }
+            _ => {}
+        }
+    }
+
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _findings: &mut Findings,
+    ) {
+        self.expected_start.on_topic_deleted(&deletion.topic);
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (group, spec) in model.config().groups.iter().filter(|(_, spec)| spec.output_topic.is_some()) {
+            match reader_of(spec, model) {
+                Some(reader) if end.is_drained => {
+                    self.check_pending(group, reader, model, findings);
+                    self.check_inputs((group, spec), model, findings);
+                }
+                Some(_) => findings.skip(
+                    1,
+                    "the run ended before the application had finished, so the check for missing output is skipped",
+                ),
+                None => findings.skip(
+                    1,
+                    "no read_committed consumer reads the whole output, so the check for missing output is skipped",
+                ),
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::{NodeId, TopicId, TopicPartition};
+    use broker::io::ExitReason;
+    use broker::trace::{AppendRole, Election, MetadataEvent};
+    use plan::Misconfiguration;
+    use plan::history::{Acks, HistoryEvent, PositionReason};
+    use plan::trace::{CrashMode, EventData, WorldEvent};
+    use reports::model::Anomaly;
+    use scenarios::model::FaultType;
+    use state::CheckerConfig;
+
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    const NAME: &str = "exactly-once";
+    const OLD: TopicId = TopicId::from_u128(78);
+    const NEW: TopicId = TopicId::from_u128(79);
+
+    /// Returns a trace in which three records are committed and an application has made copies 1 to 3 of
+    /// them.
+    fn copied(config: CheckerConfig) -> TraceBuilder {
+        let mut trace = TraceBuilder::started(config);
+        trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
+        (0..3).for_each(|offset| derive(&mut trace, offset as u64 + 1, offset));
+        trace
+    }
+
+    fn derive(trace: &mut TraceBuilder, n: u64, offset: i64) {
+        let value = values(n..n + 1)[0];
+        trace.client(PRODUCER, HistoryEvent::Derived { value, from: partition(), offset });
+    }
+
+    #[test]
+    fn one_copy_of_each_record_is_accepted_however_often_it_is_read() {
+        let mut trace = copied(transform_config());
+        derive(&mut trace, 9, 1);
+        trace.poll_output(0, values(1..4)).poll_output(0, values(1..4));
+        assert_eq!(trace.outcome(NAME), CheckResult::Held, "copy 9 was aborted");
+    }
+
+    #[test]
+    fn t_9_two_copies_of_one_record_are_rejected() {
+        let mut trace = copied(transform_config());
+        derive(&mut trace, 9, 1);
+        trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
+        let result = trace.verdict(NAME);
+        assert_eq!((result.result, result.violations.len()), (CheckResult::Violated, 1));
+        assert!(result.violations[0].summary.starts_with("offset 1 of orders"), "{result:?}");
+        assert_eq!(result.violations[0].offsets, Some((5, 5)));
+    }
+
+    #[test]
+    fn a_second_copy_is_reported_although_it_was_never_delivered() {
+        for (is_committed, expected, skipped) in [
+            (Some(true), CheckResult::Violated, 0),
+            (None, CheckResult::Held, 1),
+            (Some(false), CheckResult::Held, 0),
+        ] {
+            let mut trace = copied(transform_config());
+            trace
+                .create("copies", NEW, 6)
+                .poll_output(0, values(1..4))
+                .client(PRODUCER, HistoryEvent::TransactionBegun);
+            derive(&mut trace, 9, 1);
+            let acked = HistoryEvent::Acked {
+                partition: TopicPartition::new("copies", 0),
+                acks: Acks::All,
+                is_idempotent: true,
+                base_offset: Some(5),
+                values: values(9..10),
+            };
+            trace.client(PRODUCER, acked).client(PRODUCER, HistoryEvent::TransactionEnded { is_committed });
+            let result = trace.verdict(NAME);
+            assert_eq!((result.result, result.skipped.len()), (expected, skipped), "{is_committed:?}");
+        }
+    }
+
+    /// A cause that stops a group from reading does not permit a duplicate.
+    #[test]
+    fn cause_that_blocks_reading_permits_no_duplicate() {
+        let mut config = transform_config();
+        let blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
+        config.groups.values_mut().for_each(|group| group.blocking_setting = blocking_setting.clone());
+        let mut trace = copied(config);
+        derive(&mut trace, 9, 1);
+        trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+    }
+
+    #[test]
+    fn a_blocked_application_may_lack_output_only_for_input_that_it_has_not_passed() {
+        for (delivered, expected) in [(1..3, CheckResult::PermittedLoss), (2..4, CheckResult::Violated)] {
+            let mut config = transform_config();
+            let setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
+            config.groups.values_mut().for_each(|group| group.blocking_setting = setting.clone());
+            let mut trace = copied(config);
+            trace.poll_output(0, values(delivered.clone()));
+            assert_eq!(trace.outcome(NAME), expected, "{delivered:?}");
+        }
+    }
+
+    #[test]
+    fn record_that_replaces_a_lost_one_has_its_own_copy() {
+        for (offset, wanted) in [(3, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
+            let mut trace = copied(transform_config().with_unclean_elections());
+            // Broker 1 does not have the fourth one.
+            trace.append(0, AppendRole::Leader(0), batch(3, 1, 0, 2)).commit(0, 0, 3, 4);
+            derive(&mut trace, 4, 3);
+            trace.poll_output(0, values(1..5)).crash(0, CrashMode::Process);
+            trace.change(Election::Unclean, Some(1), 1, &[1, 2]).lead(1, 1, 3);
+            derive(&mut trace, 9, offset);
+            trace.poll_output(4, values(9..10));
+            assert_eq!(trace.outcome(NAME), wanted, "{offset}");
+        }
+    }
+
+    #[test]
+    fn t_9_record_without_a_copy_is_rejected_once_the_run_has_settled() {
+        let outcome = |config: CheckerConfig, is_settled: bool| {
+            let mut trace = copied(config);
+            trace.poll_output(0, values(1..3));
+            let mut end = trace.end();
+            (end.settled, end.is_drained) = (is_settled, is_settled);
+            trace.verdict_at(&end, NAME).result
+        };
+        assert_eq!(outcome(transform_config(), true), CheckResult::Violated);
+        assert_eq!(outcome(transform_config(), false), CheckResult::Held, "it may still come");
+        let mut late = transform_config();
+        late.consumers[0].resets_to_latest = true;
+        assert_eq!(outcome(late, true), CheckResult::Held, "no consumer has read all of them");
+    }
+
+    #[test]
+    fn an_aborted_output_that_was_compacted_away_does_not_count() {
+        use broker::trace::{Observation, RecordKind, RecordSummary};
+        for (is_aborted, expected) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+            let mut trace = copied(transform_config());
+            // The third output is at offset 3 of the input's own log, and its producer never learns the
+            // outcome.
+            trace
+                .poll_output(0, values(1..3))
+                .transaction(3, is_aborted)
+                .commit(0, 0, 3, 5)
+                .ack(3, values(3..4));
+            let kind = RecordKind::Value { key: 1 };
+            let records = vec![RecordSummary { offset: 3, kind, transaction: Some(9), content: 0 }];
+            let (now_ms, delete_retention_ms) = (0, 0);
+            trace.node(
+                0,
+                Observation::CleaningBegan { log: log(), to: 4, now_ms, delete_retention_ms, records },
+            );
+            let (batches, records) = (Vec::new(), Vec::new());
+            trace.node(0, Observation::SegmentCleaned { log: log(), from: 3, to: 4, batches, records });
+            assert_eq!(trace.outcome(NAME), expected);
+        }
+    }
+
+    #[test]
+    fn t_9_in_a_deleted_topic_a_copy_must_have_been_written() {
+        for (is_written, is_committed, wanted) in [
+            (true, Some(true), CheckResult::PermittedLoss),
+            (true, None, CheckResult::PermittedLoss),
+            (true, Some(false), CheckResult::Violated),
+            (false, Some(true), CheckResult::Violated),
+        ] {
+            let mut config = transform_config();
+            config.topic_deletions.insert(DELETE_TOPIC.to_owned(), "copies".to_owned());
+            let mut trace = copied(config);
+            trace.create("copies", NEW, 3).poll_output(0, values(1..3));
+            if is_written {
+                let (partition, values) = (TopicPartition::new("copies", 0), values(3..4));
+                trace.client(
+                    PRODUCER,
+                    HistoryEvent::Acked {
+                        partition,
+                        acks: Acks::All,
+                        is_idempotent: true,
+                        base_offset: Some(2),
+                        values,
+                    },
+                );
+            }
+            trace
+                .client(PRODUCER, HistoryEvent::TransactionEnded { is_committed })
+                .fire_admin_fault(DELETE_TOPIC);
+            trace.commit_metadata(MetadataEvent::TopicDeleted { topic: "copies".to_owned(), topic_id: NEW });
+            assert_eq!(trace.outcome(NAME), wanted, "{is_written} {is_committed:?}");
+        }
+    }
+
+    #[test]
+    fn kafka_12257_records_of_a_recreated_topic_above_the_old_end_must_be_copied() {
+        for (is_copied, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
+            let mut trace = copied(transform_config());
+            trace
+                .poll_output(0, values(1..4))
+                .fire_admin_fault(DELETE_TOPIC)
+                .delete_topic()
+                .create("orders", NEW, 5);
+            let topic = "orders".to_owned();
+            // The application still holds one of the old records, and receives another one once its metadata
+            // is up to date.
+            derive(&mut trace, 8, 3);
+            trace.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
+            derive(&mut trace, 9, 4);
+            trace.client(PRODUCER, HistoryEvent::FromOtherTopic { partition: partition(), topic_id: OLD });
+            let records = vec![(4, values(0..1)[0])];
+            let given = HistoryEvent::Polled { partition: partition(), records };
+            trace.client(PRODUCER, given.clone()).client(PRODUCER, HistoryEvent::TransactionBegun);
+            derive(&mut trace, 10, 4);
+            trace.poll_output(10, values(8..11)).client(PRODUCER, given);
+            for offset in 3..5 {
+                derive(&mut trace, offset as u64 + 10, offset);
+            }
+            if is_copied {
+                trace.poll_output(3, values(13..15));
+            }
+            assert_eq!(trace.outcome(NAME), wanted, "{is_copied}");
+        }
+    }
+
+    #[test]
+    fn kip_848_two_members_may_copy_a_recreated_topic_until_both_know_of_it() {
+        for (is_assigned_by_broker, generation, wanted) in [
+            (true, 1, CheckResult::PermittedLoss),
+            (true, 2, CheckResult::Violated),
+            (false, 1, CheckResult::Violated),
+        ] {
+            let mut config = transform_config();
+            config.topic_deletions.insert("drop".to_owned(), "orders".to_owned());
+            config.groups.values_mut().for_each(|group| {
+                group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION)
+            });
+            let mut trace = copied(config);
+            let assigned = |generation| {
+                let (group, partitions) = ("copy".into(), vec![partition()]);
+                HistoryEvent::GroupAssigned { group, generation, partitions }
+            };
+            let (id, kind, description) =
+                (FaultType::Drop, FaultType::Admin, "delete topic orders".to_owned());
+            let fired = WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: Vec::new() };
+            let reason = plan::history::PositionReason::Start;
+            trace.client(PRODUCER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+            trace.client(PRODUCER, assigned(1)).event(None, EventData::World(fired));
+            trace.delete_topic().create("orders", NEW, 3);
+            let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
+            let given = HistoryEvent::Polled { partition: partition(), records: vec![(1, values(0..1)[0])] };
+            trace.client(PRODUCER, replaced).client(PRODUCER, assigned(generation)).client(PRODUCER, given);
+            (8..10).for_each(|n| derive(&mut trace, n, 1));
+            trace.poll_output(3, values(8..10));
+            let result = trace.verdict(NAME);
+            assert_eq!(result.result, wanted, "{is_assigned_by_broker} {generation}");
+            assert!(result.permitted.iter().all(|found| found.anomaly == Anomaly::Duplicated));
+        }
+    }
+
+    #[test]
+    fn the_leader_of_a_deleted_topic_may_send_an_application_back_in_the_new_one() {
+        for (back_to, wanted) in [(1, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
+            let mut config = transform_config();
+            config.topic_deletions.insert("drop".to_owned(), "orders".to_owned());
+            let mut trace = copied(config);
+            let (id, kind, description) =
+                (FaultType::Drop, FaultType::Admin, "delete topic orders".to_owned());
+            let fired = WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: Vec::new() };
+            trace.event(None, EventData::World(fired)).delete_topic().create("orders", NEW, 3);
+            let replaced = |topic_id| HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id };
+            let given = HistoryEvent::Polled { partition: partition(), records: vec![(1, values(0..1)[0])] };
+            trace.client(PRODUCER, replaced(NEW)).client(PRODUCER, given.clone());
+            derive(&mut trace, 8, 1);
+            let reason = PositionReason::TruncationDetected;
+            let back = HistoryEvent::Positioned { partition: partition(), offset: back_to, reason };
+            trace.client(PRODUCER, replaced(OLD)).client(PRODUCER, back);
+            trace.client(PRODUCER, replaced(NEW)).client(PRODUCER, given);
+            derive(&mut trace, 9, 1);
+            trace.poll_output(3, values(8..10));
+            assert_eq!(trace.outcome(NAME), wanted, "{back_to}");
+        }
+    }
+
+    #[test]
+    fn only_a_stale_coordinator_may_return_an_offset_that_causes_reprocessing() {
+        for (by, offset, wanted) in
+            [(0, 1, CheckResult::PermittedLoss), (0, 2, CheckResult::Violated), (1, 1, CheckResult::Violated)]
+        {
+            let mut trace = copied(transform_config());
+            let records = (0..).zip(values(10..13)).collect();
+            trace.client(PRODUCER, HistoryEvent::Polled { partition: partition(), records });
+            trace.coordinate(0).commit_input(3).coordinate(1);
+            let (group, by, offsets) = ("copy".into(), NodeId(by), vec![(partition(), Some(offset))]);
+            let requested_at = trace.at();
+            trace
+                .client(PRODUCER, HistoryEvent::OffsetsFetched { group, by, sent_at: requested_at, offsets });
+            derive(&mut trace, 4, 1);
+            trace.poll_output(0, values(1..5));
+            assert_eq!(trace.outcome(NAME), wanted, "{by:?} {offset}");
+        }
+    }
+
+    #[test]
+    fn application_waiting_for_the_old_topics_leader_epoch_copies_nothing() {
+        for (waits, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
+            let mut trace = TraceBuilder::started(transform_config());
+            trace.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 0);
+            trace.delete_topic().create("orders", NEW, 5);
+            let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
+            let reason = PositionReason::Committed;
+            let positioned = HistoryEvent::Positioned { partition: partition(), offset: 0, reason };
+            trace.client(PRODUCER, replaced).client(PRODUCER, positioned);
+            if !waits {
+                let records = vec![(0, values(0..1)[0])];
+                trace.client(PRODUCER, HistoryEvent::Polled { partition: partition(), records });
+            }
+            assert_eq!(trace.outcome(NAME), wanted);
+        }
+    }
+
+    #[test]
+    fn kip_1050_an_application_may_exit_when_its_output_can_never_be_written() {
+        const ERROR: &str = "RECORD_LIST_TOO_LARGE";
+        for (batch_size, reason, wanted) in [
+            (2 << 30, ExitReason::fatal(ERROR), (CheckResult::PermittedLoss, 2)),
+            (16_384, ExitReason::fatal(ERROR), (CheckResult::Violated, 0)),
+            (2 << 30, ExitReason::ControlledShutdown, (CheckResult::Violated, 0)),
+        ] {
+            let mut trace =
+                copied(transform_config().with_producer(|one| one.limits.batch_size = batch_size));
+            trace.poll_output(0, values(1..2)).fail(ERROR, values(2..4)).exit(PRODUCER, reason.clone());
+            let result = trace.verdict(NAME);
+            assert_eq!((result.result, result.explained), wanted, "{batch_size} {reason}");
+        }
+    }
+
+    #[test]
+    fn only_a_read_uncommitted_application_copies_aborted_records() {
+        for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+            let mut config = transform_config();
+            config.groups.values_mut().for_each(|group| group.is_read_committed = is_read_committed);
+            let mut trace = copied(config);
+            trace.transaction(3, true).commit(0, 0, 3, 5).poll_output(0, values(1..4));
+            let mut end = trace.end();
+            end.settled = true;
+            assert_eq!(trace.verdict_at(&end, NAME).result, wanted, "{is_read_committed}");
+        }
+    }
+
+    #[test]
+    fn read_uncommitted_consumer_may_see_aborted_copies() {
+        let mut config = transform_config();
+        config.consumers[0].is_read_committed = false;
+        let mut trace = copied(config);
+        derive(&mut trace, 9, 1);
+        trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
+        assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+    }
+}

@@ -1,0 +1,235 @@
+//! `transaction-states` (TXN-1, TXN-3): the coordinator's state transitions for a transactional id are legal.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, ProducerEpoch, ProducerId};
+use broker::time::{Duration, Instant};
+use broker::trace::{Observation, TransactionState};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
+use state::{CheckerConfig, Model, Step};
+
+use super::timeouts::measurement_error;
+use crate::{Check, Findings, Interest, Violation};
+
+/// Under one coordinator, a transaction goes through its states in order, its producer epoch never decreases,
+/// and its transactional id expires only after `transactional.id.expiration.ms` without a change. No producer
+/// is given the epoch in which the coordinator aborted a transaction to fence its producer (KAFKA-6119). That
+/// is checked only below `transaction.version` 2, from which on a producer's own abort bumps the epoch too.
+///
+/// Only changes that one broker commits in one coordinator epoch are compared, so the property also holds for
+/// a stale coordinator and after lost state. Source: TXN-1, TXN-3; KIP-98,
+/// `TransactionState.validPreviousStates`.
+#[derive(Debug, Default)]
+pub struct TransactionStates(VecMap<(HostId, Arc<str>), Reported>);
+
+/// What one broker last reported of a transactional id.
+#[derive(Debug, Clone, Copy)]
+struct Reported {
+    coordinator_epoch: LeaderEpoch,
+    producer: (ProducerId, ProducerEpoch),
+    state: TransactionState,
+    /// Whether the coordinator raised the epoch to this value to fence the producer.
+    is_fencing_epoch: bool,
+    /// The time at which the state was committed. `None` for the first report, which may have been loaded
+    /// from the log.
+    committed_at: Option<Instant>,
+    /// The earliest time at which the state can have been written: when the change before it was committed
+    /// (TXN-2).
+    written_after: Option<Instant>,
+}
+
+fn is_valid_transition(before: TransactionState, state: TransactionState) -> bool {
+    use TransactionState::*;
+    match before {
+        Empty | CompleteCommit | CompleteAbort => matches!(state, Empty | Ongoing | PrepareAbort | Dead),
+        Ongoing => matches!(state, Ongoing | PrepareCommit | PrepareAbort),
+        PrepareCommit => state == CompleteCommit,
+        PrepareAbort => state == CompleteAbort,
+        Dead => state == Empty,
+    }
+}
+
+/// Returns the shortest time after which a broker, whatever happens to its clock, may expire an idle
+/// transactional id.
+fn shortest_expiration(transactional_id: &str, model: &Model) -> Duration {
+    let configured = model.config().settings.nodes.iter().map(|node| node.transactional_id_expiration).min();
+    configured.unwrap_or_default().saturating_sub(measurement_error(transactional_id, model))
+}
+
+/// Returns whether a change aborts an open transaction in an epoch that its producer did not request.
+fn is_fencing_abort(
+    before: &Reported,
+    after: &Reported,
+    transactional_id: &str,
+    config: &CheckerConfig,
+) -> bool {
+    let is_raised = (before.state, after.state)
+        == (TransactionState::Ongoing, TransactionState::PrepareAbort)
+        && before.producer != after.producer;
+    is_raised && {
+        let producer =
+            config.producers.iter().find(|one| one.transactional_id.as_deref() == Some(transactional_id));
+        let group = producer.and_then(|producer| config.group_of(producer.host));
+        group.is_some_and(|group| config.groups[group].keeps_producer_epoch)
+            || producer.and_then(|producer| producer.transactions).is_some_and(|own| own.version < 2)
+    }
+}
+
+/// Returns why a state change that is being committed to `__transaction_state` is illegal, if it is.
+fn check_transition(
+    transactional_id: &str,
+    before: &Reported,
+    after: &Reported,
+    model: &Model,
+) -> Option<String> {
+    let ((id, epoch), (next_id, next_epoch)) = (before.producer, after.producer);
+    if !is_valid_transition(before.state, after.state) {
+        return Some(format!(
+            "made an illegal state transition from {:?} to {:?}",
+            before.state, after.state
+        ));
+    }
+    if id == next_id && next_epoch < epoch {
+        return Some(format!("went back from producer epoch {epoch} to {next_epoch}, expected no decrease"));
+    }
+    if after.is_fencing_epoch && matches!(after.state, TransactionState::Empty | TransactionState::Ongoing) {
+        return Some(format!(
+            "is {:?} in producer epoch {epoch}, which fenced its producer; expected a later epoch",
+            after.state
+        ));
+    }
+    let idle = model.now() - before.written_after.filter(|_| after.state == TransactionState::Dead)?;
+    (idle < shortest_expiration(transactional_id, model)).then(|| {
+        format!(
+            "expired at most {} ms after its last change, earlier than transactional.id.expiration.ms \
+             allows",
+            idle.as_millis()
+        )
+    })
+}
+
+impl Check for TransactionStates {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_NODE.and(Interest::BECAME_LEADER)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
+        match data {
+            // A broker that restarts can load the log again in the same epoch.
+            Observation::BecameLeader { log, .. } if *log.partition.topic == *TRANSACTION_STATE_TOPIC => {
+                self.0.retain(|(other, _), _| *other != host);
+            }
+            &Observation::TransactionChanged {
+                ref transactional_id,
+                producer_id,
+                producer_epoch,
+                state,
+                coordinator_epoch,
+                ..
+            } => {
+                let key = (host, transactional_id.clone());
+                let before = self.0.get(&key).filter(|before| before.coordinator_epoch == coordinator_epoch);
+                let mut after = Reported {
+                    coordinator_epoch,
+                    producer: (producer_id, producer_epoch),
+                    state,
+                    is_fencing_epoch: false,
+                    committed_at: before.map(|_| event.at),
+                    written_after: before.and_then(|before| before.committed_at),
+                };
+                if let Some(before) = before {
+                    findings.count_comparison(1);
+                    after.is_fencing_epoch = before.is_fencing_epoch && before.producer == after.producer
+                        || is_fencing_abort(before, &after, transactional_id, model.config());
+                    if let Some(problem) = check_transition(transactional_id, before, &after, model) {
+                        let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, transactional_id);
+                        let summary = format!("transactional id {transactional_id} {problem}");
+                        findings.violation(Violation::detected_at(event, model, log, summary));
+                    }
+                }
+                self.0.insert(key, after);
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::config::BrokerConfig;
+    use state::GroupSpec;
+
+    use super::TransactionState::*;
+    use super::*;
+    use crate::CheckResult::{self, Held, Violated};
+    use crate::fixture::{TraceBuilder, config};
+
+    /// Runs the check on these changes, each given as coordinator epoch, producer epoch, state and the
+    /// milliseconds that pass before it.
+    fn outcome(changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)]) -> CheckResult {
+        outcome_with(false, changes)
+    }
+
+    fn outcome_with(
+        keeps_producer_epoch: bool,
+        changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)],
+    ) -> CheckResult {
+        let mut config = config();
+        let members = vec![config.producers[0].host];
+        config
+            .groups
+            .insert("copy".to_owned(), GroupSpec { members, keeps_producer_epoch, ..GroupSpec::default() });
+        config.producers[0].transactional_id = Some("copy-0".to_owned());
+        let transactional_id_expiration = Duration::from_secs(10);
+        config.settings.nodes = vec![BrokerConfig { transactional_id_expiration, ..BrokerConfig::default() }];
+        let mut trace = TraceBuilder::with(config);
+        for &(coordinator_epoch, producer_epoch, state, ms) in changes {
+            let change = Observation::TransactionChanged {
+                transactional_id: "copy-0".into(),
+                producer_id: if state == Dead { -1 } else { 7 },
+                producer_epoch,
+                state,
+                coordinator_epoch,
+                partitions: Vec::new(),
+            };
+            trace.wait(ms).node(0, change);
+        }
+        trace.outcome("transaction-states")
+    }
+
+    #[test]
+    fn txn_1_only_a_new_coordinator_may_report_any_state() {
+        let then = |last| outcome(&[(0, 1, Ongoing, 0), (0, 2, PrepareCommit, 0), last]);
+        assert_eq!(then((0, 2, CompleteCommit, 0)), Held);
+        assert_eq!(then((0, 2, CompleteAbort, 0)), Violated);
+        assert_eq!(then((0, 2, PrepareCommit, 0)), Violated);
+        assert_eq!(then((0, 1, CompleteCommit, 0)), Violated);
+        assert_eq!(then((1, 1, Ongoing, 0)), Held);
+    }
+
+    #[test]
+    fn kafka_6119_no_producer_gets_the_epoch_that_fenced_it() {
+        // Whether EndTxn keeps the epoch, the epoch of the abort, and that after InitProducerId.
+        for (keeps, aborted, next, expected) in
+            [(true, 2, 3, Held), (true, 2, 2, Violated), (true, 1, 1, Held), (false, 2, 2, Held)]
+        {
+            let (prepared, complete) = ((0, aborted, PrepareAbort, 0), (0, aborted, CompleteAbort, 0));
+            let changes = [(0, 1, Ongoing, 0), prepared, complete, (0, next, Empty, 0)];
+            assert_eq!(outcome_with(keeps, &changes), expected, "{keeps} {aborted} {next}");
+        }
+    }
+
+    #[test]
+    fn kip_98_an_id_expires_only_when_it_has_been_idle() {
+        for (commit_ms, idle_ms, expected) in [(0, 10_000, Held), (6_000, 4_000, Held), (0, 9_000, Violated)]
+        {
+            let (open, prepared) = ((0, 1, Ongoing, 0), (0, 1, PrepareCommit, 0));
+            let changes = [open, prepared, (0, 1, CompleteCommit, commit_ms), (0, -1, Dead, idle_ms)];
+            assert_eq!(outcome(&changes), expected, "{commit_ms} {idle_ms}");
+        }
+    }
+}

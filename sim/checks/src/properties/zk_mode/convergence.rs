@@ -1,0 +1,180 @@
+//! Checks that a cluster in ZooKeeper mode converges while it is fault-free. Nothing in this mode is repeated
+//! periodically, so a broker that has missed a change stays behind.
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, LogId, PartitionEpoch};
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use broker::zk::ZkModeEvent;
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
+use state::{LogModel, Model, Step};
+
+use crate::{Check, Findings, Interest, Violation};
+
+/// The log that a problem concerns, and its description.
+pub(super) type Problem = (Option<usize>, String);
+
+/// A condition that a fault-free cluster must reach.
+pub trait Goal: Default + Send {
+    /// The events that [`Goal::observe`] needs.
+    const INTEREST: Interest;
+    /// Processes one event.
+    fn observe(&mut self, event: &TraceEvent, step: &Step);
+    /// Returns the first reason why the goal is not reached.
+    fn problem(&self, model: &Model) -> Option<Problem>;
+}
+
+/// Checks that the same problem does not last for [`PERSISTENT`] in a cluster that has been fault-free for a
+/// session timeout and a request timeout. By then dead sessions have expired and lost requests were repeated.
+#[derive(Debug, Default)]
+pub struct Converges<G> {
+    goal: G,
+    /// The problem at the last tick, and when it was first seen.
+    last: Option<(Problem, Instant)>,
+    is_reported: bool,
+}
+
+const PERSISTENT: Duration = Duration::from_secs(10);
+
+impl<G: Goal> Check for Converges<G> {
+    fn interest(&self) -> Interest {
+        G::INTEREST.and(Interest::TICK)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, _model: &Model, _findings: &mut Findings) {
+        self.goal.observe(event, step);
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        let Some((one, other)) = model.fault_free_since(&[]).zip(model.undisturbed_since()) else { return };
+        let Some(problem) = self.goal.problem(model) else {
+            self.last = None;
+            return findings.count_comparison(1);
+        };
+        let since =
+            self.last.take().filter(|(last, _)| *last == problem).map_or(event.at, |(_, since)| since);
+        let (config, fault_free) = (model.config(), event.at - one.max(other));
+        let request_timeout = config.settings.nodes.iter().map(|node| node.request_timeout).max();
+        let bound =
+            config.broker_session_timeout + request_timeout.unwrap_or_default() + model.nodes_clock_loss();
+        if fault_free > bound + PERSISTENT && event.at - since > PERSISTENT && !self.is_reported {
+            self.is_reported = true;
+            findings.count_comparison(1);
+            let summary = format!("{} s after the last fault: {}", fault_free.as_secs(), problem.1);
+            findings.violation(Violation::detected_at(event, model, problem.0, summary));
+        }
+        self.last = Some((problem, since));
+    }
+}
+
+/// The goal that exactly one broker believes that it is the controller, if any is registered.
+#[derive(Debug, Default)]
+pub struct OneController {
+    /// The controller epoch of each active controller.
+    active: VecMap<HostId, i32>,
+}
+
+impl Goal for OneController {
+    const INTEREST: Interest = Interest::CONTROLLER.and(Interest::STOPPED);
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step) {
+        let Some(host) = event.host else { return };
+        match event.data {
+            EventData::Node(Observation::ControllerActive { epoch, active: true }) => {
+                self.active.insert(host, epoch)
+            }
+            _ => self.active.remove(&host),
+        };
+    }
+
+    fn problem(&self, model: &Model) -> Option<Problem> {
+        let cluster = model.cluster();
+        let is_registered = |(node, host)| model.is_running(host) && cluster.is_fenced(node) == Some(false);
+        let describe =
+            |(host, epoch): (&HostId, _)| format!("{} in controller epoch {epoch}", model.name(*host));
+        let seen = match self.active.len() {
+            0 if cluster.nodes().any(is_registered) => "none".to_owned(),
+            0 | 1 => return None,
+            _ => self.active.iter().map(describe).collect::<Vec<_>>().join(" and "),
+        };
+        Some((None, format!("expected one active controller, found {seen}")))
+    }
+}
+
+/// The goal that every registered broker's metadata cache, and the role of each of its replicas, is that of the
+/// partition's state in ZooKeeper. The controller's cache must then be current too.
+#[derive(Debug, Default)]
+pub struct BrokerViews(VecMap<HostId, View>);
+
+#[derive(Debug, Default)]
+struct View {
+    cached: VecMap<LogId, PartitionEpoch>,
+    /// The leader epoch of each replica's role, by log.
+    roles: VecMap<usize, LeaderEpoch>,
+}
+
+impl BrokerViews {
+    fn difference(&self, host: HostId, index: usize, log: &LogModel, model: &Model) -> Option<String> {
+        let (node, state) = (model.node_of(host)?, log.partition.as_ref()?);
+        let view = self.0.get(&host);
+        let (cached, role) =
+            (view.and_then(|it| it.cached.get(&log.id)), view.and_then(|it| it.roles.get(&index)));
+        let has_role = state.leader.is_some()
+            && state.replicas.contains(&node)
+            && !model.is_offline(log, node)
+            && !log.is_unannounced();
+        // `liveness` reports a write that the controller has not recognised.
+        let is_unknown = log.resent_write.as_ref().is_some_and(|write| write.is_cache_stale);
+        let is_current = cached == Some(&state.partition_epoch)
+            || is_unknown && cached.copied().unwrap_or(-1) == state.partition_epoch - 1;
+        let (subject, seen, expected) = if !is_current {
+            ("the partition epoch in the metadata cache", cached, state.partition_epoch)
+        } else if has_role && role != Some(&state.leader_epoch) {
+            ("the leader epoch of the replica", role, state.leader_epoch)
+        } else {
+            return None;
+        };
+        let (name, seen) = (model.name(host), seen.map_or("missing".to_owned(), i32::to_string));
+        Some(format!("{} on {name}: {subject} is {seen}, expected {expected} as in ZooKeeper", log.id))
+    }
+}
+
+impl Goal for BrokerViews {
+    const INTEREST: Interest = Interest::OTHER_NODE
+        .and(Interest::BECAME_LEADER)
+        .and(Interest::BECAME_FOLLOWER)
+        .and(Interest::STOPPED);
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step) {
+        let Some(host) = event.host else { return };
+        let EventData::Node(observation) = &event.data else {
+            self.0.remove(&host);
+            return;
+        };
+        match (observation, step.log) {
+            (Observation::ZkMode(ZkModeEvent::MetadataCached { partitions }), _) => {
+                self.0.entry(host).or_default().cached.extend(partitions.iter().cloned());
+            }
+            (
+                Observation::BecameLeader { leader_epoch, .. }
+                | Observation::BecameFollower { leader_epoch, .. },
+                Some(index),
+            ) => _ = self.0.entry(host).or_default().roles.insert(index, *leader_epoch),
+            _ => {}
+        }
+    }
+
+    fn problem(&self, model: &Model) -> Option<Problem> {
+        let cluster = model.cluster();
+        let is_registered = |(node, host): &(_, _)| {
+            cluster.is_zookeeper_broker(*host)
+                && model.is_running(*host)
+                && cluster.is_fenced(*node) == Some(false)
+        };
+        cluster.nodes().filter(is_registered).find_map(|(_, host)| {
+            let mut logs = model.logs().filter(|(_, log)| !log.is_deleted);
+            logs.find_map(|(index, log)| Some((Some(index), self.difference(host, index, log, model)?)))
+        })
+    }
+}

@@ -1,0 +1,107 @@
+//! Checks of the fences against stale controllers and stale requests.
+
+use broker::collections::VecMap;
+use broker::ids::BrokerEpoch;
+use broker::trace::Observation;
+use broker::zk::{ZkModeEvent, ZnodeWrite};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
+use state::{Model, Step};
+
+use super::{Writes, zk_mode_event};
+use crate::{Check, Findings, Interest, Violation};
+
+/// Checks that at most one broker wins each controller epoch, and that ZooKeeper applies no partition state of
+/// a controller once a later epoch exists. Several brokers may believe that they are the controller. Source:
+/// KAFKA-6082.
+#[derive(Debug, Default)]
+pub struct ControllerEpochsFenced {
+    writes: Writes,
+    /// The value of `/controller_epoch`.
+    epoch: i32,
+    winners: VecMap<i32, HostId>,
+}
+
+impl Check for ControllerEpochsFenced {
+    fn interest(&self) -> Interest {
+        Interest::CONTROLLER.and(Interest::OTHER_NODE)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let (log, problem) = match (&event.data, self.writes.first_report(event)) {
+            (EventData::Node(Observation::ControllerActive { epoch, active: true }), _) => {
+                let twice = |first| {
+                    let (first, second) = (model.name(first), model.name(host));
+                    format!("{second} won controller epoch {epoch}, which {first} had already won")
+                };
+                (None, self.winners.insert(*epoch, host).map(twice))
+            }
+            (_, Some(ZnodeWrite::ControllerEpoch(epoch))) => return self.epoch = *epoch,
+            (_, Some(ZnodeWrite::State { partition, state, .. })) => {
+                let (writer, current) = (state.controller_epoch, self.epoch);
+                let stale = || {
+                    format!(
+                        "{partition}: the state was written in controller epoch {writer}, expected the current epoch {current}"
+                    )
+                };
+                (model.log_of(partition), (writer != current).then(stale))
+            }
+            _ => return,
+        };
+        findings.count_comparison(1);
+        if let Some(summary) = problem {
+            findings.violation(Violation::detected_at(event, model, log, summary));
+        }
+    }
+}
+
+/// Checks that within one process a broker applies no request from a controller epoch below one that it has
+/// applied, and none that is addressed to an earlier registration. Source: KIP-380.
+#[derive(Debug, Default)]
+pub struct ControlRequestsFenced {
+    /// The highest controller epoch that each process has applied, and its broker epochs: that in ZooKeeper, and
+    /// that in the quorum if it is migrating.
+    epochs: VecMap<HostId, (i32, [BrokerEpoch; 2])>,
+}
+
+impl Check for ControlRequestsFenced {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_NODE.and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(host) = event.host else { return };
+        match zk_mode_event(event) {
+            None if matches!(event.data, EventData::World(_)) => _ = self.epochs.remove(&host),
+            Some(ZkModeEvent::Registered { broker_epoch }) => {
+                self.epochs.entry(host).or_default().1[0] = *broker_epoch
+            }
+            Some(ZkModeEvent::RegisteredWithQuorum { broker_epoch }) => {
+                self.epochs.entry(host).or_default().1[1] = *broker_epoch
+            }
+            Some(ZkModeEvent::ControlRequest {
+                api,
+                is_kraft,
+                controller_epoch,
+                broker_epoch,
+                error: None,
+                ..
+            }) => {
+                let (highest, own) = self.epochs.entry(host).or_default();
+                let own = &own[usize::from(*is_kraft)];
+                findings.count_comparison(1);
+                if controller_epoch < highest || broker_epoch < own {
+                    let summary = format!(
+                        "{} applied {api} with controller epoch {controller_epoch} and broker epoch \
+                         {broker_epoch}, expected at least {highest} and {own}",
+                        model.name(host)
+                    );
+                    findings.violation(Violation::detected_at(event, model, None, summary));
+                }
+                *highest = *controller_epoch.max(highest);
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Checks of the controller and the brokers in ZooKeeper mode.
+//!
+//! | file | checks |
+//! |---|---|
+//! | `fences.rs` | `controller-epochs-fenced`, `control-requests-fenced` |
+//! | `partitions.rs` | `partition-writes-legal`, `high-watermark-follows-shrink` |
+//! | `deletion.rs` | `topic-deletion-confirmed`, `topic-deletion-completes` |
+//! | `convergence.rs` | `controller-elected`, `broker-views-converge` |
+
+mod convergence;
+mod deletion;
+mod fences;
+mod partitions;
+#[cfg(test)]
+mod shared_checks;
+#[cfg(test)]
+pub(crate) mod tests;
+
+pub use convergence::{BrokerViews, Converges, OneController};
+pub use deletion::{DeletionConfirmed, DeletionsComplete};
+pub use fences::{ControlRequestsFenced, ControllerEpochsFenced};
+pub use partitions::{HighWatermarkFollowsShrink, PartitionWritesLegal};
+
+use broker::trace::Observation;
+use broker::zk::{ZkModeEvent, ZnodeWrite};
+use broker::zookeeper::Zxid;
+use plan::trace::{EventData, TraceEvent};
+use state::{CheckerConfig, Model, Step};
+
+use crate::{Check, Findings, Interest};
+
+/// A check that sees events for as long as the cluster uses ZooKeeper, and costs nothing in other runs.
+#[derive(Debug, Default)]
+pub struct WithZooKeeper<C>(Option<C>);
+
+impl<C> WithZooKeeper<C> {
+    fn current(&mut self, model: &Model) -> Option<&mut C> {
+        self.0.as_mut().filter(|_| model.uses_zookeeper())
+    }
+}
+
+impl<C: Check + Default> Check for WithZooKeeper<C> {
+    fn new(config: &CheckerConfig) -> Self {
+        WithZooKeeper(config.is_zookeeper_mode().then(|| C::new(config)))
+    }
+
+    fn interest(&self) -> Interest {
+        self.0.as_ref().map_or(Interest::NOTHING, C::interest)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        if let Some(check) = self.current(model) {
+            check.observe(event, step, model, findings);
+        }
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        if let Some(check) = self.current(model) {
+            check.tick(event, model, findings);
+        }
+    }
+}
+
+/// A check of the ZooKeeper controller. While a KRaft controller has taken over, it follows the znodes and the
+/// brokers for a rollback, and reports nothing.
+#[derive(Debug, Default)]
+pub struct OfZkController<C>(C);
+
+impl<C: Check + Default> Check for OfZkController<C> {
+    fn interest(&self) -> Interest {
+        self.0.interest()
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        if model.controllers().any(|host| Some(host) == event.host) {
+            return;
+        }
+        match model.cluster().migration().is_claimed() {
+            true => self.0.observe(event, step, model, &mut Findings::default()),
+            false => self.0.observe(event, step, model, findings),
+        }
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        if !model.cluster().migration().is_claimed() {
+            self.0.tick(event, model, findings);
+        }
+    }
+}
+
+fn zk_mode_event(event: &TraceEvent) -> Option<&ZkModeEvent> {
+    match &event.data {
+        EventData::Node(Observation::ZkMode(event)) => Some(event),
+        _ => None,
+    }
+}
+
+/// Selects the first report of the first write of each transaction. Every server reports it, and again after a restart.
+#[derive(Debug, Default)]
+pub(crate) struct Writes {
+    last: Zxid,
+}
+
+impl Writes {
+    pub fn first_report<'a>(&mut self, event: &'a TraceEvent) -> Option<&'a ZnodeWrite> {
+        let ZkModeEvent::Committed { zxid, write } = zk_mode_event(event)? else { return None };
+        let is_first = *zxid > self.last;
+        self.last = self.last.max(*zxid);
+        is_first.then_some(write)
+    }
+}

@@ -1,0 +1,104 @@
+//! Checks of ZooKeeper's sessions and ephemeral znodes. Source: ZooKeeper Programmer's Guide, "ZooKeeper
+//! Sessions".
+
+use broker::collections::{VecMap, VecSet};
+use broker::time::{Duration, Instant};
+use broker::zookeeper::{SessionId, ZooKeeperEvent, Zxid};
+use plan::{HostId, ZOOKEEPER_TICK};
+use state::Model;
+
+use super::Comparison::{self, Holds, Violated};
+use super::Property;
+
+/// An ephemeral znode is created only in an open session, and the end of a session deletes exactly the znodes
+/// that it still owns.
+#[derive(Default)]
+pub(crate) struct EphemeralsLegal {
+    committed: Zxid,
+    /// Whether the events that follow belong to a transaction that is applied for the first time.
+    is_new: bool,
+    /// The znodes of each open session.
+    owned: VecMap<SessionId, VecSet<String>>,
+}
+
+impl Property for EphemeralsLegal {
+    fn compare(&mut self, _host: HostId, event: &ZooKeeperEvent, _model: &Model) -> Option<Comparison> {
+        match event {
+            ZooKeeperEvent::Applied { zxid, .. } => {
+                self.is_new = *zxid > self.committed;
+                self.committed = self.committed.max(*zxid);
+            }
+            _ if !self.is_new => {}
+            ZooKeeperEvent::SessionOpened { session, .. } => _ = self.owned.insert(*session, VecSet::new()),
+            ZooKeeperEvent::EphemeralChanged { path, owner: None } => {
+                self.owned.values_mut().for_each(|paths| _ = paths.remove(&**path));
+            }
+            ZooKeeperEvent::EphemeralChanged { path, owner: Some(session) } => {
+                return Some(match self.owned.get_mut(session).map(|paths| paths.insert(path.to_string())) {
+                    Some(_) => Holds,
+                    None => Violated(format!("creates {path} for session {session:#x}, which is not open")),
+                });
+            }
+            ZooKeeperEvent::SessionClosed { session, deleted } => {
+                let owned = self.owned.remove(session).unwrap_or_default();
+                return Some(if owned == deleted.iter().cloned().collect() {
+                    Holds
+                } else {
+                    let (deleted, owned) = (deleted.join(", "), Vec::from_iter(owned).join(", "));
+                    Violated(format!(
+                        "closes session {session:#x} and deletes [{deleted}], expected [{owned}]"
+                    ))
+                });
+            }
+            _ => {}
+        }
+        None
+    }
+}
+
+/// A leader expires a session no earlier than at the first tick after a full timeout, by its own clock. The
+/// timeout starts when the leader starts to serve, and again whenever it learns of a contact with the client.
+#[derive(Default)]
+pub(crate) struct ExpiryLegal {
+    timeouts: VecMap<SessionId, Duration>,
+    /// When each server has last renewed a session in its current role.
+    renewed: VecMap<(HostId, SessionId), Instant>,
+}
+
+impl ExpiryLegal {
+    fn on_expired(&mut self, host: HostId, session: SessionId, clock: Instant) -> Option<Comparison> {
+        let timeout = *self.timeouts.get(&session)?;
+        let Some(renewed) = self.renewed.remove(&(host, session)) else {
+            return Some(Violated(format!(
+                "expires session {session:#x} without a new timeout since its election"
+            )));
+        };
+        let tick = ZOOKEEPER_TICK.as_micros() as u64;
+        let due = Instant((renewed + timeout).as_micros().next_multiple_of(tick));
+        Some(if clock >= due {
+            Holds
+        } else {
+            let (seen, expected) = ((clock - renewed).as_millis(), (due - renewed).as_millis());
+            Violated(format!(
+                "expires session {session:#x} {seen} ms after a contact, expected {expected} ms or more"
+            ))
+        })
+    }
+}
+
+impl Property for ExpiryLegal {
+    fn compare(&mut self, host: HostId, event: &ZooKeeperEvent, _model: &Model) -> Option<Comparison> {
+        match *event {
+            ZooKeeperEvent::SessionOpened { session, timeout } => _ = self.timeouts.insert(session, timeout),
+            ZooKeeperEvent::RoleChanged { .. } => self.renewed.retain(|(server, _), _| *server != host),
+            ZooKeeperEvent::SessionRenewed { session, clock } => {
+                _ = self.renewed.insert((host, session), clock)
+            }
+            ZooKeeperEvent::SessionExpired { session, clock, is_forced: false } => {
+                return self.on_expired(host, session, clock);
+            }
+            _ => {}
+        }
+        None
+    }
+}

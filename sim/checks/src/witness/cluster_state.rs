@@ -1,0 +1,113 @@
+//! Tracks the state of one partition's replicas while the trace is replayed for an explanation.
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, Offset, PartitionEpoch, TopicPartition};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
+use plan::HostId;
+use plan::trace::{Commit, CommittedMetadata, EventData, TraceEvent};
+use state::StepState;
+
+/// The state of one replica, as reported by its node.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct ReplicaState {
+    pub high_watermark: Offset,
+    pub log_end: Offset,
+    leader_epoch: Option<LeaderEpoch>,
+    partition_epoch: Option<PartitionEpoch>,
+}
+
+/// All replicas of one partition, and its committed registration.
+#[derive(Debug, Clone, Default)]
+pub(super) struct PartitionState {
+    pub replicas: VecMap<HostId, ReplicaState>,
+    pub registration: Option<PartitionSnapshot>,
+    committed: CommittedMetadata,
+}
+
+impl PartitionState {
+    /// Updates the state with one event. Returns whether it is the first report of a committed change to the
+    /// partition.
+    pub fn observe(&mut self, partition: &TopicPartition, event: &TraceEvent) -> bool {
+        let commit = self.committed.observe(event.host, &event.data);
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return false };
+        if let Observation::MetadataCommitted { record, .. } = observation {
+            if commit != Commit::Valid {
+                return false;
+            }
+            return match record {
+                MetadataEvent::PartitionChanged { log, state, .. } if log.partition == *partition => {
+                    self.registration = Some(state.clone());
+                    true
+                }
+                _ => false,
+            };
+        }
+        if log_of(observation) == Some(partition) {
+            self.replica(host, observation);
+        }
+        false
+    }
+
+    fn replica(&mut self, host: HostId, observation: &Observation) {
+        let replica = self.replicas.entry(host).or_default();
+        match observation {
+            Observation::LogOpened { log_end, high_watermark, .. } => {
+                *replica = ReplicaState {
+                    log_end: *log_end,
+                    high_watermark: *high_watermark,
+                    ..ReplicaState::default()
+                };
+            }
+            Observation::LogCreated { .. } => *replica = ReplicaState::default(),
+            Observation::Appended { batch, .. } => replica.log_end = batch.last_offset + 1,
+            Observation::Truncated { to, .. } => {
+                replica.log_end = *to;
+                replica.high_watermark = replica.high_watermark.min(*to);
+            }
+            Observation::HighWatermark { to, log_end, .. } => {
+                (replica.high_watermark, replica.log_end) = (*to, *log_end);
+            }
+            Observation::BecameLeader { leader_epoch, partition_epoch, .. } => {
+                replica.leader_epoch = Some(*leader_epoch);
+                replica.partition_epoch = Some(*partition_epoch);
+            }
+            Observation::BecameFollower { leader_epoch, .. } => {
+                (replica.leader_epoch, replica.partition_epoch) = (Some(*leader_epoch), None);
+            }
+            Observation::IsrCommitted { partition_epoch, .. } => {
+                replica.partition_epoch = Some(*partition_epoch);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the epochs and offsets of the replica on `host`, to attach to a step.
+    pub fn step_state(&self, host: HostId) -> StepState {
+        self.replicas.get(&host).map_or_else(StepState::default, |replica| StepState {
+            leader_epoch: replica.leader_epoch,
+            partition_epoch: replica.partition_epoch,
+            high_watermark: Some(replica.high_watermark),
+            log_end: Some(replica.log_end),
+            offset: None,
+        })
+    }
+}
+
+/// The log that an observation is about.
+pub(super) fn log_of(observation: &Observation) -> Option<&TopicPartition> {
+    match observation {
+        Observation::LogOpened { log, .. }
+        | Observation::LogCreated { log }
+        | Observation::LogDeleted { log }
+        | Observation::Appended { log, .. }
+        | Observation::Truncated { log, .. }
+        | Observation::SegmentCleaned { log, .. }
+        | Observation::Flushed { log, .. }
+        | Observation::HighWatermark { log, .. }
+        | Observation::BecameLeader { log, .. }
+        | Observation::BecameFollower { log, .. }
+        | Observation::IsrProposed { log, .. }
+        | Observation::IsrCommitted { log, .. } => Some(&log.partition),
+        _ => None,
+    }
+}

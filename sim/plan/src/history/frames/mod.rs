@@ -1,0 +1,181 @@
+//! Decodes the frames of external clients into [`ExternalEvent`]s.
+//!
+//! | file | decodes |
+//! |---|---|
+//! | `produce.rs` | Produce, and recognises retries |
+//! | `fetch.rs` | Fetch |
+//! | `groups.rs` | requests to join a group, offset commits and OffsetFetch |
+
+mod fetch;
+mod groups;
+mod produce;
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LogId, Offset, TopicId, TopicPartition};
+use broker::io::ConnectionId;
+use broker::wire::messages::TopicName;
+use broker::wire::{self, ApiKey, Request, Response, StrBytes, decode_request, decode_response};
+use bytes::Bytes;
+
+use super::ExternalEvent;
+use crate::HostId;
+
+/// The names of topics by id, for requests that have only ids (KIP-516).
+#[derive(Debug, Default)]
+struct TopicNames(VecMap<TopicId, Arc<str>>);
+
+impl TopicNames {
+    /// Returns the partition of a topic that is given by name or by id; `None` if the id is unknown.
+    fn partition(&self, name: &TopicName, id: TopicId, index: i32) -> Option<TopicPartition> {
+        let topic = if name.is_empty() { self.0.get(&id)?.clone() } else { Arc::from(name.as_str()) };
+        Some(TopicPartition::new(topic, index))
+    }
+
+    /// Returns the name of the topic whose id a `name` field holds: see [`wire::has_topic_ids`].
+    fn name_in(&self, field: &TopicName) -> Option<TopicName> {
+        Some(TopicName(StrBytes::from_string(self.0.get(&wire::topic_id_of(field)?)?.to_string())))
+    }
+}
+
+/// What is needed to decode the response to a request.
+#[derive(Debug)]
+enum Awaited {
+    Produce(Vec<produce::InFlightBatch>),
+    Fetch { is_read_committed: bool },
+    Offsets(Request),
+}
+
+#[derive(Debug)]
+struct PendingRequest {
+    correlation_id: i32,
+    api: (ApiKey, i16),
+    client: Arc<str>,
+    awaited: Awaited,
+}
+
+#[derive(Debug, Default)]
+struct Connection {
+    number: u64,
+    pending: VecDeque<PendingRequest>,
+    /// The last fetch offset of each partition. The requests of a fetch session omit unchanged ones (KIP-227).
+    fetch_offsets: VecMap<TopicPartition, Offset>,
+    has_unacknowledged_writes: bool,
+}
+
+/// A decoder of the requests and responses of external clients. It ignores frames that it cannot decode, for
+/// which a broker closes the connection.
+#[derive(Debug, Default)]
+pub struct FrameDecoder {
+    topics: TopicNames,
+    connections: VecMap<(HostId, ConnectionId), Connection>,
+    opened: u64,
+    clients: VecSet<Arc<str>>,
+    producers: produce::Producers,
+    positions: fetch::Positions,
+    groups: groups::Groups,
+}
+
+impl FrameDecoder {
+    /// Records the name of a log's topic id.
+    pub fn learn_topic(&mut self, log: &LogId) {
+        self.topics.0.entry(log.topic_id).or_insert_with(|| log.partition.topic.clone());
+    }
+
+    /// Returns the events of a request that a client on `host` sends.
+    pub fn on_request(&mut self, host: HostId, id: ConnectionId, frame: &Bytes) -> Vec<ExternalEvent> {
+        let Ok((head, request)) = decode_request(frame.clone()) else { return Vec::new() };
+        let client: Arc<str> = head.client_id.as_ref().map_or("", |id| id.as_str()).into();
+        let connection = self.connections.entry((host, id)).or_insert_with(|| {
+            self.opened += 1;
+            Connection { number: self.opened, ..Connection::default() }
+        });
+        let mut events = Vec::new();
+        if self.clients.insert(client.clone()) {
+            events.push(ExternalEvent::Identified { client: client.clone() });
+        }
+        let awaited = match request {
+            Request::Produce(request) => {
+                let sent = self.producers.on_request(&client, connection.number, &request, &self.topics);
+                events.extend(sent.iter().map(|one| ExternalEvent::Sent(one.sent.clone())));
+                connection.has_unacknowledged_writes |= request.acks == 0;
+                (request.acks != 0).then_some(Awaited::Produce(sent))
+            }
+            Request::Fetch(request) => {
+                for (partition, offset) in fetch::offsets(&request, &self.topics) {
+                    events.extend(self.positions.on_fetch(&client, &partition, offset));
+                    connection.fetch_offsets.insert(partition, offset);
+                }
+                Some(Awaited::Fetch { is_read_committed: request.isolation_level == 1 })
+            }
+            other => {
+                events.extend(groups::joining(&client, &other));
+                groups::concerns_offsets(&other).then_some(Awaited::Offsets(other))
+            }
+        };
+        let (correlation_id, api) = (head.correlation_id, (head.api_key, head.api_version));
+        connection.pending.extend(awaited.map(|awaited| PendingRequest {
+            correlation_id,
+            api,
+            client,
+            awaited,
+        }));
+        events
+    }
+
+    /// Returns the events of a response that a client on `host` receives.
+    pub fn on_response(&mut self, host: HostId, id: ConnectionId, frame: &Bytes) -> Vec<ExternalEvent> {
+        let Some(connection) = self.connections.get_mut(&(host, id)) else { return Vec::new() };
+        let is_answered = |one: &PendingRequest| frame.get(4..8) == Some(&one.correlation_id.to_be_bytes());
+        let position = connection.pending.iter().position(is_answered);
+        let Some(PendingRequest { api, client, awaited, .. }) =
+            position.and_then(|position| connection.pending.remove(position))
+        else {
+            return Vec::new();
+        };
+        match (awaited, decode_response(api.0, api.1, frame.clone())) {
+            (Awaited::Produce(sent), Ok((_, Response::Produce(response)))) => {
+                self.producers.on_response(sent, &response, &self.topics)
+            }
+            (Awaited::Fetch { is_read_committed }, Ok((_, Response::Fetch(response)))) => {
+                let all =
+                    fetch::records(&response, is_read_committed, &connection.fetch_offsets, &self.topics);
+                all.into_iter().map(|fetched| self.positions.on_records(&client, fetched)).collect()
+            }
+            (Awaited::Offsets(mut request), Ok((_, mut response))) => {
+                if wire::has_topic_ids(api.0, api.1) {
+                    wire::rename_request_topics(&mut request, &mut |field| self.topics.name_in(field));
+                    wire::rename_response_topics(&mut response, &mut |field| self.topics.name_in(field));
+                }
+                let events = self.groups.on_response(&client, &request, &response, &self.topics);
+                events.iter().for_each(|event| self.positions.forget_if_assigned(event));
+                events
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns the events of a connection that either side has closed.
+    pub fn on_closed(&mut self, host: HostId, id: ConnectionId) -> Vec<ExternalEvent> {
+        let Some(connection) = self.connections.remove(&(host, id)) else { return Vec::new() };
+        let mut events = Vec::new();
+        for request in connection.pending {
+            if let Awaited::Produce(sent) = request.awaited {
+                events.extend(sent.into_iter().map(|batch| self.producers.fail(batch, None)));
+            }
+        }
+        let disconnected = ExternalEvent::Disconnected { connection: connection.number };
+        events.extend(connection.has_unacknowledged_writes.then_some(disconnected));
+        events
+    }
+
+    /// Returns the events of a host whose process has ended, which closes its connections.
+    pub fn on_stopped(&mut self, host: HostId) -> Vec<ExternalEvent> {
+        let own = self.connections.keys().filter(|(of, _)| *of == host).map(|(_, id)| *id);
+        Vec::from_iter(own).into_iter().flat_map(|id| self.on_closed(host, id)).collect()
+    }
+}

@@ -1,0 +1,172 @@
+//! The types of event in a run.
+
+use std::fmt;
+use std::hash::{Hash, Hasher};
+
+use broker::ids::LogId;
+use broker::io::{ConnectionId, ExitReason};
+use broker::time::{Duration, Instant};
+use broker::trace::{BatchSummary, Observation};
+use broker::wire::ApiKey;
+use reports::model::ProcessExit;
+use scenarios::model::{CrashMode, FaultType};
+
+use super::MigrationStep;
+use crate::history::{HistoryEvent, Value};
+use crate::{HostId, NodeMode};
+
+/// The failure that keeps a host out of service. Each `error` is a [`ProcessExit::error`].
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum HostFailure {
+    /// The process fails again after each restart.
+    CrashLoop { error: String },
+    /// The process exited and is not restarted.
+    Exit { error: String },
+    /// A fault crashed the process, and it is not restarted.
+    Crash,
+}
+
+impl HostFailure {
+    /// Returns whether the liveness probe caused the last exit.
+    pub fn is_probe_kill(&self) -> bool {
+        matches!(self, Self::CrashLoop { error } | Self::Exit { error } if error == ProcessExit::PROBE)
+    }
+}
+
+impl fmt::Display for HostFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::CrashLoop { error } => write!(f, "crash loop ({error})"),
+            Self::Exit { error } => write!(f, "no restart after its exit ({error})"),
+            Self::Crash => f.write_str("no restart after its crash"),
+        }
+    }
+}
+
+/// Hashes the message, which is what the fingerprints of saved runs include.
+impl Hash for HostFailure {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.to_string().hash(state);
+    }
+}
+
+/// The reason why a machine stopped.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum StopKind {
+    /// A fault crashed the machine.
+    Crash(CrashMode),
+    /// The process exited on its own.
+    Halt { reason: ExitReason },
+    /// The process panicked: a bug in the system under test.
+    Panic { message: String },
+    /// The run is over.
+    End,
+    /// The process ended because another of its threads failed. That thread reports the error.
+    OtherThreadFailed,
+}
+
+impl StopKind {
+    /// Returns whether the process exited because of an error, and not on request.
+    pub fn is_error_exit(&self) -> bool {
+        matches!(self, StopKind::Halt { reason } if reason.error().is_some())
+    }
+
+    /// Returns whether the machine stopped through a controlled shutdown.
+    pub fn is_controlled_shutdown(&self) -> bool {
+        matches!(self, StopKind::Halt { reason: ExitReason::ControlledShutdown })
+    }
+}
+
+/// An event of the simulated world.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum WorldEvent {
+    /// A machine booted; incarnations count from 0.
+    Started { incarnation: u32 },
+    /// A machine stopped.
+    Stopped { kind: StopKind },
+    /// A power loss discarded this many unsynced bytes and directory entries on the machine's disk.
+    DiskLost { bytes: u64, entries: u64 },
+    /// The machine was paused, as in a long garbage collection.
+    Paused,
+    /// The paused machine was resumed.
+    Resumed,
+    /// The fault with this id fired for the `n`-th time, counting from 1.
+    FaultFired { id: String, n: u32, kind: FaultType, what: String, targets: Vec<HostId> },
+    /// A fault is holding back a message.
+    MessageHeld { fault: String, message: String, from: HostId, to: HostId },
+    /// A fault dropped a message, or reset its connection instead of delivering it.
+    MessageDropped { fault: String, message: String, from: HostId, to: HostId },
+    /// A fault was healed.
+    FaultHealed { id: String, n: u32 },
+    /// A phase began.
+    PhaseStarted { name: String },
+    /// The machine lost power while its disk was acknowledging syncs without performing them.
+    SyncsLost,
+    /// The machine lost power and this batch was corrupted on disk. `is_in_open_segment`: the batch is in the
+    /// active segment of a broker that had not shut down cleanly.
+    BatchDamaged { log: LogId, batch: BatchSummary, is_in_open_segment: bool },
+    /// The machine lost power while one log directory, which held these logs, was acknowledging syncs without
+    /// performing them.
+    SyncsLostOf { logs: Vec<LogId> },
+    /// One log directory, which held these logs, was replaced by an empty disk.
+    LogDirWiped { logs: Vec<LogId> },
+    /// The client received this error from a fault, in place of the response of `broker`. `is_applied`: the
+    /// broker had received the request.
+    ErrorInjected { fault: String, api: ApiKey, error: String, is_applied: bool, broker: HostId },
+    /// The machine stopped with these records in its producer's buffer. No broker can have appended them.
+    BufferLost { values: Vec<Value> },
+    /// The settle phase does not bring this host back: a permanent fault keeps it down, paused or isolated, or
+    /// it is not restarted after the `failure`.
+    OutOfService { host: HostId, failure: Option<HostFailure> },
+    /// A request of the client, or its response, is lost because the network has dropped the connection after
+    /// `idle_timeout` without traffic. `partitions` are the partition numbers in a lost Produce request.
+    DroppedConnectionUsed {
+        connection: ConnectionId,
+        broker: HostId,
+        idle_timeout: Duration,
+        partitions: Vec<i32>,
+    },
+    /// The client or its kernel closed a dropped connection that it had used.
+    DroppedConnectionClosed { connection: ConnectionId },
+    /// An InitProducerId request for the client's `transactional.id` reaches `broker`, although the client
+    /// has closed the connection, or the process that sent it has stopped.
+    LateInitProducerId { broker: HostId, is_of_stopped_process: bool },
+    /// The node's next process has this mode. Directly precedes each `Started` of a node whose config files a
+    /// migration has changed.
+    Configured { mode: NodeMode },
+    /// The operator begins a step of a migration or of its rollback.
+    MigrationStep { step: MigrationStep },
+    /// A failover has stopped the members of this group for good.
+    GroupMoved { group: String },
+}
+
+/// One event of a run.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum EventData {
+    /// An event reported by a Kafka node.
+    Node(Observation),
+    /// An event of a client's history.
+    Client(HistoryEvent),
+    /// An event of the simulated world.
+    World(WorldEvent),
+}
+
+/// An event with its number, time and host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TraceEvent {
+    /// The number of the event in the run, as used by `replay --until`.
+    pub event: u64,
+    /// The simulated time at which the event occurred.
+    pub at: Instant,
+    /// The host on which the event occurred; `None` if it concerns the whole world.
+    pub host: Option<HostId>,
+    /// The event itself.
+    pub data: EventData,
+}
+
+impl TraceEvent {
+    /// Returns whether the settle phase begins with this event.
+    pub fn starts_settle_phase(&self) -> bool {
+        matches!(&self.data, EventData::World(WorldEvent::PhaseStarted { name }) if name == "settle")
+    }
+}

@@ -1,0 +1,784 @@
+//! The static configuration of a run that the checker needs in addition to the trace.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use broker::config::BrokerConfig;
+use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::metadata::STREAMS_VERSION;
+use broker::time::Duration;
+use plan::history::{Acks, UNCOUNTED_ERRORS, Value, error_name};
+use plan::trace::TraceEvent;
+use plan::{
+    HostId, HostKind, KeyHash, MetadataQuorum, Misconfiguration, PlannedShareGroup, PlannedTransactions,
+};
+use scenarios::model::{AlterTarget, ConfigMap, Level, OnFailure};
+
+/// The settings of a topic that determine its guarantees.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TopicSpec {
+    /// `unclean.leader.election.enable`.
+    pub unclean_elections: bool,
+    /// `min.insync.replicas`.
+    pub min_isr: i32,
+    /// Replicas per partition.
+    pub replication_factor: u32,
+    /// Number of partitions.
+    pub partitions: u32,
+}
+
+/// The broker and topic settings of a plan, from which the checker derives each topic's guarantees.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct PlannedSettings {
+    /// The distinct configurations of brokers and controllers.
+    pub nodes: Vec<BrokerConfig>,
+    /// The topic-level overrides of each topic, internal topics included.
+    pub topics: BTreeMap<String, ConfigMap>,
+    /// The values of `min.insync.replicas` with which a coordinator's topic may be created: any broker may create it,
+    /// with its own value. Source: `AutoTopicCreationManager`.
+    pub initial_min_isr: BTreeMap<String, Vec<i32>>,
+    /// Whether MirrorMaker creates further topics. Their configs are taken from the committed metadata.
+    pub has_mirrored_topics: bool,
+    /// The faults that change a configuration, by fault id.
+    pub changes: BTreeMap<String, (AlterTarget, ConfigMap)>,
+    /// The reassignments with a throttle, by fault id: the topic, and the rate in bytes per second.
+    pub throttled_reassignments: BTreeMap<String, (String, u64)>,
+}
+
+impl PlannedSettings {
+    /// Returns whether a topic or an operator sets a config whose name ends with this suffix.
+    fn overrides(&self, suffix: &str) -> bool {
+        let configs = self.topics.values().chain(self.changes.values().map(|(_, change)| change));
+        configs.flat_map(ConfigMap::keys).any(|name| name.ends_with(suffix))
+    }
+}
+
+/// Upper bounds on how far one clock fault, over all its injections, shifts the clock of a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClockFault {
+    /// The most by which the fault can advance the clock.
+    pub gain: Duration,
+    /// The most by which the fault can delay a timer.
+    pub loss: Duration,
+    /// Whether the fault changes the clock's speed. Otherwise it is a single jump.
+    pub is_gradual: bool,
+}
+
+/// The settings and record properties that can make a send fail.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct SendLimits {
+    /// `delivery.timeout.ms`.
+    pub delivery_timeout: Duration,
+    /// `max.block.ms`.
+    pub max_block: Duration,
+    /// `linger.ms`.
+    pub linger: Duration,
+    /// `request.timeout.ms`, or librdkafka's `socket.timeout.ms`.
+    pub request_timeout: Duration,
+    /// The longest that the producer needs to reach a working leader after a fault.
+    pub max_recovery_time: Duration,
+    /// `retries`.
+    pub retries: u32,
+    /// `batch.size`, in bytes.
+    pub batch_size: u64,
+    /// `max.request.size`, in bytes.
+    pub max_request_size: u64,
+    /// `buffer.memory`, in bytes.
+    pub buffer_memory: u64,
+    /// librdkafka's `queue.buffering.max.messages`.
+    pub queue_max_messages: u32,
+    /// An upper bound on the size of a batch of one record, in bytes.
+    pub max_record_bytes: u64,
+    /// Whether a batch that gets `MESSAGE_TOO_LARGE` is split and sent again, as in Java (KIP-126).
+    pub splits_batches: bool,
+    /// Whether some retries do not count towards `retries`, and records of a deleted topic fail, as in
+    /// librdkafka.
+    pub is_librdkafka: bool,
+    /// Whether every record has a key.
+    pub has_keys: bool,
+    /// How far a timestamp can be behind a broker's clock when the record is sent.
+    pub timestamps_behind: Duration,
+    /// How far a timestamp can be ahead of a broker's clock when the record is sent.
+    pub timestamps_ahead: Duration,
+}
+
+impl SendLimits {
+    /// Returns whether a retry after this error counts towards `retries`.
+    pub fn counts_retry(&self, error: &str) -> bool {
+        !self.is_librdkafka || UNCOUNTED_ERRORS.iter().all(|code| error_name(*code) != error)
+    }
+}
+
+impl SendLimits {
+    /// Returns how far apart the timestamps in one batch can be, in milliseconds.
+    pub fn timestamp_spread_ms(&self) -> i64 {
+        let spread = self
+            .delivery_timeout
+            .saturating_add(self.timestamps_behind)
+            .saturating_add(self.timestamps_ahead);
+        i64::try_from(spread.as_millis()).unwrap_or(i64::MAX)
+    }
+}
+
+/// The setting that turns idempotence off (KAFKA-13598).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NotIdempotent {
+    /// `enable.idempotence=false`.
+    Disabled,
+    /// `acks` is 0 or 1.
+    Acks(Acks),
+    /// `retries=0`.
+    NoRetries,
+    /// `max.in.flight.requests.per.connection` is above 5.
+    InFlight(u32),
+}
+
+/// A DeleteRecords request by an operator (KIP-107).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordsDeletion {
+    /// The topic.
+    pub topic: String,
+    /// The partition, or `None` for all partitions.
+    pub partition: Option<i32>,
+    /// The first offset to keep, or `None` to delete up to the high watermark.
+    pub before: Option<Offset>,
+}
+
+/// The settings of a producer that determine its guarantees.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ProducerSpec {
+    /// The producer's number in the plan, as in [`plan::history::Value::load`].
+    pub number: u32,
+    /// The host that the producer runs on.
+    pub host: HostId,
+    /// The topic that the producer writes to.
+    pub topic: String,
+    /// `acks`.
+    pub acks: Acks,
+    /// The setting that disables idempotence, or `None` if the producer is idempotent.
+    pub not_idempotent: Option<NotIdempotent>,
+    /// Whether a retry cannot overtake a later batch: `acks=all` and
+    /// `max.in.flight.requests.per.connection=1`.
+    pub retries_in_order: bool,
+    /// Whether the application sends failed records again.
+    pub resends: bool,
+    /// Whether the key of a record decides its partition.
+    pub partitions_by_key: bool,
+    /// The hash that maps keys to partitions; `None` if keys are ignored.
+    pub key_hash: Option<KeyHash>,
+    /// When the producer commits, if it writes in transactions and is in no group.
+    pub transactions: Option<PlannedTransactions>,
+    /// The settings that can make a send fail.
+    pub limits: SendLimits,
+    /// `transactional.id`. A producer that has one keeps its producer id across restarts.
+    pub transactional_id: Option<String>,
+    /// `transaction.timeout.ms`.
+    pub transaction_timeout: Duration,
+}
+
+impl ProducerSpec {
+    /// Returns whether the application replays the transactions that it has not stored in a checkpoint.
+    pub fn has_checkpoints(&self) -> bool {
+        self.transactions.is_some_and(|own| own.commit_delay_us.is_some())
+    }
+
+    /// Returns the effective `enable.idempotence`.
+    pub fn is_idempotent(&self) -> bool {
+        self.not_idempotent.is_none()
+    }
+}
+
+/// The settings of a standalone consumer (one that is not in a group).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConsumerSpec {
+    /// The host that the consumer runs on.
+    pub host: HostId,
+    /// The topic that the consumer reads.
+    pub topic: String,
+    /// The partitions that the consumer reads, or `None` for all partitions.
+    pub partitions: Option<Vec<u32>>,
+    /// `isolation.level=read_committed`.
+    pub is_read_committed: bool,
+    /// `auto.offset.reset=latest`.
+    pub resets_to_latest: bool,
+    /// A setting that stops the consumer from making progress, and the change that would fix it.
+    pub blocking_setting: Option<Misconfiguration>,
+    /// Whether the consumer reads only for the checker, so that no application depends on it.
+    pub is_verifier: bool,
+}
+
+impl ConsumerSpec {
+    /// Returns whether the consumer reads this partition.
+    pub fn reads(&self, partition: &TopicPartition) -> bool {
+        let is_listed =
+            |list: &Vec<u32>| list.iter().any(|number| i64::from(*number) == i64::from(partition.partition));
+        self.topic == *partition.topic && self.partitions.as_ref().is_none_or(is_listed)
+    }
+}
+
+/// A record that a group member always fails to process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PoisonSpec {
+    /// The member's host.
+    pub host: HostId,
+    /// The id of the record; `None` if every record fails (`failures = 1`).
+    pub record: Option<Value>,
+    /// What the member does after the failure.
+    pub reaction: OnFailure,
+}
+
+/// The settings of a consumer group.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct GroupSpec {
+    /// The hosts of its members, in ascending order.
+    pub members: Vec<HostId>,
+    /// The members whose processing can exceed `max.poll.interval.ms`.
+    pub slow_polls: Vec<plan::SlowPoll>,
+    /// The topics that at least one member subscribes to.
+    pub topics: Vec<String>,
+    /// The subset of `topics` that at least one member does not subscribe to.
+    pub partial_topics: Vec<String>,
+    /// Each member with the topics that it subscribes to.
+    pub subscriptions: Vec<(HostId, Vec<String>)>,
+    /// Whether some members start only when a fault starts them, possibly to replace others.
+    pub has_standby_members: bool,
+    /// Whether any member uses the classic protocol.
+    pub has_classic_members: bool,
+    /// Whether its members subscribe by name and use the `uniform` assignor (KIP-848).
+    pub is_uniform: bool,
+    /// Whether EndTxn leaves the epoch of its members' producers unchanged, as below `transaction.version` 2.
+    pub keeps_producer_epoch: bool,
+    /// Whether the group uses static membership (KIP-345).
+    pub is_static: bool,
+    /// The feature that the group requires if the coordinator computes its assignment (KIP-848, KIP-1071).
+    pub feature: Option<&'static str>,
+    /// Whether the application takes time to process the records that a poll returns.
+    pub has_processing_time: bool,
+    /// The members that take time to process records.
+    pub processing_members: Vec<HostId>,
+    /// The subset of `processing_members` that finishes the records of a poll one by one.
+    pub per_record_members: Vec<HostId>,
+    /// The records that its members cannot process.
+    pub poison: Vec<PoisonSpec>,
+    /// Whether an automatic commit, if enabled, would cover records that are still being processed.
+    pub may_commit_early: bool,
+    /// The members that process records in the background and store their offsets afterwards
+    /// (`enable.auto.offset.store=false`), so that a commit need not cover all delivered records.
+    pub background_storing_members: Vec<HostId>,
+    /// `enable.auto.commit`.
+    pub auto_commits: bool,
+    /// `auto.commit.interval.ms`. Members that commit manually do so without delay.
+    pub commit_interval: Duration,
+    /// `commit.interval.ms`, if the group is a stream application.
+    pub stream_commit_interval: Option<Duration>,
+    /// `auto.offset.reset` with its value, if that policy can skip records.
+    pub skipping_reset_policy: Option<String>,
+    /// The duration of `auto.offset.reset=by_duration:...`.
+    pub reset_duration: Option<Duration>,
+    /// `isolation.level=read_committed`.
+    pub is_read_committed: bool,
+    /// The name and value of the group's session timeout setting.
+    pub session_timeout: (String, Duration),
+    /// The longest session timeout and heartbeat interval of each protocol that a member uses, by the name of
+    /// the timeout.
+    pub sessions: BTreeMap<String, (Duration, Duration)>,
+    /// The shortest time from a fault until a member's session can expire: the session timeout less two
+    /// heartbeat intervals.
+    pub min_session_duration: Duration,
+    /// `max.poll.interval.ms`: how long the group waits for a member to rejoin, and how long a member waits
+    /// for the response.
+    pub rebalance_timeout: Duration,
+    /// The longest time that the application takes to process the records of one poll.
+    pub max_processing_time: Duration,
+    /// The longest time until the group notices added partitions: `metadata.max.age.ms`, unless the
+    /// coordinator computes the assignment.
+    pub partition_discovery_time: Duration,
+    /// A setting that stops the group from ever finishing a record, and the change that would fix it.
+    pub blocking_setting: Option<Misconfiguration>,
+    /// The errors with which a coordinator may refuse each member because of a config.
+    pub refusals: Vec<(HostId, String)>,
+    /// The output topic, if the members run a transactional consume-transform-produce loop.
+    pub output_topic: Option<String>,
+    /// Whether its members exit when their producer is fenced, as with librdkafka.
+    pub exits_when_fenced: bool,
+    /// The members whose processing of the same records can exceed `transaction.timeout.ms` every time.
+    pub slow_transactions: Vec<plan::SlowPoll>,
+    /// The members whose workers commit their offsets regardless of earlier records.
+    pub out_of_order_members: Vec<HostId>,
+    /// The members that exit when an offset commit fails.
+    pub exit_on_failed_commit: Vec<HostId>,
+}
+
+impl GroupSpec {
+    /// Returns whether automatic commits can cover records that are still being processed.
+    pub fn commits_early(&self) -> bool {
+        self.has_processing_time && self.may_commit_early && self.auto_commits
+    }
+
+    /// Adds a member that subscribes to these topics.
+    pub fn add_member(&mut self, host: HostId, topics: &[String]) {
+        let new: Vec<String> = topics.iter().filter(|topic| !self.subscribes_to(topic)).cloned().collect();
+        if !self.members.is_empty() {
+            let missing = self.topics.iter().filter(|topic| !topics.contains(topic));
+            for topic in missing.chain(&new) {
+                if !self.partial_topics.contains(topic) {
+                    self.partial_topics.push(topic.clone());
+                }
+            }
+        }
+        self.topics.extend(new);
+        self.members.push(host);
+        self.subscriptions.push((host, topics.to_vec()));
+    }
+
+    /// Returns whether every member subscribes to this topic.
+    pub fn all_subscribe_to(&self, topic: &str) -> bool {
+        self.subscribes_to(topic) && self.partial_topics.iter().all(|partial| partial != topic)
+    }
+
+    /// Returns whether any member subscribes to this topic.
+    pub fn subscribes_to(&self, topic: &str) -> bool {
+        self.topics.iter().any(|subscribed| subscribed == topic)
+    }
+}
+
+/// The static configuration of a run that the checker needs in addition to the trace.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct CheckerConfig {
+    /// All hosts, indexed by [`HostId`].
+    pub hosts: Vec<HostKind>,
+    /// The name of each host, for use in messages.
+    pub names: Vec<String>,
+    /// The threads of stream instances, apart from the first of each, with the host that runs them.
+    pub threads: BTreeMap<HostId, HostId>,
+    /// The clients that send pull queries, with their stream application.
+    pub pull_clients: BTreeMap<HostId, String>,
+    /// Level of each check; [`Level::Error`] for those that are not listed.
+    pub levels: BTreeMap<String, Level>,
+    /// Topics by name.
+    pub topics: BTreeMap<String, TopicSpec>,
+    /// Every producer.
+    pub producers: Vec<ProducerSpec>,
+    /// Every standalone consumer.
+    pub consumers: Vec<ConsumerSpec>,
+    /// Consumer groups by `group.id`.
+    pub groups: BTreeMap<String, GroupSpec>,
+    /// The groups that are stream applications, by `group.id`.
+    pub streams: BTreeMap<String, super::StreamSpec>,
+    /// The object store, if the brokers have tiered storage.
+    pub tiered_storage: Option<scenarios::model::TieredStorage>,
+    /// The share groups whose members are all simulated, by `group.id`.
+    pub share_groups: BTreeMap<Arc<str>, PlannedShareGroup>,
+    /// The topics that each `[[application]]` reads, by its name.
+    pub application_inputs: BTreeMap<String, Vec<String>>,
+    /// Faults that delete a topic: the topic, by fault id.
+    pub topic_deletions: BTreeMap<String, String>,
+    /// The ids of the deletions after which a client may create the topic again
+    /// (`auto.create.topics.enable`).
+    pub deletions_before_auto_creation: Vec<String>,
+    /// Faults that add partitions to a topic: the topic, by fault id.
+    pub partition_additions: BTreeMap<String, String>,
+    /// Faults that delete records, by fault id.
+    pub records_deletions: BTreeMap<String, RecordsDeletion>,
+    /// By fault id, the group whose offsets an operator resets and where to, or that it deletes (`None`).
+    pub group_operations: BTreeMap<String, (String, Option<scenarios::model::ResetTo>)>,
+    /// Faults that change quotas, by fault id: the client (`None` for the default quota) and the rates by
+    /// name. A rate of 0 removes the quota.
+    pub quotas: BTreeMap<String, (Option<String>, BTreeMap<String, u64>)>,
+    /// Whether external clients take part. They may send any request, and the checker sees only their
+    /// writes, reads and offset commits.
+    pub has_external_clients: bool,
+    /// Whether a failover can move groups to this cluster that are not among `groups`.
+    pub may_have_foreign_groups: bool,
+    /// Whether this is the first of several clusters, whose checker also runs the checks across them.
+    pub has_mirrors: bool,
+    /// The numbers of the producers that a failover can start on this cluster.
+    pub moved_producers: Vec<u32>,
+    /// `unclean.leader.election.enable` of topics that the plan does not have, such as `__consumer_offsets`.
+    pub unclean_by_default: bool,
+    /// Faults that request an unclean leader election: the topic, by fault id.
+    pub unclean_requests: BTreeMap<String, String>,
+    /// `controller.quorum.fetch.timeout.ms`.
+    pub quorum_fetch_timeout: Duration,
+    /// A setting that may prevent the controllers from ever electing a leader, and the change that would fix
+    /// it.
+    pub quorum_blocking_setting: Option<Misconfiguration>,
+    /// Whether any log may be compacted.
+    pub has_compaction: bool,
+    /// The most by which faults may advance a clock.
+    pub max_clock_gain: Duration,
+    /// The largest difference that faults may cause between the wall clocks of two hosts.
+    pub max_clock_skew: Duration,
+    /// The most by which faults may slow a clock, and so delay a timer.
+    pub max_clock_loss: Duration,
+    /// The faults with `for = "forever"`, by fault id.
+    pub permanent_faults: BTreeMap<String, Impairment>,
+    /// The faults that change clocks, by fault id.
+    pub clock_faults: BTreeMap<String, ClockFault>,
+    /// A summary of the run's load and fault types, used to decide whether a recommended change is sufficient.
+    pub outline: crate::PlanOutline,
+    /// Topic and broker settings.
+    pub settings: PlannedSettings,
+    /// Whether any producer writes tombstones.
+    pub has_tombstones: bool,
+    /// `producer.id.expiration.ms`.
+    pub producer_id_expiration: Duration,
+    /// `broker.session.timeout.ms`, or in ZooKeeper mode the longest session timeout of a broker.
+    pub broker_session_timeout: Duration,
+    /// The data that the scenario declares, and the rates at which brokers read it.
+    pub data: scenarios::model::Data,
+    /// The smallest number of log recovery threads of any broker, over all its log directories; at least 1.
+    pub recovery_threads: u64,
+    /// `offsets.retention.minutes`.
+    pub offsets_retention: Duration,
+    /// `replica.lag.time.max.ms`.
+    pub replica_lag_time: Duration,
+    /// Whether follower fetches and heartbeats arrive on time as long as no fault is active.
+    pub has_steady_network: bool,
+    /// Whether packet loss alone can delay a request beyond its timeout.
+    pub has_lossy_network: bool,
+    /// The longest usual round-trip time of the network, without faults.
+    pub round_trip: Duration,
+    /// For each consumer, how long its own settings can delay its first records.
+    pub first_fetch_delays: BTreeMap<HostId, Duration>,
+    /// The brokers in `bootstrap.servers`, for each client that omits some.
+    pub bootstrap_lists: BTreeMap<HostId, Vec<HostId>>,
+    /// The `client.id` of each client that sets one.
+    pub client_ids: BTreeMap<HostId, String>,
+    /// The longest that the run can take, in simulated time.
+    pub time_limit: Duration,
+    /// How many of the newest records of each partition are always tracked individually. Older ones may be
+    /// summarised as ranges. `None` disables summarising.
+    pub recent_records: Option<Offset>,
+    /// Bounds that the scenario sets, by check and name: counts, or microseconds.
+    pub bounds: BTreeMap<String, BTreeMap<String, u64>>,
+}
+
+impl CheckerConfig {
+    /// Returns whether only a fault can make a request late: the network is neither slow nor lossy.
+    pub fn has_reliable_network(&self) -> bool {
+        self.has_steady_network && !self.has_lossy_network
+    }
+
+    /// Returns whether the scenario has a stream application.
+    pub fn has_streams(&self) -> bool {
+        !self.streams.is_empty()
+    }
+
+    /// Returns the host that runs a thread, or `host` itself if it is no further thread of an instance.
+    pub fn process_of(&self, host: HostId) -> HostId {
+        self.threads.get(&host).copied().unwrap_or(host)
+    }
+
+    /// Returns a host and the other threads of its process.
+    pub fn threads_with(&self, host: HostId) -> impl Iterator<Item = HostId> {
+        let process = self.process_of(host);
+        let further = self.threads.iter().filter(move |(_, own)| **own == process);
+        [process].into_iter().chain(further.map(|(thread, _)| *thread))
+    }
+
+    /// Returns the stream application of the thread that reported this event.
+    pub fn stream_of(&self, event: &TraceEvent) -> Option<(&String, &super::StreamSpec)> {
+        self.streams
+            .get_key_value(self.group_of(self.process_of(event.host.filter(|_| self.has_streams())?))?)
+    }
+
+    /// Returns the severity level of a check.
+    pub fn level(&self, check: &str) -> Level {
+        self.levels.get(check).copied().unwrap_or_default()
+    }
+
+    /// Returns a bound of a check, as a count or in microseconds, or `None` if the scenario does not set it.
+    pub fn bound(&self, check: &str, name: &str) -> Option<u64> {
+        self.bounds.get(check)?.get(name).copied()
+    }
+
+    /// Returns the host that a node runs on.
+    pub fn host_of(&self, node: NodeId) -> Option<HostId> {
+        let is_match = |kind: &HostKind| matches!(kind, HostKind::Node { node_id, .. } if *node_id == node);
+        self.hosts.iter().position(is_match).map(|index| HostId(index as u32))
+    }
+
+    /// Returns the node that runs on a host, or `None` for a client or a ZooKeeper server.
+    pub fn node_of(&self, host: HostId) -> Option<NodeId> {
+        self.hosts.get(host.0 as usize)?.node_id()
+    }
+
+    /// Returns the usual time from the start of a producer's transaction to the start of its commit or checkpoint.
+    pub fn commit_interval(&self, producer: &ProducerSpec) -> Option<Duration> {
+        match producer.transactions {
+            Some(planned) => Some(Duration::from_micros(planned.commit_interval_us)),
+            None => self
+                .groups
+                .get(self.group_of(producer.host)?)
+                .map(|group| group.stream_commit_interval.unwrap_or(group.max_processing_time)),
+        }
+    }
+
+    /// Describes an open transaction that has delayed reads for `time`, with its producer's commit interval if that
+    /// accounts for it, or else its timeout.
+    pub fn describe_open_transaction(&self, producer: Option<&ProducerSpec>, time: Duration) -> String {
+        let Some(producer) = producer else {
+            return "read_committed waited for an open transaction".to_owned();
+        };
+        let (name, timeout) = (&self.names[producer.host.0 as usize], producer.transaction_timeout);
+        let interval =
+            self.commit_interval(producer).filter(|interval| time <= *interval * 2 && time < timeout);
+        let what = match (interval, self.shared_id(producer)) {
+            (Some(interval), _) => format!("{name}, which commits every {} ms", interval.as_millis()),
+            (None, Some(id)) => format!("producers that share transactional.id={id}"),
+            (None, None) => format!("{name}: transaction.timeout.ms={}", timeout.as_millis()),
+        };
+        format!("read_committed waited for an open transaction of {what}")
+    }
+
+    /// Returns whether the scenario declares a consumer of a topic that is in no group.
+    pub fn has_consumer_of(&self, topic: &str) -> bool {
+        self.consumers.iter().any(|one| !one.is_verifier && one.topic == topic)
+    }
+
+    /// Returns the rates, by name, that the operator ever sets for a client or as the default.
+    pub fn quotas_of(&self, client: HostId) -> impl Iterator<Item = (&String, &u64)> {
+        let id = self.client_id(client);
+        let own = self.quotas.values().filter(move |(of, _)| of.as_deref().is_none_or(|of| of == id));
+        own.flat_map(|(_, rates)| rates)
+    }
+
+    /// Returns the `client.id` of a client.
+    pub fn client_id(&self, client: HostId) -> &str {
+        self.client_ids.get(&client).or(self.names.get(client.0 as usize)).map_or("", String::as_str)
+    }
+
+    /// Returns the producers that have the `client.id` of this client, and so share a `producer_byte_rate`.
+    pub fn producers_sharing_quota(&self, client: HostId) -> BTreeSet<HostId> {
+        let hosts = self.producers.iter().map(|one| one.host);
+        hosts.filter(|host| self.client_id(*host) == self.client_id(client)).collect()
+    }
+
+    /// Returns the consumers that have the `client.id` of this client, and so share a `consumer_byte_rate`.
+    pub fn consumers_sharing_quota(&self, client: HostId) -> BTreeSet<HostId> {
+        let hosts = self.outline.fetch_timeouts.keys().copied();
+        hosts.filter(|host| self.client_id(*host) == self.client_id(client)).collect()
+    }
+
+    /// Returns whether the operator sets a quota.
+    pub fn has_quotas(&self) -> bool {
+        !self.quotas.is_empty()
+    }
+
+    /// Returns whether some group has `enable.auto.commit`.
+    pub fn has_auto_commits(&self) -> bool {
+        self.groups.values().any(|group| group.auto_commits)
+    }
+
+    /// Returns whether the scenario has any producer.
+    pub fn has_producers(&self) -> bool {
+        !self.producers.is_empty()
+    }
+
+    /// Returns whether any producer uses `acks=1` or `acks=all`.
+    pub fn has_acknowledgements(&self) -> bool {
+        self.producers.iter().any(|producer| producer.acks != Acks::None)
+    }
+
+    /// Returns whether any producer uses `acks=all`.
+    pub fn has_acks_all_producers(&self) -> bool {
+        self.producers.iter().any(|producer| producer.acks == Acks::All)
+    }
+
+    /// Returns whether this client is a standalone consumer, which takes no time to process records.
+    pub fn is_standalone_consumer(&self, client: HostId) -> bool {
+        self.consumers.iter().any(|consumer| consumer.host == client)
+    }
+
+    /// Returns whether this reader has `auto.offset.reset=earliest`.
+    pub fn resets_to_earliest(&self, reader: HostId) -> bool {
+        let mut groups = self.groups.values();
+        self.consumers.iter().any(|one| one.host == reader && !one.resets_to_latest)
+            || groups.any(|group| group.skipping_reset_policy.is_none() && group.members.contains(&reader))
+    }
+
+    /// Returns whether the scenario has any standalone consumer.
+    pub fn has_standalone_consumers(&self) -> bool {
+        !self.consumers.is_empty()
+    }
+
+    /// Returns whether the scenario has any consumer group.
+    pub fn has_groups(&self) -> bool {
+        !self.groups.is_empty()
+    }
+
+    /// Returns whether any group uses server-side assignment (KIP-848, KIP-1071).
+    pub fn has_consumer_groups(&self) -> bool {
+        self.groups.values().any(|group| group.feature.is_some())
+    }
+
+    /// Returns whether the `uniform` assignor assigns the partitions of some group.
+    pub fn has_uniform_groups(&self) -> bool {
+        self.groups.values().any(|group| group.is_uniform)
+    }
+
+    /// Returns whether some group uses the streams protocol (KIP-1071).
+    pub fn has_streams_groups(&self) -> bool {
+        self.groups.values().any(|group| group.feature == Some(STREAMS_VERSION))
+    }
+
+    /// Returns whether an application, as opposed to the checker's own verifying consumer, may read this topic.
+    pub fn may_be_read(&self, topic: &str) -> bool {
+        let mut consumers = self.consumers.iter().filter(|consumer| !consumer.is_verifier);
+        self.may_have_foreign_groups
+            || self.is_read_by_groups(topic)
+            || consumers.any(|consumer| consumer.topic == topic)
+    }
+
+    /// Returns whether any group subscribes to this topic.
+    pub fn is_read_by_groups(&self, topic: &str) -> bool {
+        self.groups.values().any(|group| group.subscribes_to(topic))
+            || self.share_groups.values().any(|group| group.subscribes_to(topic))
+    }
+
+    /// Returns the id of the group that has a member on this host.
+    pub fn group_of(&self, host: HostId) -> Option<&str> {
+        let found = self.groups.iter().find(|(_, group)| group.members.binary_search(&host).is_ok());
+        found.map(|(id, _)| id.as_str())
+    }
+
+    /// Returns whether any producer chooses partitions by record key.
+    pub fn has_keys(&self) -> bool {
+        self.producers.iter().any(|producer| producer.partitions_by_key)
+    }
+
+    /// Returns whether the plan or an operator sets `min.compaction.lag.ms`.
+    pub fn has_compaction_lag(&self) -> bool {
+        self.settings.nodes.iter().any(|node| node.min_compaction_lag_ms > 0)
+            || self.settings.overrides("min.compaction.lag.ms")
+    }
+
+    /// Returns whether the plan or an operator sets `flush.messages`, and no external client can change it.
+    pub fn has_flush_messages(&self) -> bool {
+        let is_set = self.settings.nodes.iter().any(|node| node.flush_interval_messages < i64::MAX)
+            || self.settings.overrides("flush.messages")
+            || self.settings.overrides("log.flush.interval.messages");
+        is_set && !self.has_external_clients
+    }
+
+    /// Returns whether the plan or an operator lists throttled replicas (KIP-73).
+    pub fn has_replication_throttles(&self) -> bool {
+        !self.settings.throttled_reassignments.is_empty() || self.settings.overrides("throttled.replicas")
+    }
+
+    /// Returns the shortest and the longest replication quota window of any node, with this many extra samples.
+    pub fn replication_quota_windows(&self, extra: i32) -> (Duration, Duration) {
+        let windows = self.settings.nodes.iter().map(|node| {
+            let samples = node.replication_quota_window_num.saturating_add(extra) as u64;
+            Duration::from_secs(samples * node.replication_quota_window_size_seconds as u64)
+        });
+        (windows.clone().min().unwrap_or_default(), windows.max().unwrap_or_default())
+    }
+
+    /// Returns the producers that have this `transactional.id`.
+    pub fn producers_with_id<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a ProducerSpec> + Clone {
+        self.producers.iter().filter(move |one| one.transactional_id.as_deref() == Some(id))
+    }
+
+    /// Returns the `transactional.id` of a producer that is in no group, if another producer has it too.
+    pub fn shared_id<'a>(&self, producer: &'a ProducerSpec) -> Option<&'a str> {
+        let id = producer.transactions.and(producer.transactional_id.as_deref())?;
+        (self.producers_with_id(id).count() > 1).then_some(id)
+    }
+
+    /// Returns whether a producer shares its `transactional.id`, and this is an error of a fenced send.
+    pub fn is_fenced_send(&self, host: HostId, error: &str) -> bool {
+        matches!(error, "INVALID_PRODUCER_EPOCH" | "ProducerFencedException" | "TransactionAbortedException")
+            && self.has_shared_id(host)
+    }
+
+    /// Returns whether the producer on this host shares its `transactional.id`.
+    pub fn has_shared_id(&self, host: HostId) -> bool {
+        self.producers.iter().any(|one| one.host == host && self.shared_id(one).is_some())
+    }
+
+    /// Returns whether some producer has a `transactional.id`.
+    pub fn has_transactional_producers(&self) -> bool {
+        self.producers.iter().any(|producer| producer.transactional_id.is_some())
+    }
+
+    /// Returns whether a producer that is in no group writes in transactions.
+    pub fn has_standalone_transactions(&self) -> bool {
+        self.producers.iter().any(|producer| producer.transactions.is_some())
+    }
+
+    /// Returns whether any group runs a transactional consume-transform-produce loop.
+    pub fn has_transactions(&self) -> bool {
+        self.groups.values().any(|group| group.output_topic.is_some())
+    }
+
+    /// Returns whether this topic is written in transactions and this reader uses `read_committed`, so that
+    /// it skips aborted records.
+    pub fn reads_transactions(&self, reader: HostId, topic: &str) -> bool {
+        self.is_transactional(topic) && self.isolation(reader) == Some(true)
+    }
+
+    /// Returns whether this topic is written in transactions and this application reads it with
+    /// `read_uncommitted`.
+    pub fn reads_aborted(&self, reader: HostId, topic: &str) -> bool {
+        self.is_transactional(topic) && self.isolation(reader) == Some(false)
+    }
+
+    fn is_transactional(&self, topic: &str) -> bool {
+        self.groups.values().any(|group| group.output_topic.as_deref() == Some(topic))
+            || self.producers.iter().any(|one| one.transactional_id.is_some() && one.topic == topic)
+    }
+
+    /// Returns whether this reader uses `read_committed`, or `None` if it does not and no application depends
+    /// on it.
+    pub fn isolation(&self, reader: HostId) -> Option<bool> {
+        let consumer = self.consumers.iter().find(|consumer| consumer.host == reader);
+        let group = || self.groups.values().find(|group| group.members.contains(&reader));
+        match consumer {
+            Some(one) => (one.is_read_committed || !one.is_verifier).then_some(one.is_read_committed),
+            None => Some(group()?.is_read_committed),
+        }
+    }
+
+    /// Returns the producer that sent this record.
+    pub fn producer_of(&self, value: Value) -> Option<&ProducerSpec> {
+        self.producers.iter().find(|producer| producer.number == value.load())
+    }
+
+    /// Returns whether the cluster starts in ZooKeeper mode.
+    pub fn is_zookeeper_mode(&self) -> bool {
+        MetadataQuorum::initial(&self.hosts) == MetadataQuorum::ZooKeeper
+    }
+
+    /// Returns whether the cluster starts in ZooKeeper mode and has KRaft controllers to migrate to.
+    pub fn migrates(&self) -> bool {
+        self.is_zookeeper_mode() && self.has_controllers()
+    }
+
+    /// Returns the ZooKeeper servers, in order of id.
+    pub fn zookeepers(&self) -> impl Iterator<Item = HostId> {
+        MetadataQuorum::ZooKeeper.hosts(&self.hosts)
+    }
+
+    /// Returns whether the cluster has a KRaft quorum.
+    pub fn has_controllers(&self) -> bool {
+        self.hosts.iter().any(|kind| matches!(kind, HostKind::Node { is_controller: true, .. }))
+    }
+
+    /// Returns whether any producer is idempotent.
+    pub fn has_idempotent_producers(&self) -> bool {
+        self.producers.iter().any(|producer| producer.is_idempotent())
+    }
+}
+
+/// Which hosts a permanent network, disk or clock fault affects, and how.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Impairment {
+    /// Its targets are cut off from all other hosts, for which they are as if down.
+    Isolated,
+    /// Its targets work in part.
+    Degraded,
+    /// It can affect hosts other than its targets.
+    AnyHost,
+}

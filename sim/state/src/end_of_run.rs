@@ -1,0 +1,138 @@
+//! How a run ended, and what its logs held then.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::log::Batch;
+use plan::history::{Value, key_number};
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+
+/// A committed record in the leader's log at the end of the run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FinalRecord {
+    /// The offset of the record.
+    pub offset: Offset,
+    /// The identity of the record.
+    pub value: Value,
+    /// The number of the record's key, if it has one.
+    pub key: Option<u32>,
+}
+
+impl FinalRecord {
+    /// Returns the record with the same key whose offset and value are higher by `distance`.
+    fn plus(self, distance: u32) -> FinalRecord {
+        let value = Value(self.value.0.wrapping_add(distance.into()));
+        FinalRecord { offset: self.offset + Offset::from(distance), value, ..self }
+    }
+}
+
+/// The committed records of one partition at the end of the run, in offset order.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct FinalLog {
+    /// The first record and the length of each sequence with consecutive offsets and values, and with one key.
+    runs: Vec<(FinalRecord, u32)>,
+}
+
+impl FinalLog {
+    /// Adds the records of a batch that have an id.
+    pub fn add_batch(&mut self, batch: &Batch) {
+        for (record, len) in batch.records().runs().map_while(Result::ok) {
+            if let Some(value) = Value::of_record(&record) {
+                self.add(
+                    FinalRecord { offset: record.offset, value, key: record.key.and_then(key_number) },
+                    len as u32,
+                );
+            }
+        }
+    }
+
+    fn add(&mut self, record: FinalRecord, count: u32) {
+        match self.runs.last_mut() {
+            Some((first, len)) if first.plus(*len) == record && *len <= u32::MAX - count => *len += count,
+            _ => self.runs.push((record, count)),
+        }
+    }
+
+    /// Returns the records in offset order.
+    pub fn iter(&self) -> impl Iterator<Item = FinalRecord> {
+        self.runs.iter().flat_map(|(first, len)| (0..*len).map(|distance| first.plus(distance)))
+    }
+
+    /// Returns the value of the record at an offset.
+    pub fn value_at(&self, offset: Offset) -> Option<Value> {
+        let (first, len) =
+            self.runs[..self.runs.partition_point(|(first, _)| first.offset <= offset)].last()?;
+        let distance = u32::try_from(offset - first.offset).ok().filter(|distance| distance < len)?;
+        Some(first.plus(distance).value)
+    }
+}
+
+impl Extend<FinalRecord> for FinalLog {
+    fn extend<I: IntoIterator<Item = FinalRecord>>(&mut self, records: I) {
+        records.into_iter().for_each(|record| self.add(record, 1));
+    }
+}
+
+impl FromIterator<FinalRecord> for FinalLog {
+    fn from_iter<I: IntoIterator<Item = FinalRecord>>(records: I) -> FinalLog {
+        let mut log = FinalLog::default();
+        log.extend(records);
+        log
+    }
+}
+
+/// The contents of the leaders' logs at the end of the run. Partitions without a leader are omitted.
+pub type FinalLogs = VecMap<TopicPartition, FinalLog>;
+
+/// How a run ended.
+#[derive(Debug, Clone)]
+pub struct EndOfRun {
+    /// Number of the last event.
+    pub event: u64,
+    /// The simulated time at which the run ended.
+    pub at: broker::time::Instant,
+    /// The start of the settle phase, in which all faults are healed and the cluster recovers. `None` if the
+    /// run never reached it, ended while a client was still making progress, or was stopped.
+    pub settle_started: Option<broker::time::Instant>,
+    /// Whether the cluster recovered fully within the time limit after all faults were healed.
+    pub settled: bool,
+    /// Whether a failure to recover after the faults is not a violation: a documented behaviour of Kafka
+    /// explains it, or the run ended too early.
+    pub is_unsettled_by_cause: bool,
+    /// Whether every client that is not blocked had finished writing and reading.
+    pub is_drained: bool,
+    /// Whether the run ended for this cluster with the loss of its site.
+    pub is_site_lost: bool,
+    /// A description of what kept the cluster from settling, or else of why the run ended.
+    pub reason: String,
+    /// The records in the logs at the end of the run, whether acknowledged or not.
+    pub logs: Arc<FinalLogs>,
+    /// The final records, with keys and values, of the topics that stream applications use.
+    pub contents: Arc<crate::StreamContents>,
+    /// The model of all clusters, for the first of several.
+    pub sites: Option<Arc<crate::SiteModel>>,
+}
+
+impl EndOfRun {
+    /// Returns the end of the run as an event, at which the last anomalies are detected.
+    pub fn as_event(&self) -> TraceEvent {
+        let data = EventData::World(WorldEvent::PhaseStarted { name: "end".to_owned() });
+        TraceEvent { event: self.event, at: self.at, host: None, data }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_consecutive_records_with_one_key_share_an_entry() {
+        let records = [(3, 10, None), (4, 11, None), (5, 12, Some(1)), (6, 14, Some(1)), (8, 15, Some(1))]
+            .map(|(offset, value, key)| FinalRecord { offset, value: Value(value), key });
+        let log = FinalLog::from_iter(records);
+        assert_eq!((log.runs.len(), Vec::from_iter(log.iter())), (4, records.to_vec()));
+        let values = [2, 4, 7, 8, 9].map(|offset| log.value_at(offset));
+        assert_eq!(values, [None, Some(Value(11)), None, Some(Value(15)), None]);
+    }
+}

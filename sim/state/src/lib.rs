@@ -1,0 +1,28 @@
+//! The state of a cluster and its clients, derived from the plan and the events of a run.
+//!
+//! This crate records what happened. It decides nothing: the crate `checks` compares the state with Kafka's
+//! guarantees.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `model/` | [`Model`]: hosts, faults, logs and clients; [`Step`]: the effect of one event on them |
+//! | `config.rs`, `stream_spec.rs`, [`outline`] | [`CheckerConfig`]: the settings, which come from the plan |
+//! | `end_of_run.rs` | [`EndOfRun`]: how the run ended, and the final logs |
+//! | [`ranges`] | sets and maps of offsets, stored as ranges |
+
+mod config;
+mod end_of_run;
+mod model;
+pub mod outline;
+pub mod ranges;
+mod stream_spec;
+
+pub use config::{
+    CheckerConfig, ClockFault, ConsumerSpec, GroupSpec, Impairment, NotIdempotent, PlannedSettings,
+    PoisonSpec, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
+};
+pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord};
+pub use model::sites::{FinalCluster, SiteModel};
+pub use model::*;
+pub use outline::PlanOutline;
+pub use stream_spec::{StreamContents, StreamSpec};

@@ -1,0 +1,404 @@
+//! What each client has in flight, and how far it has read.
+
+use std::collections::VecDeque;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::time::{Duration, Instant};
+use plan::history::{HistoryEvent, StreamEvent, Value, ValueRange};
+use plan::trace::{StopKind, TraceEvent, WorldEvent};
+use plan::{HostId, SlowPoll};
+
+use super::{EventView, Model, Step};
+use crate::GroupSpec;
+
+/// The number of consecutive slow transactions without a commit after which a member counts as stuck. Source:
+/// ours.
+const STUCK_ATTEMPTS: u32 = 3;
+
+/// The state of one client.
+#[derive(Debug, Clone, Default)]
+pub struct Client {
+    /// The event at which the client last started.
+    pub started: u64,
+    /// Records that were sent and are neither acknowledged nor failed.
+    pub in_flight: u64,
+    /// The time at which the client last started, sent a record or learned the outcome of one.
+    pub active_at: Instant,
+    /// The time at which the client last started or sent a record.
+    pub last_sent_at: Instant,
+    /// The newest record that the client sent, in any incarnation.
+    pub newest: Option<Value>,
+    /// The partition number of the newest record of this incarnation.
+    pub last_partition: Option<i32>,
+    /// The log of a deleted partition for which a send of the current transaction has failed.
+    pub failed_in_deleted_log: Option<usize>,
+    /// The time until which a broker throttles the client (KIP-219).
+    pub throttled_until: Option<Instant>,
+    /// The last acknowledged record of each partition, in this incarnation.
+    pub acked: VecMap<TopicPartition, Acked>,
+    /// The first and the last record of each partition that failed with an unknown outcome since the last
+    /// acknowledgement. Their requests may still be in flight.
+    pub indeterminate: VecMap<TopicPartition, (Value, Value)>,
+    /// The client's progress in each log.
+    pub reads: VecMap<usize, ReadProgress>,
+    /// The event and time at which this incarnation last received each error from a fault.
+    pub injected: VecMap<String, (u64, Instant)>,
+    /// The time of the last poll that returned records.
+    pub polled_at: Instant,
+    /// The time at which the client last started.
+    pub(super) started_at: Instant,
+    /// The time at which the client last stopped.
+    pub stopped_at: Option<Instant>,
+    /// The time that the client took to process the records of its last processed poll.
+    pub processing_time: Duration,
+    /// Whether the client has reported no processed records since its last poll that returned any.
+    pub is_processing: bool,
+    /// Whether a stream thread is in a round over its tasks.
+    pub is_in_round: bool,
+    /// The longest round of a stream thread since its last commit.
+    longest_round: Duration,
+    /// When a stream thread last lost the work of a long round, and how long that round took.
+    lost_round: (Instant, Duration),
+    /// Whether this incarnation of a stream thread has begun to work. It waits for the instance's global tables.
+    pub is_thread_started: bool,
+    /// How many of this process's consumer and producer know brokers beyond `bootstrap.servers`.
+    pub(super) bootstrapped: i32,
+    /// The brokers that this incarnation last reported as the only ones that it can connect to.
+    pub(super) known_brokers: Option<Vec<HostId>>,
+    transaction_began: Instant,
+    /// When the client, or its last committed transaction, started. The coordinator last updated the state of the
+    /// `transactional.id` no earlier than this.
+    transactional_id_used: Instant,
+    /// The number of transactions that the client has begun since its last commit.
+    transaction_attempts: u32,
+    /// The records in flight to each partition, oldest first, with the times at which they were sent.
+    pending: VecMap<TopicPartition, VecDeque<(Value, Instant)>>,
+    /// For each partition, the first and last record of each retry of a batch that may still be in flight.
+    retries: VecMap<TopicPartition, Vec<(Value, Value)>>,
+}
+
+/// An acknowledged record and its position.
+#[derive(Debug, Clone, Copy)]
+pub struct Acked {
+    /// The record.
+    pub value: Value,
+    /// The partition's newest log at that time.
+    pub log: Option<usize>,
+    /// The offset of the record.
+    pub offset: Offset,
+}
+
+/// The progress of one client in one log.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ReadProgress {
+    /// The next offset that the client fetches; `None` while it is down or the partition is not assigned to
+    /// it.
+    pub position: Option<Offset>,
+    /// The offset after the highest record that the client ever received.
+    pub highest: Offset,
+}
+
+impl Client {
+    /// Returns the time of the last poll's processing. A stream thread that has lost the work of a round reaches the same
+    /// records again through shorter rounds, so the lost one counts for twice its length.
+    fn repeated_processing_time(&self, now: Instant) -> Duration {
+        let (lost_at, lost) = self.lost_round;
+        self.processing_time.max(if now - lost_at < lost * 2 { lost } else { Duration::ZERO })
+    }
+
+    /// Returns whether a fault has answered a request with this error at or after a time.
+    pub fn was_injected(&self, error: &str, since: Instant) -> bool {
+        self.injected.get(error).is_some_and(|(_, at)| *at >= since)
+    }
+
+    /// Returns the oldest and the newest record in flight to a partition, each with the time at which it was
+    /// sent.
+    pub fn pending(&self, partition: &TopicPartition) -> Option<[(Value, Instant); 2]> {
+        let pending = self.pending.get(partition)?;
+        Some([*pending.front()?, *pending.back()?])
+    }
+
+    /// Returns when the oldest record in flight was sent.
+    pub fn oldest_in_flight(&self) -> Option<Instant> {
+        self.pending.values().filter_map(|pending| Some(pending.front()?.1)).min()
+    }
+
+    fn sent_at(&self, partition: &TopicPartition, record: Value) -> Option<Instant> {
+        let pending = self.pending.get(partition)?;
+        Some(pending[pending.binary_search_by_key(&record, |(value, _)| *value).ok()?].1)
+    }
+
+    fn send(&mut self, partition: &TopicPartition, values: ValueRange, now: Instant) {
+        self.pending
+            .get_or_insert_with(partition, VecDeque::new)
+            .extend(values.iter().map(|value| (value, now)));
+        self.in_flight += values.count();
+        (self.newest, self.last_partition) = (Some(values.last), Some(partition.partition));
+        (self.active_at, self.last_sent_at) = (now, now);
+    }
+
+    /// Removes a batch from the records in flight. Returns when its first record was sent.
+    fn resolve(&mut self, partition: &TopicPartition, values: &[Value], now: Instant) -> Option<Instant> {
+        (self.in_flight, self.active_at) = (self.in_flight.saturating_sub(values.len() as u64), now);
+        let (pending, first, last) = (self.pending.get_mut(partition)?, values.first()?, values.last()?);
+        let batch = pending.partition_point(|(value, _)| value < first)
+            ..pending.partition_point(|(value, _)| value <= last);
+        let sent_at = pending.drain(batch).next().map(|(_, at)| at);
+        if let Some(retries) = self.retries.get_mut(partition) {
+            retries.retain(|(_, last)| pending.front().is_some_and(|(oldest, _)| oldest <= last));
+        }
+        sent_at
+    }
+
+    /// Removes a failed batch from the records in flight.
+    fn fail(
+        &mut self,
+        partition: &TopicPartition,
+        values: &[Value],
+        is_definite: bool,
+        now: Instant,
+        step: &mut Step,
+    ) {
+        let Some((&first, &last)) = values.first().zip(values.last()) else { return };
+        if !is_definite {
+            let known = self.indeterminate.entry(partition.clone()).or_insert((first, last));
+            *known = (known.0.min(first), known.1.max(last));
+        }
+        let retries = self.retries.get(partition).into_iter().flatten();
+        step.retries = retries.filter(|(from, to)| (from..=to).contains(&&first)).count() as u32;
+        step.sent_at = self.resolve(partition, values, now);
+    }
+
+    fn unassign(&mut self, keeps: impl Fn(usize) -> bool) {
+        self.reads.iter_mut().filter(|(log, _)| !keeps(**log)).for_each(|(_, read)| read.position = None);
+    }
+}
+
+/// Every client, indexed by host.
+#[derive(Debug, Clone)]
+pub(super) struct Clients(Vec<Client>);
+
+impl Clients {
+    pub(super) fn new(hosts: usize) -> Clients {
+        Clients(vec![Client::default(); hosts])
+    }
+
+    pub(super) fn on_world_event(&mut self, event: &TraceEvent, host: HostId, data: &WorldEvent) {
+        let Some(client) = self.0.get_mut(host.0 as usize) else { return };
+        match data {
+            WorldEvent::Started { .. } => {
+                (client.started, client.active_at, client.last_partition) = (event.event, event.at, None);
+                (client.last_sent_at, client.transactional_id_used) = (event.at, event.at);
+                (client.started_at, client.bootstrapped, client.known_brokers) = (event.at, 0, None);
+                (client.failed_in_deleted_log, client.is_thread_started) = (None, false);
+                client.acked.clear();
+                client.injected.clear();
+            }
+            WorldEvent::ErrorInjected { error, .. } => {
+                client.injected.insert(error.clone(), (event.event, event.at));
+            }
+            WorldEvent::Stopped { kind } if *kind != StopKind::End => {
+                (client.in_flight, client.pending, client.processing_time) =
+                    (0, VecMap::new(), Duration::ZERO);
+                (client.stopped_at, client.is_processing, client.is_in_round) =
+                    (Some(event.at), false, false);
+                client.unassign(|_| false);
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Model {
+    /// Returns whether a process of the client on a host has ever stopped.
+    pub fn has_stopped(&self, host: HostId) -> bool {
+        self.client(host).stopped_at.is_some()
+    }
+
+    /// Returns the state of the client on a host of the plan.
+    pub fn client(&self, host: HostId) -> &Client {
+        &self.clients.0[host.0 as usize]
+    }
+
+    /// Returns the state of every host as a client. That of a node stays empty.
+    pub fn clients(&self) -> impl Iterator<Item = (HostId, &Client)> {
+        (0..).map(HostId).zip(&self.clients.0)
+    }
+
+    /// Returns the offset after the highest record of a log that any member of a group received.
+    pub fn highest_read(&self, group: &str, log: usize) -> Offset {
+        let members = self.config.groups.get(group).into_iter().flat_map(|spec| &spec.members);
+        members.filter_map(|host| Some(self.client(*host).reads.get(&log)?.highest)).max().unwrap_or(0)
+    }
+
+    /// Returns a member of the group whose last processed poll exceeded `max.poll.interval.ms`.
+    pub fn slow_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
+        group.slow_polls.iter().find(|slow| self.client(slow.host).processing_time >= slow.limit)
+    }
+
+    /// Returns a member whose last poll exceeded `max.poll.interval.ms` or `transaction.timeout.ms`, as it
+    /// will when the records are delivered again.
+    pub fn repeated_slow_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
+        let transactions = group.slow_transactions.iter().filter(|slow| self.is_always_aborted(slow));
+        let mut all = group.slow_polls.iter().chain(transactions);
+        all.find(|slow| {
+            slow.repeats && self.client(slow.host).repeated_processing_time(self.now()) >= slow.limit
+        })
+    }
+
+    /// Returns whether a member's slow transactions are not expected to commit. The coordinator looks for
+    /// expired transactions periodically, so one that ends before the next check commits despite its timeout.
+    fn is_always_aborted(&self, slow: &SlowPoll) -> bool {
+        let client = self.client(slow.host);
+        let interval = self.config.settings.nodes.iter().map(|node| node.transaction_abort_interval).min();
+        client.repeated_processing_time(self.now()) >= slow.limit + interval.unwrap_or_default()
+            || client.transaction_attempts > STUCK_ATTEMPTS
+    }
+
+    /// Returns whether a member is processing a poll beyond `max.poll.interval.ms`, and for no longer than the plan
+    /// says. It learns only at its next poll that it has lost its partitions (KIP-62).
+    pub fn exceeds_poll_interval(&self, host: HostId, group: &GroupSpec) -> bool {
+        let client = self.client(host);
+        let own = group.slow_polls.iter().find(|slow| slow.host == host && client.is_processing);
+        own.is_some_and(|slow| {
+            (slow.limit..=group.max_processing_time).contains(&(self.now() - client.polled_at))
+        })
+    }
+
+    /// Returns a member that [exceeds its poll interval](Self::exceeds_poll_interval) because of its records.
+    pub fn overlong_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
+        group.slow_polls.iter().find(|slow| slow.repeats && self.exceeds_poll_interval(slow.host, group))
+    }
+
+    /// Returns `transactional.id.expiration.ms` if a client has committed no transaction for that long.
+    pub fn transactional_id_expired(&self, host: HostId) -> Option<Duration> {
+        let gain = self.transaction_clock_error(host, self.nodes_clock_gain());
+        let idle = (self.now() - self.client(host).transactional_id_used).saturating_add(gain);
+        let limits = self.config.settings.nodes.iter().map(|node| node.transactional_id_expiration);
+        limits.min().filter(|limit| *limit <= idle)
+    }
+
+    pub(super) fn on_client_event(
+        &mut self,
+        event: &TraceEvent,
+        host: HostId,
+        data: &HistoryEvent,
+        step: &mut Step,
+    ) {
+        let Some(client) = self.clients.0.get_mut(host.0 as usize) else { return };
+        if let HistoryEvent::TransactionEnded { .. } = data {
+            client.failed_in_deleted_log = None;
+        }
+        match data {
+            HistoryEvent::Sent { values, partition } => client.send(partition, *values, event.at),
+            HistoryEvent::Acked { partition, base_offset, values, is_idempotent, .. } => {
+                client.resolve(partition, values, event.at);
+                client.indeterminate.remove(partition);
+                if let Some((base, value)) =
+                    base_offset.zip(values.last().copied()).filter(|_| *is_idempotent)
+                {
+                    let (log, offset) =
+                        (self.newest.get(partition).copied(), base + values.len() as Offset - 1);
+                    client.acked.insert(partition.clone(), Acked { value, log, offset });
+                }
+                if let Some(base) = base_offset.filter(|_| !is_idempotent)
+                    && let Some(log) = self.log_of(partition)
+                    && matches!(self.event_view(event), EventView::Unchanged)
+                {
+                    step.acked_hash = self.logs[log].acknowledge(base, values);
+                }
+            }
+            HistoryEvent::Failed { partition, values, is_definite, .. } => {
+                let deleted = self.newest.get(partition).copied().filter(|log| self.logs[*log].is_deleted);
+                client.failed_in_deleted_log = deleted.or(client.failed_in_deleted_log);
+                client.fail(partition, values, *is_definite, event.at, step)
+            }
+            HistoryEvent::Retried { partition, records, error } => {
+                let retries = client.retries.entry(partition.clone()).or_default();
+                step.retries = retries.iter().filter(|earlier| *earlier == records).count() as u32;
+                let writer = self.config.producer_of(records.0);
+                retries.extend(writer.is_none_or(|one| one.limits.counts_retry(error)).then_some(*records));
+                step.sent_at = client.sent_at(partition, records.0);
+            }
+            HistoryEvent::Bootstrap { is_done } => client.bootstrapped += if *is_done { 1 } else { -1 },
+            HistoryEvent::BrokersKnown { brokers } => {
+                let known = self.cluster.nodes().filter(|(node, _)| brokers.contains(node));
+                client.known_brokers = Some(known.map(|(_, host)| host).collect());
+            }
+            HistoryEvent::Throttled { until } => client.throttled_until = Some(*until),
+            HistoryEvent::GroupRevoked { .. } => client.unassign(|_| false),
+            HistoryEvent::GroupAssigned { partitions, .. } => {
+                client.unassign(|log| partitions.contains(&self.logs[log].id.partition));
+            }
+            HistoryEvent::TransactionBegun => {
+                client.transaction_began = event.at;
+                client.transaction_attempts += 1;
+            }
+            HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
+                (client.transaction_attempts, client.longest_round) = (0, Duration::ZERO);
+                (client.transactional_id_used, client.processing_time) =
+                    (client.transaction_began, Duration::ZERO)
+            }
+            HistoryEvent::Stream(StreamEvent::Busy(_)) => client.is_thread_started = true,
+            HistoryEvent::Stream(StreamEvent::RoundStarted { since_poll }) => {
+                let polled_at = Instant::ZERO + (event.at - Instant::ZERO).saturating_sub(*since_poll);
+                (client.polled_at, client.is_processing, client.is_in_round) = (polled_at, true, true)
+            }
+            HistoryEvent::Stream(StreamEvent::RoundEnded { took, .. }) => {
+                (client.processing_time, client.is_processing, client.is_in_round) = (*took, false, false);
+                client.longest_round = client.longest_round.max(*took);
+            }
+            HistoryEvent::Stream(StreamEvent::Closed { is_clean, .. }) => {
+                let round = std::mem::take(&mut client.longest_round);
+                if !is_clean && round > client.repeated_processing_time(event.at) / 2 {
+                    client.lost_round = (event.at, round);
+                }
+            }
+            HistoryEvent::Derived { .. } => {
+                client.processing_time = client.processing_time.max(event.at - client.polled_at)
+            }
+            HistoryEvent::Processed { .. } => {
+                (client.processing_time, client.is_processing) = (event.at - client.polled_at, false)
+            }
+            HistoryEvent::Polled { partition, records } => {
+                (client.polled_at, client.is_processing) = (event.at, true);
+                let next = records.last().map_or(0, |(offset, _)| offset + 1);
+                let Some((log, read)) = self.read_mut(event, host, partition) else { return };
+                *read = ReadProgress { position: Some(next), highest: read.highest.max(next) };
+                self.record_delivery(log, records);
+            }
+            HistoryEvent::Positioned { partition, offset, .. } => {
+                self.read_mut(event, host, partition)
+                    .into_iter()
+                    .for_each(|(_, read)| read.position = Some(*offset));
+            }
+            HistoryEvent::OffsetsCommitted { group, offsets } => {
+                for (partition, offset) in offsets {
+                    self.commits.acked(&(group.clone(), partition.clone()), *offset, event.at);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns a client's progress in a partition, with the index of its log; `None` if the event is about a
+    /// deleted topic.
+    fn read_mut(
+        &mut self,
+        event: &TraceEvent,
+        host: HostId,
+        partition: &TopicPartition,
+    ) -> Option<(usize, &mut ReadProgress)> {
+        let log =
+            self.log_of(partition).filter(|_| matches!(self.event_view(event), EventView::Unchanged))?;
+        Some((log, self.clients.0[host.0 as usize].reads.entry(log).or_default()))
+    }
+
+    fn record_delivery(&mut self, log: usize, records: &[(Offset, Value)]) {
+        for producer in self.config.producers.iter().filter(|one| !one.is_idempotent() || one.resends) {
+            let own = records.iter().filter(|(_, value)| value.load() == producer.number);
+            self.logs[log].delivered.extend(own.copied());
+        }
+    }
+}

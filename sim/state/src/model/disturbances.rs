@@ -1,0 +1,198 @@
+//! The periods in which a fault or a failover can delay requests.
+//!
+//! A fault whose targets are all clients disturbs only those clients. Any other disturbs the nodes, and so
+//! every client. A client is also disturbed while it uses a connection that the network has dropped.
+
+use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::trace::{StopKind, WorldEvent};
+use scenarios::model::FaultType;
+
+use super::Model;
+
+/// Disturbances that ended this long ago are dropped. No bound of a check reaches that far back.
+const KEPT_FOR: Duration = Duration::from_secs(3_600);
+
+#[derive(Debug, Clone)]
+struct Disturbance {
+    /// The clients that the disturbance affects; empty if it affects a node.
+    clients: Vec<HostId>,
+    from: Instant,
+    until: Until,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Until {
+    /// Until this firing of a fault is healed.
+    Healed(String, u32),
+    /// Until this host resumes or stops.
+    Resumed(HostId),
+    /// The disturbance lasts until this coordinator has loaded the log with this index.
+    Loaded(HostId, usize),
+    Time(Instant),
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Disturbances {
+    all: Vec<Disturbance>,
+    /// The time at which a controller last became active or resigned.
+    controller_changed_at: Option<Instant>,
+}
+
+impl Disturbances {
+    fn add(&mut self, clients: Vec<HostId>, now: Instant, until: Until) {
+        self.all.retain(|old| !matches!(old.until, Until::Time(end) if now - end > KEPT_FOR));
+        self.all.push(Disturbance { clients, from: now, until });
+    }
+
+    fn end(&mut self, until: &Until, now: Instant) {
+        self.all.iter_mut().filter(|one| one.until == *until).for_each(|one| one.until = Until::Time(now));
+    }
+
+    /// Records a coordinator's load, which disturbs only its own clients.
+    pub(super) fn load_started(&mut self, clients: Vec<HostId>, host: HostId, log: usize, now: Instant) {
+        if !clients.is_empty() {
+            self.add(clients, now, Until::Loaded(host, log));
+        }
+    }
+
+    pub(super) fn load_ended(&mut self, host: HostId, log: usize, now: Instant) {
+        self.end(&Until::Loaded(host, log), now);
+    }
+
+    /// Records a disturbance of the nodes that has just ended.
+    pub(super) fn add_past(&mut self, from: Instant, now: Instant) {
+        self.all.push(Disturbance { clients: Vec::new(), from, until: Until::Time(now) });
+    }
+
+    pub(super) fn controller_changed(&mut self, now: Instant) {
+        if self.controller_changed_at.replace(now).is_some() {
+            self.add(Vec::new(), now, Until::Time(now));
+        }
+    }
+
+    /// Returns the start and, if it is over, the end of each disturbance of the nodes or of one of these
+    /// clients.
+    fn of<'a>(&'a self, clients: &'a [HostId]) -> impl Iterator<Item = (Instant, Option<Instant>)> + 'a {
+        let applies = |one: &&Disturbance| {
+            one.clients.is_empty() || one.clients.iter().any(|host| clients.contains(host))
+        };
+        self.all
+            .iter()
+            .filter(applies)
+            .map(|one| (one.from, if let Until::Time(end) = one.until { Some(end) } else { None }))
+    }
+}
+
+impl Model {
+    pub(super) fn record_disturbance(&mut self, host: Option<HostId>, data: &WorldEvent) {
+        if let (WorldEvent::Stopped { .. }, Some(host)) = (data, host) {
+            self.end_loads(host, None);
+        }
+        host.into_iter().for_each(|host| self.track_dropped_connections(host, data));
+        let now = self.now;
+        let is_node = |host: &HostId| self.cluster.is_server(*host);
+        let clients = |hosts: &[HostId]| if hosts.iter().any(is_node) { Vec::new() } else { hosts.to_vec() };
+        match (data, host) {
+            (WorldEvent::FaultFired { id, n, kind, targets, .. }, _)
+                if self.can_delay(id, *kind, targets.iter().any(is_node)) =>
+            {
+                let until =
+                    if self.is_lasting(id, *kind) { Until::Healed(id.clone(), *n) } else { Until::Time(now) };
+                self.disturbances.add(clients(targets), now, until);
+            }
+            (WorldEvent::FaultHealed { id, n }, _) => {
+                self.disturbances.end(&Until::Healed(id.clone(), *n), now)
+            }
+            (WorldEvent::Stopped { kind: StopKind::End }, _) => {}
+            (WorldEvent::Paused, Some(host)) => {
+                self.disturbances.add(clients(&[host]), now, Until::Resumed(host))
+            }
+            (
+                WorldEvent::Resumed | WorldEvent::Stopped { .. } | WorldEvent::Started { incarnation: 1.. },
+                Some(host),
+            ) => {
+                self.disturbances.end(&Until::Resumed(host), now);
+                if is_node(&host) {
+                    self.disturbances.add(Vec::new(), now, Until::Time(now));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether a fault can delay a request by itself. A machine that it stops or pauses reports that
+    /// separately, and checks allow for quotas on their own.
+    fn can_delay(&self, id: &str, kind: FaultType, has_node: bool) -> bool {
+        let config = &self.config;
+        match kind {
+            FaultType::Crash
+            | FaultType::Restart
+            | FaultType::Pause
+            | FaultType::Heal
+            | FaultType::Suppressed
+            | FaultType::BackupZookeeper => false,
+            // These affect no link within a cluster.
+            FaultType::LoseSite | FaultType::PartitionSites | FaultType::Failover => false,
+            // A broker stops serving requests before it exits.
+            FaultType::Shutdown => has_node,
+            FaultType::Alter => config
+                .settings
+                .changes
+                .get(id)
+                .is_some_and(|(_, values)| values.contains_key("min.insync.replicas")),
+            _ => {
+                !config.topic_deletions.contains_key(id)
+                    && !config.records_deletions.contains_key(id)
+                    && !config.group_operations.contains_key(id)
+                    && !config.quotas.contains_key(id)
+                    && !config.partition_additions.contains_key(id)
+            }
+        }
+    }
+
+    /// Like [`Disturbances::of`], with the dropped connections that these clients have used, and the current
+    /// wait for the migration driver.
+    fn disturbances_of<'a>(
+        &'a self,
+        clients: &'a [HostId],
+    ) -> impl Iterator<Item = (Instant, Option<Instant>)> {
+        let dropped = self.dropped_connections().iter().filter(|one| clients.contains(&one.client));
+        let write_behind = self.long_write_behind().map(|since| (since, None));
+        self.disturbances.of(clients).chain(dropped.map(|one| (one.from, one.to))).chain(write_behind)
+    }
+
+    /// Returns whether the nodes and these clients have been fault-free since the start of the run, apart
+    /// from dropped connections.
+    pub fn has_had_no_fault(&self, clients: &[HostId]) -> bool {
+        self.config.has_reliable_network()
+            && self.disturbances.of(clients).all(|(_, end)| end == Some(Instant::ZERO))
+    }
+
+    /// Returns the time since which the nodes and these clients have been fault-free: nothing has happened
+    /// that can delay their requests. A broker may be down. Returns `None` during a disturbance, and if the
+    /// network is too slow for the configured timeouts.
+    pub fn fault_free_since(&self, clients: &[HostId]) -> Option<Instant> {
+        let start = Some(Instant::ZERO).filter(|_| self.config.has_reliable_network())?;
+        self.disturbances_of(clients).try_fold(start, |latest, (_, end)| Some(latest.max(end?)))
+    }
+
+    /// Returns whether the nodes and these clients have been fault-free for this long, or since the start of
+    /// the run.
+    pub fn is_fault_free_for(&self, time: Duration, clients: &[HostId]) -> bool {
+        self.fault_free_since(clients).is_some_and(|since| since == Instant::ZERO || self.now - since > time)
+    }
+
+    /// Returns the time since the start of the oldest recent fault or failover that can delay requests of the
+    /// nodes or of these clients. Recent means still active, or ended at most `within` ago.
+    pub fn disturbed_for(&self, within: Duration, clients: &[HostId]) -> Option<Duration> {
+        let recent =
+            self.disturbances_of(clients).filter(|(_, end)| end.is_none_or(|end| self.now - end <= within));
+        recent.map(|(from, _)| self.now - from).max()
+    }
+
+    /// Returns whether the controller that is active now was active before this instant too.
+    pub fn has_settled_controller(&self) -> bool {
+        self.cluster.controller().is_some() && self.disturbances.controller_changed_at < Some(self.now)
+    }
+}

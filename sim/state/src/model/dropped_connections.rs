@@ -1,0 +1,60 @@
+//! The periods in which a client uses a connection that the network has dropped for being idle.
+
+use broker::io::ConnectionId;
+use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::trace::WorldEvent;
+
+use super::Model;
+
+/// The time from the first lost request or response of a dropped connection until the client closes it.
+#[derive(Debug, Clone)]
+pub struct DroppedConnection {
+    pub client: HostId,
+    id: ConnectionId,
+    /// The idle time after which the network drops a connection.
+    pub idle_timeout: Duration,
+    pub from: Instant,
+    /// The end of the period; `None` while the client has the connection open.
+    pub to: Option<Instant>,
+}
+
+impl Model {
+    pub(super) fn track_dropped_connections(&mut self, client: HostId, data: &WorldEvent) {
+        let all = &mut self.dropped_connections;
+        let mut open = all.iter_mut().filter(|one| one.client == client && one.to.is_none());
+        match *data {
+            WorldEvent::DroppedConnectionUsed { connection: id, idle_timeout, .. }
+                if open.all(|one| one.id != id) =>
+            {
+                all.push(DroppedConnection { client, id, idle_timeout, from: self.now, to: None });
+            }
+            WorldEvent::DroppedConnectionClosed { connection } => {
+                open.filter(|one| one.id == connection).for_each(|one| one.to = Some(self.now));
+            }
+            WorldEvent::Stopped { .. } => open.for_each(|one| one.to = Some(self.now)),
+            _ => {}
+        }
+    }
+
+    /// Returns the dropped connections that clients have used, oldest first.
+    pub fn dropped_connections(&self) -> &[DroppedConnection] {
+        &self.dropped_connections
+    }
+
+    /// Returns a dropped connection that one of these clients is using now.
+    pub fn open_dropped_connection(&self, clients: &[HostId]) -> Option<&DroppedConnection> {
+        self.dropped_connections.iter().rfind(|one| one.to.is_none() && clients.contains(&one.client))
+    }
+
+    /// Returns for how much of a period a client was using at least one dropped connection.
+    pub fn time_on_dropped_connections(&self, client: HostId, (from, to): (Instant, Instant)) -> Duration {
+        let (mut counted_to, mut time) = (from, Duration::ZERO);
+        for one in self.dropped_connections.iter().filter(|one| one.client == client) {
+            let end = one.to.unwrap_or(to).min(to);
+            time += end.saturating_since(one.from.max(counted_to));
+            counted_to = counted_to.max(end);
+        }
+        time
+    }
+}

@@ -1,0 +1,108 @@
+//! References to events, for counterexamples and explanations.
+
+use broker::ids::{LeaderEpoch, Offset, PartitionEpoch};
+use broker::time::Instant;
+use plan::HostId;
+use plan::trace::TraceEvent;
+
+use super::Model;
+
+/// One event that a finding needs as evidence.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EvidenceStep {
+    /// The number of the event in the run.
+    pub event: u64,
+    /// The simulated time of the event.
+    pub at: Instant,
+    /// The host on which the event happened, or `None` for a cluster-wide event.
+    pub host: Option<HostId>,
+    /// A description of the event, in Kafka's terms.
+    pub description: String,
+    /// The partition's epochs and offsets at the time of the event.
+    pub state: StepState,
+    /// The fault firing, as `id#n`, if a fault caused the event.
+    pub fault: Option<String>,
+    /// The name of the fault that this step injects, which a witness shows after the description.
+    pub label: Option<String>,
+}
+
+impl EvidenceStep {
+    /// Returns a step that has only a description, without epochs, offsets or a fault.
+    pub fn new(event: u64, at: Instant, host: Option<HostId>, description: String) -> EvidenceStep {
+        EvidenceStep { event, at, host, description, state: StepState::default(), fault: None, label: None }
+    }
+}
+
+/// The state of a partition at the time of a step, on the step's node (for a client, on the leader).
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct StepState {
+    /// The leader epoch.
+    pub leader_epoch: Option<LeaderEpoch>,
+    /// The partition epoch.
+    pub partition_epoch: Option<PartitionEpoch>,
+    /// The offset that the step is about.
+    pub offset: Option<Offset>,
+    /// The high watermark.
+    pub high_watermark: Option<Offset>,
+    /// The log end offset.
+    pub log_end: Option<Offset>,
+}
+
+/// A fault, or an event that followed from one, that contributed to an anomaly.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ContributingEvent {
+    /// The fault's id and injection number, as `id#n`; `None` if the event is not a fault.
+    pub fault: Option<String>,
+    /// The number of the event in the run.
+    pub event: u64,
+    /// The simulated time of the event.
+    pub at: Instant,
+    /// The partition that the event is about, if the description does not name it.
+    pub partition: Option<broker::ids::TopicPartition>,
+    /// A description of the event.
+    pub description: String,
+}
+
+impl ContributingEvent {
+    /// Refers to an event that is not a fault.
+    pub fn event(event: &TraceEvent, description: String) -> ContributingEvent {
+        ContributingEvent { fault: None, event: event.event, at: event.at, partition: None, description }
+    }
+
+    /// Refers to the `n`-th firing of the fault `id`.
+    pub fn fault(event: &TraceEvent, id: &str, n: u32, description: &str) -> ContributingEvent {
+        ContributingEvent {
+            fault: Some(format!("{id}#{n}")),
+            ..ContributingEvent::event(event, description.to_owned())
+        }
+    }
+}
+
+impl Model {
+    /// The number of recent events that are kept as evidence.
+    const RECENT_EVENTS: usize = 256;
+
+    /// Returns at most `count` recent notable events of a log and of the cluster, oldest first.
+    pub fn evidence(&self, log: Option<usize>, count: usize) -> Vec<EvidenceStep> {
+        let is_about = |of: &Option<usize>| of.is_none() || *of == log;
+        let about = self.recent_events.iter().rev().filter(|(of, _)| is_about(of)).take(count);
+        let mut steps: Vec<EvidenceStep> = about.map(|(_, step)| step.clone()).collect();
+        steps.reverse();
+        steps
+    }
+
+    /// Discards the routine events of the cluster's startup, which explain no later finding.
+    pub(super) fn end_startup(&mut self) {
+        if !std::mem::replace(&mut self.is_past_startup, true) {
+            self.recent_events.retain(|(log, _)| log.is_some());
+        }
+    }
+
+    pub(super) fn record_evidence(&mut self, event: &TraceEvent, log: Option<usize>, description: String) {
+        if self.recent_events.len() == Self::RECENT_EVENTS {
+            self.recent_events.pop_front();
+        }
+        let step = EvidenceStep::new(event.event, event.at, event.host, description);
+        self.recent_events.push_back((log, step));
+    }
+}

@@ -1,0 +1,337 @@
+//! Follows the batches of external producers into the logs.
+//!
+//! A sent batch is matched with a leader's append by its CRC. Whether the append has lasted is decided when its
+//! offsets are deleted, or else at the end of the run.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use broker::collections::{VecMap, sort_by_key};
+use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use broker::time::{Duration, Instant};
+use broker::trace::BatchSummary;
+use plan::HostId;
+use plan::history::{Acks, ExternalEvent, ExternalProducer, SentBatch};
+use plan::trace::TraceEvent;
+
+use crate::model::{HashChain, LogModel, Model};
+use crate::ranges::RangeSet;
+
+/// How long after a round trip a broker may still append what was sent on a closed connection. Source: ours.
+const CLOSE_DELAY: Duration = Duration::from_millis(50);
+
+/// Consecutive records of one external producer that are lost, duplicated or reordered.
+#[derive(Debug, Clone)]
+pub struct Affected {
+    /// The sender.
+    pub producer: Arc<ExternalProducer>,
+    /// The numbers of the records.
+    pub records: Range<i64>,
+    /// The log and the offset of the first record; `None` if a record with `acks=0` never got one.
+    pub location: Option<(usize, Offset)>,
+    /// The event and the time of the acknowledgement or, if there is none, of the append or the send.
+    pub seen: (u64, Instant),
+    /// For lost records: the broker that appended them, if it has stopped leading or restarted since.
+    pub former_leader: Option<HostId>,
+}
+
+impl Affected {
+    /// Returns the number of records.
+    pub fn count(&self) -> u64 {
+        (self.records.end - self.records.start) as u64
+    }
+
+    /// Returns the offsets of the records, if they have any.
+    pub fn offsets(&self) -> Option<Range<Offset>> {
+        self.location.map(|(_, first)| first..first + self.count() as Offset)
+    }
+
+    /// Adds records to a list, joined with the last entry if they continue it.
+    fn add_to(self, list: &mut Vec<Affected>, model: &Model) {
+        let is_forked = |one: &Affected| one.location.map(|(log, at)| (log, model.log(log).is_forked_at(at)));
+        let continues = |last: &&mut Affected| {
+            (last.producer.number, last.records.end) == (self.producer.number, self.records.start)
+                && last.offsets().map(|offsets| offsets.end) == self.location.map(|(_, first)| first)
+                && (last.former_leader, is_forked(last)) == (self.former_leader, is_forked(&self))
+        };
+        match list.last_mut().filter(continues) {
+            Some(last) => last.records.end = self.records.end,
+            None => list.push(self),
+        }
+    }
+}
+
+/// A batch at an offset of a log, as it was appended or acknowledged.
+#[derive(Debug, Clone)]
+struct Placed {
+    batch: Arc<SentBatch>,
+    base: Offset,
+    seen: (u64, Instant),
+}
+
+impl Placed {
+    fn end(&self) -> Offset {
+        self.base + self.batch.record_count() as Offset
+    }
+
+    /// Returns the parts of the batch that `select` finds in each of its runs of record numbers.
+    fn parts(&self, log: usize, mut select: impl FnMut(&Range<i64>) -> Vec<(i64, i64)>) -> Vec<Affected> {
+        let (mut parts, mut base) = (Vec::new(), self.base);
+        for run in &self.batch.records {
+            parts.extend(select(run).into_iter().map(|(from, to)| Affected {
+                producer: self.batch.producer.clone(),
+                records: from..to,
+                location: Some((log, base + from - run.start)),
+                seen: self.seen,
+                former_leader: None,
+            }));
+            base += run.end - run.start;
+        }
+        parts
+    }
+}
+
+#[derive(Debug, Clone)]
+struct Append {
+    placed: Placed,
+    leader: HostId,
+    epoch: LeaderEpoch,
+    /// The hash of the leader's log up to the end of the batch, if it covers the whole log.
+    hash: Option<u64>,
+}
+
+impl Append {
+    fn is_in(&self, chain: &HashChain) -> bool {
+        match self.hash.filter(|_| chain.is_anchored()) {
+            Some(hash) => chain.has_hash_at(self.placed.end(), hash),
+            None => chain.epoch_at(self.placed.end() - 1) == Some(self.epoch),
+        }
+    }
+
+    /// Returns whether the batch is in the log of the present leader, or was until it was deleted or compacted.
+    fn has_lasted(&self, log: &LogModel, model: &Model) -> bool {
+        let leader = model.final_leader(log).and_then(|node| log.replica(model.host_of(node)?));
+        match leader.filter(|_| !log.is_deleted) {
+            Some(leader) => {
+                self.is_in(&leader.chain)
+                    || self.placed.base < leader.start.max(log.compacted.end) && self.is_in(&log.committed)
+            }
+            None => {
+                self.is_in(&log.committed) || log.appends_by_epoch.keys().all(|epoch| *epoch <= self.epoch)
+            }
+        }
+    }
+
+    fn has_leader_changed(&self, log: &LogModel, model: &Model) -> bool {
+        self.epoch < log.newest_epoch
+            || log.last_takeover_event > self.placed.seen.0
+            || model.node_of(self.leader).is_some_and(|node| !model.is_serving(node))
+    }
+}
+
+/// A batch that no leader has appended or rejected yet.
+#[derive(Debug, Clone)]
+struct InFlight {
+    batch: Arc<SentBatch>,
+    sent: (u64, Instant),
+    closed_at: Option<Instant>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct ProducerRecords {
+    /// The records whose appends have lasted.
+    in_log: RangeSet,
+    /// The records that have failed at least once.
+    failed: RangeSet,
+}
+
+/// The records of external producers.
+#[derive(Debug, Clone, Default)]
+pub struct ExternalWrites {
+    /// Acknowledged records, or records with `acks=0`, that are not in the log.
+    pub lost: Vec<Affected>,
+    /// Further copies of records.
+    pub duplicated: Vec<Affected>,
+    /// Records that are in the log after later ones.
+    pub reordered: Vec<Affected>,
+    /// The number of records whose loss would have been noticed.
+    pub expected: u64,
+    /// The number of records in the logs.
+    pub appended: u64,
+    /// The number of records with `acks=0` that may still be in flight at the end of the run.
+    pub undecided: u64,
+    in_flight: VecMap<TopicPartition, Vec<InFlight>>,
+    /// The CRC with which the last restamped batch was received, and its new one.
+    restamped: Option<(u32, u32)>,
+    appends: VecMap<usize, Vec<Append>>,
+    acknowledged: VecMap<usize, Vec<Placed>>,
+    /// By producer number and base offset: the leaders whose appends were discarded after a leader change.
+    discarded: VecMap<(u32, Offset), HostId>,
+    producers: VecMap<u32, ProducerRecords>,
+}
+
+impl ExternalWrites {
+    pub(super) fn observe(&mut self, event: &TraceEvent, data: &ExternalEvent, model: &Model) {
+        let seen = (event.event, event.at);
+        match data {
+            ExternalEvent::Sent(batch) => {
+                let sent = InFlight { batch: batch.clone(), sent: seen, closed_at: None };
+                self.in_flight.entry(batch.producer.partition.clone()).or_default().push(sent);
+            }
+            ExternalEvent::Acked { batch, base_offset } => {
+                self.forget(batch);
+                // A retry can be acknowledged for what an earlier process with the same disks appended.
+                let log = model.log_of(&batch.producer.partition).filter(|log| {
+                    let log = model.log(*log);
+                    *base_offset >= log.max_high_watermark
+                        || log.appends_by_epoch.values().any(|appends| appends.at(*base_offset).is_some())
+                });
+                if let Some(log) = log {
+                    let placed = Placed { batch: batch.clone(), base: *base_offset, seen };
+                    self.acknowledged.entry(log).or_default().push(placed);
+                }
+            }
+            ExternalEvent::Failed { batch, error } => {
+                // Without a response, the request may still arrive.
+                error.iter().for_each(|_| self.forget(batch));
+                let failed = &mut self.producers.entry(batch.producer.number).or_default().failed;
+                batch.records.iter().for_each(|run| failed.insert_range(run.start, run.end));
+            }
+            ExternalEvent::Disconnected { connection } => {
+                let own =
+                    self.in_flight.values_mut().flatten().filter(|one| one.batch.connection == *connection);
+                own.for_each(|one| one.closed_at = Some(event.at));
+            }
+            _ => {}
+        }
+    }
+
+    fn forget(&mut self, batch: &Arc<SentBatch>) {
+        if let Some(in_flight) = self.in_flight.get_mut(&batch.producer.partition) {
+            in_flight.retain(|one| !Arc::ptr_eq(&one.batch, batch));
+        }
+    }
+
+    pub(super) fn on_restamped(&mut self, received_crc: u32, crc: u32) {
+        self.restamped = Some((received_crc, crc));
+    }
+
+    pub(super) fn on_append(
+        &mut self,
+        event: &TraceEvent,
+        (index, log): (usize, &LogModel),
+        batch: &BatchSummary,
+    ) {
+        let restamped = self.restamped.take().filter(|(_, crc)| *crc == batch.crc);
+        let crc = restamped.map_or(batch.crc, |(received, _)| received);
+        let Some((in_flight, leader)) = self.in_flight.get_mut(&log.id.partition).zip(event.host) else {
+            return;
+        };
+        // Of equal batches, one that still awaits its response is more likely to be appended than a failed one.
+        let equal = in_flight.iter().enumerate().filter(|(_, one)| one.batch.crc == crc);
+        let Some((position, _)) = equal.min_by_key(|(_, one)| one.closed_at.is_some()) else { return };
+        let sent = in_flight.remove(position).batch;
+        let chain = log.replica(leader).map(|replica| &replica.chain).filter(|chain| chain.is_anchored());
+        self.appends.entry(index).or_default().push(Append {
+            placed: Placed { batch: sent, base: batch.base_offset, seen: (event.event, event.at) },
+            leader,
+            epoch: batch.leader_epoch,
+            hash: chain.and_then(|chain| chain.hash_at(batch.last_offset + 1)),
+        });
+    }
+
+    /// Decides for the batches of a log that end at or below an offset whether they have lasted.
+    pub(super) fn resolve_below(&mut self, log: usize, offset: Offset, model: &Model) {
+        let appends = self.appends.entry(log).or_default();
+        let mut appends = Vec::from_iter(appends.extract_if(.., |append| append.placed.end() <= offset));
+        sort_by_key(&mut appends, |append| append.placed.base);
+        for append in appends {
+            match append.has_lasted(model.log(log), model) {
+                true => self.keep(log, &append.placed, model),
+                false => self.discard(log, &append, model),
+            }
+        }
+        // The others may yet be found at higher offsets, if they were retried.
+        let is_kept = |ack: &Placed| {
+            let known = self.producers.get(&ack.batch.producer.number);
+            known.is_some_and(|known| {
+                ack.batch.records.iter().all(|run| known.in_log.gaps(run.start, run.end).is_empty())
+            })
+        };
+        let kept = self
+            .acknowledged
+            .entry(log)
+            .or_default()
+            .extract_if(.., |ack| ack.end() <= offset && is_kept(ack));
+        self.expected += kept.map(|ack| ack.batch.record_count()).sum::<u64>();
+    }
+
+    fn keep(&mut self, log: usize, placed: &Placed, model: &Model) {
+        let producer = &placed.batch.producer;
+        let ProducerRecords { in_log, failed } = self.producers.entry(producer.number).or_default();
+        let duplicated = placed.parts(log, |run| in_log.overlaps(run.start, run.end));
+        let reordered = placed.parts(log, |run| {
+            let late = in_log.gaps(run.start, run.end.min(in_log.end()));
+            in_log.insert_range(run.start, run.end);
+            // Without a producer id, two producers with one `client.id` cannot be told apart.
+            let own = |(from, to)| {
+                if producer.is_idempotent { vec![(from, to)] } else { failed.overlaps(from, to) }
+            };
+            late.into_iter().flat_map(own).collect()
+        });
+        duplicated.into_iter().for_each(|part| part.add_to(&mut self.duplicated, model));
+        reordered.into_iter().for_each(|part| part.add_to(&mut self.reordered, model));
+        self.appended += placed.batch.record_count();
+        self.expected += if producer.acks == Acks::None { placed.batch.record_count() } else { 0 };
+    }
+
+    fn discard(&mut self, log: usize, append: &Append, model: &Model) {
+        let Placed { batch, base, .. } = &append.placed;
+        let former_leader = append.has_leader_changed(model.log(log), model).then_some(append.leader);
+        self.discarded.extend(former_leader.map(|leader| ((batch.producer.number, *base), leader)));
+        if batch.producer.acks == Acks::None {
+            self.expected += batch.record_count();
+            for part in append.placed.parts(log, |run| vec![(run.start, run.end)]) {
+                Affected { former_leader, ..part }.add_to(&mut self.lost, model);
+            }
+        }
+    }
+
+    pub(super) fn finish(&mut self, model: &Model) {
+        model.all_logs().for_each(|(log, _)| self.resolve_below(log, Offset::MAX, model));
+        for (log, acknowledged) in std::mem::take(&mut self.acknowledged) {
+            acknowledged.iter().for_each(|ack| self.add_missing(log, ack, model));
+        }
+        let in_flight = std::mem::take(&mut self.in_flight).into_values().flatten();
+        for InFlight { batch, sent, closed_at } in
+            in_flight.filter(|one| one.batch.producer.acks == Acks::None)
+        {
+            if closed_at.is_none_or(|at| model.now() < at + model.config().round_trip + CLOSE_DELAY) {
+                self.undecided += batch.record_count();
+                continue;
+            }
+            self.expected += batch.record_count();
+            for records in batch.records.iter().cloned() {
+                let producer = batch.producer.clone();
+                Affected { producer, records, location: None, seen: sent, former_leader: None }
+                    .add_to(&mut self.lost, model);
+            }
+        }
+    }
+
+    /// Adds the records of an acknowledged batch that are not in the log, and were not reported before.
+    fn add_missing(&mut self, log: usize, ack: &Placed, model: &Model) {
+        let number = ack.batch.producer.number;
+        let (known, former_leader) = (
+            &mut self.producers.entry(number).or_default().in_log,
+            self.discarded.get(&(number, ack.base)).copied(),
+        );
+        self.expected += ack.batch.record_count();
+        let missing = ack.parts(log, |run| {
+            let missing = known.gaps(run.start, run.end);
+            known.insert_range(run.start, run.end);
+            missing
+        });
+        missing.into_iter().for_each(|part| Affected { former_leader, ..part }.add_to(&mut self.lost, model));
+    }
+}

@@ -1,0 +1,115 @@
+//! Tracks the faults that are active.
+
+use broker::collections::{VecMap, VecSet};
+use broker::time::{Duration, Instant};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use plan::HostId;
+use plan::trace::{TraceEvent, WorldEvent};
+use scenarios::model::FaultType;
+
+use super::Model;
+use crate::ClockFault;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Faults {
+    /// The injected faults that have not been healed yet, by fault id and injection number.
+    active: VecSet<(String, u32)>,
+    /// The last time that a lasting fault was healed, or a node started, stopped, paused or resumed.
+    changed_at: Instant,
+    /// By target and fault id, the clock faults that have fired, each with the time of its last firing.
+    clocks: VecMap<(HostId, String), (ClockFault, Instant)>,
+    /// The most that the clock of any node has gained, and lost.
+    node_clock_drift: (Duration, Duration),
+}
+
+impl Faults {
+    fn clock_faults_of(&self, host: HostId) -> impl Iterator<Item = &(ClockFault, Instant)> {
+        self.clocks.iter().filter(move |((target, _), _)| *target == host).map(|(_, fired)| fired)
+    }
+}
+
+impl Model {
+    pub(super) fn track_faults(&mut self, event: &TraceEvent, data: &WorldEvent) {
+        self.track_impairments(data);
+        match data {
+            WorldEvent::FaultFired { id, n, kind, targets, .. } => {
+                if self.is_lasting(id, *kind) {
+                    self.faults.active.insert((id.clone(), *n));
+                }
+                let Some(clock) = self.config.clock_faults.get(id).copied() else { return };
+                self.faults
+                    .clocks
+                    .extend(targets.iter().map(|host| ((*host, id.clone()), (clock, event.at))));
+                for host in targets.iter().filter(|host| self.cluster.is_server(**host)) {
+                    let gain = self.clock_gain_of(*host);
+                    let loss = self.faults.clock_faults_of(*host).map(|(one, _)| one.loss).sum();
+                    self.faults.node_clock_drift =
+                        (self.faults.node_clock_drift.0.max(gain), self.faults.node_clock_drift.1.max(loss));
+                    self.faults.changed_at = event.at;
+                }
+            }
+            WorldEvent::GroupMoved { group } => {
+                let moved = super::ContributingEvent::event(event, format!("a failover moves group {group}"));
+                self.moved_groups.insert(group.clone(), moved);
+            }
+            WorldEvent::FaultHealed { id, n } if self.faults.active.remove(&(id.clone(), *n)) => {
+                self.faults.changed_at = event.at
+            }
+            _ if event.host.is_some_and(|host| self.is_server(host)) => self.faults.changed_at = event.at,
+            _ => {}
+        }
+    }
+
+    /// Returns whether a fault of this type lasts until it is healed.
+    pub fn is_lasting(&self, id: &str, kind: FaultType) -> bool {
+        !kind.is_instant() && self.config.clock_faults.get(id).is_none_or(|clock| clock.is_gradual)
+    }
+
+    /// Returns the time since which no network, disk or clock fault has been active and no node has changed
+    /// its state. Returns `None` while such a fault is active.
+    pub fn undisturbed_since(&self) -> Option<Instant> {
+        self.faults.active.is_empty().then_some(self.faults.changed_at)
+    }
+
+    /// Returns the most time that can have passed since an instant by the clock of this host.
+    pub fn elapsed_on(&self, host: HostId, since: Instant) -> Duration {
+        let gains =
+            self.faults.clock_faults_of(host).filter(|(clock, fired)| clock.is_gradual || *fired >= since);
+        gains.fold(self.now - since, |sum, (clock, _)| sum.saturating_add(clock.gain))
+    }
+
+    /// Returns how far the faults so far can have put the clock of this host ahead.
+    pub fn clock_gain_of(&self, host: HostId) -> Duration {
+        self.faults.clock_faults_of(host).fold(Duration::ZERO, |sum, (one, _)| sum.saturating_add(one.gain))
+    }
+
+    /// Returns `error` if a clock fault has affected a current or former coordinator of this group or transactional
+    /// id, and otherwise zero. `topic` is the coordinator's internal topic.
+    pub fn coordinator_clock_error(&self, topic: &str, id: &str, error: Duration) -> Duration {
+        let was_coordinator = |node| {
+            let log = self.coordinator_log(topic, id);
+            log.is_some_and(|log| self.log(log).leaders.values().any(|leader| *leader == node))
+        };
+        let mut affected = self.faults.clocks.keys().filter_map(|(host, _)| self.node_of(*host));
+        if affected.any(was_coordinator) { error } else { Duration::ZERO }
+    }
+
+    /// Returns the [clock error](Self::coordinator_clock_error) of a client's transaction coordinator.
+    pub fn transaction_clock_error(&self, client: HostId, error: Duration) -> Duration {
+        let producers = self.config.producers.iter().filter(|one| one.host == client);
+        let ids = producers.filter_map(|one| one.transactional_id.as_deref());
+        ids.map(|id| self.coordinator_clock_error(TRANSACTION_STATE_TOPIC, id, error))
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// Returns how far the faults so far can have put the clock of any node ahead.
+    pub fn nodes_clock_gain(&self) -> Duration {
+        self.faults.node_clock_drift.0
+    }
+
+    /// Returns how late the faults so far can make a timer of a node.
+    pub fn nodes_clock_loss(&self) -> Duration {
+        self.faults.node_clock_drift.1
+    }
+}

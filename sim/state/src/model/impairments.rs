@@ -1,0 +1,84 @@
+//! The network, disk and clock faults that are never undone, and what they can keep from recovering.
+
+use broker::collections::VecMap;
+use plan::HostId;
+use plan::trace::WorldEvent;
+
+use super::{LogModel, Model};
+use crate::Impairment;
+
+/// The effect and the targets of each permanent fault, by fault id and firing number.
+pub(super) type Impairments = VecMap<(String, u32), (Impairment, Vec<HostId>)>;
+
+impl Model {
+    pub(super) fn track_impairments(&mut self, data: &WorldEvent) {
+        if let WorldEvent::FaultFired { id, n, kind, targets, .. } = data
+            && let Some(effect) = self.config.permanent_faults.get(id).copied()
+            && self.is_lasting(id, *kind)
+        {
+            let effect = if targets.is_empty() { Impairment::AnyHost } else { effect };
+            self.impairments.insert((id.clone(), *n), (effect, targets.clone()));
+        }
+    }
+
+    /// Returns whether a permanent network, disk or clock fault has fired.
+    pub fn has_impairment(&self) -> bool {
+        !self.impairments.is_empty()
+    }
+
+    fn impairments_of(&self, host: HostId) -> impl Iterator<Item = Impairment> {
+        self.impairments
+            .values()
+            .filter(move |(effect, targets)| *effect == Impairment::AnyHost || targets.contains(&host))
+            .map(|(effect, _)| *effect)
+    }
+
+    /// Returns whether a permanent network, disk or clock fault affects this host.
+    pub fn is_impaired(&self, host: HostId) -> bool {
+        self.impairments_of(host).next().is_some()
+    }
+
+    /// Returns whether a host is impaired and can still disturb others, which an isolated one cannot.
+    fn is_degraded(&self, host: HostId) -> bool {
+        self.impairments_of(host).any(|effect| effect != Impairment::Isolated)
+    }
+
+    /// Returns whether a controller is degraded, or isolation leaves no majority of the voters.
+    /// In ZooKeeper mode every broker can be the controller, and the servers are the voters.
+    pub fn is_quorum_impaired(&self) -> bool {
+        let servers = || self.config.zookeepers();
+        if self.uses_zookeeper() {
+            let mut hosts = servers().chain(self.cluster.nodes().map(|(_, host)| host));
+            let is_impaired = hosts.any(|host| self.is_degraded(host))
+                || servers().any(|host| self.is_impaired(host)) && self.lacks_zookeeper_majority();
+            if is_impaired || self.cluster.is_zookeeper_mode() {
+                return is_impaired;
+            }
+        }
+        let lacks_majority = |host: HostId| {
+            let voters = self.voters(host);
+            let lost = voters.iter().filter(|voter| self.is_node_out_of_service(**voter)).count();
+            2 * lost >= voters.len().max(1)
+        };
+        self.controllers().any(|host| self.is_degraded(host))
+            || self.controllers().any(|host| self.is_impaired(host)) && self.controllers().any(lacks_majority)
+    }
+
+    /// Returns whether a partition has a degraded replica, or an isolated one that is still in its ISR.
+    pub fn is_partition_impaired(&self, log: &LogModel) -> bool {
+        let Some(state) = &log.partition else { return false };
+        state.replicas.iter().any(|node| {
+            self.host_of(*node).is_some_and(|host| {
+                self.is_degraded(host) || self.is_impaired(host) && state.isr.contains(node)
+            })
+        })
+    }
+
+    /// Returns whether a permanent network, disk or clock fault affects one of these clients, any node or any
+    /// producer. The clients may be waiting for that node or producer.
+    pub fn are_clients_impaired(&self, clients: &[HostId]) -> bool {
+        let nodes = self.cluster.nodes().map(|(_, host)| host).chain(self.config.zookeepers());
+        let producers = self.config.producers.iter().map(|one| one.host);
+        nodes.chain(producers).chain(clients.iter().copied()).any(|host| self.is_impaired(host))
+    }
+}

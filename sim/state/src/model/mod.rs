@@ -1,0 +1,587 @@
+//! The checker's model of the cluster: what happened, folded once per event from the trace and shared by all
+//! checks.
+//!
+//! The model only records what happened. It does not decide what is tolerated (`causes/` does), and it
+//! imports nothing from the checks. Everything here costs O(log n) per event at most (opening a log costs its
+//! length, as the event itself does).
+
+use std::collections::VecDeque;
+
+use broker::collections::{VecMap, VecSet};
+use broker::group::{OFFSETS_TOPIC, partition_of};
+use broker::ids::{LogId, NodeId, Offset, TopicPartition};
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use broker::time::Instant;
+use broker::trace::ConfigResource;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use plan::history::HistoryEvent;
+use plan::trace::{Cluster, EventData, HostState, TraceEvent, WorldEvent};
+use plan::{HostId, MetadataQuorum};
+
+mod aborted;
+mod acks;
+mod activity;
+mod broker_lists;
+mod chain;
+mod clients;
+mod cluster;
+mod commits;
+mod compacted;
+mod data_work;
+mod dependencies;
+mod disturbances;
+mod dropped_connections;
+mod evidence;
+mod external;
+mod faults;
+mod impairments;
+mod logs;
+mod migration;
+mod observations;
+mod offset_expiry;
+mod offset_resets;
+mod partial_metadata;
+mod permanent;
+mod rejection;
+mod replica;
+mod resent_writes;
+mod reset_policy;
+mod settings;
+mod shares;
+pub mod sites;
+mod step;
+mod stray_logs;
+mod summary;
+mod throttles;
+mod tiers;
+mod topics;
+mod transaction_owners;
+mod unclean;
+mod zookeeper;
+
+use crate::CheckerConfig;
+use activity::Activities;
+use clients::Clients;
+use commits::Commits;
+use faults::Faults;
+use settings::Settings;
+use topics::Topics;
+use unclean::UncleanRules;
+
+pub use broker_lists::BrokerList;
+pub use chain::HashChain;
+pub use commits::{Commit, GroupPartition};
+pub use compacted::{Compacted, RecordStatus};
+pub use data_work::ThrottledFollower;
+pub use evidence::{ContributingEvent, EvidenceStep, StepState};
+pub use external::{Affected, GroupProgress};
+pub use migration::ElectionBlock;
+pub use offset_expiry::OffsetExpiryTracker;
+pub use offset_resets::{GroupRequest, OffsetMove};
+pub use permanent::{OutOfService, PermanentOutage};
+pub use rejection::Rejection;
+pub use replica::{
+    AppendedBatch, CommittedLoss, EpochAppends, Fork, LogModel, LostTail, Replica, UncleanElection,
+    UncleanShutdown,
+};
+pub use resent_writes::ResentWrite;
+pub use shares::{Acknowledgement, InFlight, ShareKey, SharePartition, batch_offsets};
+pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, Step};
+pub use summary::{SUMMARISED, Summary};
+pub use throttles::is_throttle_config;
+pub use tiers::agreeing;
+pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, TopicDeletion};
+pub use zookeeper::UnnoticedRestart;
+
+/// The checker's model of the cluster, built from the trace and shared by all checks.
+#[derive(Debug, Clone)]
+pub struct Model {
+    config: CheckerConfig,
+    cluster: Cluster,
+    hosts: Vec<Host>,
+    logs: Vec<LogModel>,
+
+    /// The index of the metadata log in `logs`.
+    metadata: Option<usize>,
+    /// The index of the log that was looked up last, as a cache.
+    last_lookup: usize,
+    /// The logs of deleted topics.
+    deleted: VecSet<usize>,
+    index: VecMap<LogId, usize>,
+    newest: VecMap<TopicPartition, usize>,
+    /// Whether the eligible leader replicas feature was enabled at the last feature change.
+    is_elr_enabled: bool,
+    /// Whether any host lost its whole disk. Replacing a single log directory does not count.
+    has_replaced_disks: bool,
+    /// The log and host whose segments retention is about to delete.
+    expiring: Option<(usize, HostId)>,
+
+    unclean: UncleanRules,
+    /// The resource whose `min.insync.replicas` changed last, and the time of the change.
+    min_isr_changed: Option<(ConfigResource, Instant)>,
+    settings: Settings,
+    throttles: throttles::ThrottleConfigs,
+    faults: Faults,
+    impairments: impairments::Impairments,
+    /// The groups that a failover has moved to another cluster, each with that event.
+    pub moved_groups: VecMap<String, ContributingEvent>,
+    out_of_service: VecMap<HostId, OutOfService>,
+    data_work: data_work::DataWork,
+    disturbances: disturbances::Disturbances,
+    dropped_connections: Vec<dropped_connections::DroppedConnection>,
+    topics: Topics,
+    clients: Clients,
+    commits: Commits,
+    offset_resets: offset_resets::OffsetResets,
+    activities: Activities,
+    shares: shares::Shares,
+    transactional_ids: transaction_owners::TransactionalIds,
+    zookeeper_mode: zookeeper::ZooKeeperMode,
+    migration: migration::MigrationModel,
+    resent_writes: resent_writes::ResentWrites,
+    refused_replicas: stray_logs::RefusedReplicas,
+    partial_metadata: partial_metadata::PartialMetadata,
+    external: external::ExternalModel,
+    /// The time of the last event.
+    now: Instant,
+    recent_events: VecDeque<(Option<usize>, EvidenceStep)>,
+    /// Whether the workload has started or a fault has fired.
+    is_past_startup: bool,
+}
+
+impl Model {
+    /// Creates the model for the start of a run.
+    pub fn new(config: CheckerConfig) -> Model {
+        let count = config.hosts.len();
+        Model {
+            cluster: Cluster::new(config.hosts.iter()),
+            settings: Settings::new(&config.settings),
+            throttles: throttles::ThrottleConfigs::new(&config.settings),
+            config,
+            hosts: vec![Host::default(); count],
+            logs: Vec::new(),
+
+            metadata: None,
+            last_lookup: 0,
+            deleted: VecSet::new(),
+            index: VecMap::new(),
+            newest: VecMap::new(),
+            is_elr_enabled: false,
+            has_replaced_disks: false,
+            expiring: None,
+
+            unclean: UncleanRules::default(),
+            min_isr_changed: None,
+            faults: Faults::default(),
+            impairments: VecMap::new(),
+            moved_groups: VecMap::new(),
+            out_of_service: VecMap::new(),
+            data_work: data_work::DataWork::default(),
+            disturbances: disturbances::Disturbances::default(),
+            dropped_connections: Vec::new(),
+            topics: Topics::default(),
+            clients: Clients::new(count),
+            commits: Commits::default(),
+            offset_resets: offset_resets::OffsetResets::default(),
+            activities: Activities::default(),
+            shares: Default::default(),
+            transactional_ids: VecMap::new(),
+            zookeeper_mode: Default::default(),
+            migration: Default::default(),
+            resent_writes: Default::default(),
+            refused_replicas: Default::default(),
+            partial_metadata: Default::default(),
+            external: Default::default(),
+            now: Instant::ZERO,
+            recent_events: VecDeque::new(),
+            is_past_startup: false,
+        }
+    }
+
+    /// Returns the static configuration of the run.
+    pub fn config(&self) -> &CheckerConfig {
+        &self.config
+    }
+
+    /// Replaces the configuration once further faults are known.
+    pub fn reconfigure(&mut self, config: CheckerConfig) {
+        self.config = config;
+    }
+
+    /// Returns the node that runs on a host.
+    pub fn node_of(&self, host: HostId) -> Option<NodeId> {
+        self.cluster.node_of(host)
+    }
+
+    /// Returns whether a host is a Kafka node or a ZooKeeper server.
+    pub fn is_server(&self, host: HostId) -> bool {
+        self.cluster.is_server(host)
+    }
+
+    /// Returns the host that a node runs on.
+    pub fn host_of(&self, node: NodeId) -> Option<HostId> {
+        self.cluster.host_of(node)
+    }
+
+    /// Returns the state of a host.
+    pub fn host(&self, host: HostId) -> Option<&Host> {
+        self.hosts.get(host.0 as usize)
+    }
+
+    /// Returns a host's name, for use in messages.
+    pub fn name(&self, host: HostId) -> String {
+        if let Some(name) = self.config.names.get(host.0 as usize) {
+            return name.clone();
+        }
+        match self.node_of(host) {
+            Some(node) => format!("node {node}"),
+            None => format!("host {}", host.0),
+        }
+    }
+
+    /// Returns the state of the hosts and the committed cluster metadata.
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    /// Returns the log with this index.
+    pub fn log(&self, index: usize) -> &LogModel {
+        &self.logs[index]
+    }
+
+    /// Returns every log with its index, except those of deleted topics.
+    pub fn logs(&self) -> impl Iterator<Item = (usize, &LogModel)> {
+        self.logs.iter().enumerate().filter(|(_, log)| !log.is_deleted)
+    }
+
+    /// Returns the newest log of each partition of a topic.
+    pub fn logs_of(&self, topic: &str) -> impl Iterator<Item = &LogModel> {
+        let first = TopicPartition::new(topic, 0);
+        let all = self.newest.range(first.clone()..).take_while(move |(one, _)| one.topic == first.topic);
+        all.map(|(_, log)| &self.logs[*log])
+    }
+
+    /// Returns the number of partitions of a topic.
+    pub fn partition_count(&self, topic: &str) -> usize {
+        self.logs_of(topic).filter(|log| !log.is_deleted).count()
+    }
+
+    /// Returns whether a topic of this name was deleted and has not been re-created.
+    pub fn is_topic_deleted(&self, topic: &str) -> bool {
+        let mut newest = self.logs_of(topic).peekable();
+        newest.peek().is_some() && newest.all(|log| log.is_deleted)
+    }
+
+    /// Returns the index of the newest log of a partition.
+    pub fn log_of(&self, partition: &TopicPartition) -> Option<usize> {
+        self.newest.get(partition).copied()
+    }
+
+    /// Returns the logs of this partition that belonged to deleted topics of the same name.
+    pub fn deleted_logs(&self, partition: &TopicPartition) -> impl Iterator<Item = &LogModel> {
+        self.deleted.iter().map(|log| &self.logs[*log]).filter(|log| log.id.partition == *partition)
+    }
+
+    /// Returns the highest high watermark that this partition reached in deleted topics of the same name, or
+    /// 0.
+    pub fn deleted_topic_end(&self, partition: &TopicPartition) -> Offset {
+        self.deleted_logs(partition).map(|log| log.max_high_watermark).max().unwrap_or(0)
+    }
+
+    /// Returns whether a re-created partition's leader epoch is still below that of the deleted one. A
+    /// consumer that starts at an offset committed with the old epoch then treats every leader as stale
+    /// (`Metadata.updateLastSeenEpochIfNewer`).
+    pub fn is_below_deleted_topic_epoch(&self, partition: &TopicPartition) -> bool {
+        let old = self.deleted_logs(partition);
+        let new = self.log_of(partition).map(|log| self.log(log)).filter(|log| !log.is_deleted);
+        new.is_some_and(|new| old.map(|log| log.newest_epoch).max() > Some(new.newest_epoch))
+    }
+
+    /// Returns whether the eligible leader replicas feature was enabled and has been disabled.
+    pub fn was_elr_disabled(&self) -> bool {
+        self.cluster.feature(ELIGIBLE_LEADER_REPLICAS) == Some(0)
+    }
+
+    /// Returns the log of the internal topic's partition that a key maps to. The key is a group id or a
+    /// `transactional.id`.
+    pub fn coordinator_log(&self, topic: &str, key: &str) -> Option<usize> {
+        let count = self.partition_count(topic);
+        self.log_of(&TopicPartition::new(topic, partition_of(key, count as i32)))
+    }
+
+    /// Returns the log that holds a group's offsets and membership.
+    pub fn offsets_log(&self, group: &str) -> Option<usize> {
+        self.coordinator_log(OFFSETS_TOPIC, group)
+    }
+
+    /// Returns the index of the partition of `__transaction_state` that holds a transactional id.
+    pub fn transaction_log(&self, id: &str) -> Option<usize> {
+        self.coordinator_log(TRANSACTION_STATE_TOPIC, id)
+    }
+
+    /// Returns whether the broker on this host coordinates the group in the newest committed leader epoch.
+    pub fn is_coordinator(&self, host: HostId, group: &str) -> bool {
+        let Some(log) = self.offsets_log(group).map(|index| self.log(index)) else { return false };
+        self.leader_of(log) == Some(host) && log.epoch_start.is_some()
+    }
+
+    /// Returns the host of a partition's committed leader.
+    pub fn leader_of(&self, log: &LogModel) -> Option<HostId> {
+        self.host_of(log.partition.as_ref()?.leader?)
+    }
+
+    /// Returns the broker whose log counts at the end of the run: the leader. If the leader has restarted and not
+    /// registered again, it no longer leads despite the metadata, and the ISR member that would be elected counts
+    /// instead. An offline partition waits for an eligible leader replica (KIP-966), so its last leader counts only
+    /// if it is one, or if there is none.
+    pub fn final_leader(&self, log: &LogModel) -> Option<NodeId> {
+        let state = log.partition.as_ref();
+        let elr = state.map_or(&[][..], |state| &state.elr);
+        let awaited = log.last_leader.filter(|last| elr.contains(last)).or(elr.first().copied());
+        let leader = state.and_then(|state| state.leader).or(awaited).or(log.last_leader);
+        let isr = state.into_iter().flat_map(|state| state.isr.iter().copied());
+        let mut candidates = leader.into_iter().chain(isr);
+        candidates.find(|node| self.is_serving(*node)).or(leader)
+    }
+
+    /// Returns the first offset of the oldest transaction that is open in the leader's log.
+    pub fn first_unstable_offset(&self, log: &LogModel) -> Option<Offset> {
+        log.replica(self.leader_of(log)?)?.first_unstable_offset
+    }
+
+    /// Returns the time of the last event.
+    pub fn now(&self) -> Instant {
+        self.now
+    }
+
+    /// Returns the highest wall-clock time that this host can have now, given the clock faults, in
+    /// milliseconds since 1970.
+    pub fn max_wall_clock_ms(&self, host: HostId) -> i64 {
+        self.now.as_unix_ms().saturating_add(self.clock_gain_of(host).as_millis() as i64)
+    }
+
+    /// Returns whether this broker may have expired a producer whose last batch has this timestamp (KIP-854).
+    pub fn may_have_expired(&self, broker: HostId, max_timestamp: i64) -> bool {
+        self.max_wall_clock_ms(broker).saturating_sub(max_timestamp)
+            >= self.config.producer_id_expiration.as_millis() as i64
+    }
+
+    /// Returns how a client event is presented to the checks, given the topics that were deleted.
+    pub fn event_view(&self, event: &TraceEvent) -> EventView {
+        self.topics.event_view(event)
+    }
+
+    /// Returns the metadata log and its index.
+    pub fn metadata_log(&self) -> Option<(usize, &LogModel)> {
+        let index = self.metadata?;
+        Some((index, &self.logs[index]))
+    }
+
+    /// Returns a node's state in the metadata quorum, unless the node is down.
+    pub fn quorum_state(&self, host: HostId) -> Option<&QuorumState> {
+        self.host(host)?.quorum_state.as_ref()
+    }
+
+    /// Returns a node's view of the voter set. It is empty if the node has not reported one in this
+    /// incarnation.
+    pub fn voters(&self, host: HostId) -> &[NodeId] {
+        self.host(host).map_or(&[], |host| &host.voters)
+    }
+
+    /// Returns whether a host is up and not paused.
+    pub fn is_running(&self, host: HostId) -> bool {
+        self.cluster.state(host) == HostState::Up
+    }
+
+    /// Returns whether a stream application has running instances, and all of them still wait for their global tables.
+    pub fn awaits_global_tables(&self, application: &str) -> bool {
+        let has_tables = self
+            .config()
+            .streams
+            .get(application)
+            .is_some_and(|spec| !spec.topology.global_tables.is_empty());
+        let members = self.config().groups.get(application).filter(|_| has_tables).map(|spec| &spec.members);
+        let mut running = members.into_iter().flatten().filter(|host| self.is_running(**host)).peekable();
+        running.peek().is_some() && running.all(|host| !self.client(*host).is_thread_started)
+    }
+
+    /// Returns whether the last process that stopped on a host was shut down on request.
+    pub fn was_shut_down(&self, host: HostId) -> bool {
+        self.hosts[host.0 as usize].was_clean_shutdown
+    }
+
+    /// Returns whether a host's disk was ever replaced by an empty one.
+    pub fn was_disk_replaced(&self, host: HostId) -> bool {
+        self.host(host).is_some_and(|host| host.lost_disks > 0)
+    }
+
+    /// Returns whether any host's disk was replaced.
+    pub fn has_replaced_disks(&self) -> bool {
+        self.has_replaced_disks
+    }
+
+    /// Returns whether a controller or ZooKeeper server lacks metadata that was on its replaced disk.
+    pub fn has_lost_metadata(&self, host: HostId) -> bool {
+        let replica = self.metadata_log().and_then(|(_, log)| log.replica(host));
+        replica.is_some_and(|one| one.is_disk_replaced && (one.lost.is_some() || one.power_loss.is_some()))
+            || self.cluster.ensemble().is_emptied(host)
+    }
+
+    /// Returns whether a stopped controller was the only voter, because an operator had removed all others.
+    pub fn was_last_voter(&self, host: HostId) -> bool {
+        let voters = self.host(host).map_or(&[][..], |host| &host.last_voters);
+        self.controllers().count() > 1 && self.node_of(host).is_some_and(|node| voters == [node])
+    }
+
+    /// Returns whether a controller has ever been active.
+    pub fn has_had_controller(&self) -> bool {
+        self.cluster.has_metadata() || self.cluster.controller().is_some()
+    }
+
+    /// Returns the index of a log, also after its topic was deleted.
+    pub fn index_of(&self, id: &LogId) -> Option<usize> {
+        self.index.get(id).copied()
+    }
+
+    /// Returns every log, those of deleted topics included.
+    pub fn all_logs(&self) -> impl Iterator<Item = (usize, &LogModel)> {
+        self.logs.iter().enumerate()
+    }
+
+    /// Returns the hosts that can be voters of the KRaft quorum.
+    pub fn controllers(&self) -> impl Iterator<Item = HostId> {
+        MetadataQuorum::KRaft.hosts(&self.config.hosts)
+    }
+
+    /// Returns the hosts that can be members of the quorum that keeps the metadata now.
+    pub fn quorum_hosts(&self) -> impl Iterator<Item = HostId> {
+        self.cluster.quorum().hosts(&self.config.hosts)
+    }
+
+    /// Returns whether the cluster has ZooKeeper servers, and has not finalized a migration.
+    pub fn uses_zookeeper(&self) -> bool {
+        !self.cluster.ensemble().servers().is_empty()
+            && self.cluster.migration().state() != broker::metadata::ZkMigrationState::PostMigration
+    }
+
+    /// Returns whether ZooKeeper has a running leader that a majority of running servers follows.
+    pub fn has_zookeeper_quorum(&self) -> bool {
+        self.cluster.ensemble().has_quorum(|host| self.is_running(host))
+    }
+
+    /// Returns whether a broker is up, registered in its current incarnation, and not fenced.
+    pub fn is_serving(&self, node: NodeId) -> bool {
+        let is_up = |host| self.cluster.state(host) != HostState::Down;
+        self.host_of(node).is_some_and(is_up)
+            && self.cluster.is_fenced(node) == Some(false)
+            && !self.cluster.has_stale_registration(node)
+    }
+
+    /// Returns whether a partition has a leader and at least `min.insync.replicas` members in its ISR, and
+    /// all of them run and have registered since they started.
+    pub fn is_writable(&self, log: &LogModel) -> bool {
+        let is_working = |node: &NodeId| {
+            self.host_of(*node).is_some_and(|host| self.is_running(host))
+                && !self.is_offline(log, *node)
+                && !self.cluster.has_stale_registration(*node)
+        };
+        log.partition.as_ref().is_some_and(|state| {
+            state.leader.is_some()
+                && state.isr.len() as i32 >= state.min_isr.min(state.replicas.len() as i32)
+                && state.isr.iter().all(is_working)
+                && !log.is_stopped_by_resent_write(|node| !is_working(node))
+        })
+    }
+
+    /// Returns whether a broker's replica of this log is in a failed log directory, or cannot be created.
+    pub fn is_offline(&self, log: &LogModel, node: NodeId) -> bool {
+        self.host_of(node).is_some_and(|host| {
+            log.replica(host).is_some_and(|replica| replica.is_offline) || self.is_refused(log, host)
+        })
+    }
+
+    /// Returns the last fault that targeted the host at or before `event`, or else the first one that
+    /// targeted it.
+    pub fn fault_at(&self, host: HostId, event: u64) -> Option<ContributingEvent> {
+        let faults = &self.hosts.get(host.0 as usize)?.faults;
+        faults.iter().rev().find(|fault| fault.event <= event).or(faults.first()).cloned()
+    }
+
+    /// Processes one event and records its effect in `step`, which must be empty.
+    pub fn observe(&mut self, event: &TraceEvent, step: &mut Step) {
+        self.now = event.at;
+        self.end_overdue_loads();
+        self.track_failures(event);
+        if let (EventData::Node(observation), Some(host)) = (&event.data, event.host) {
+            step.started_serving =
+                self.cluster.noticed_broker(host, observation).filter(|_| self.cluster.is_zookeeper_mode());
+        }
+        step.commit = self.cluster.observe(event.host, &event.data);
+        step.is_new_metadata = step.commit == plan::trace::Commit::Valid;
+        if self.cluster.migrates() {
+            self.track_migration(event, step);
+        }
+        step.topic_deletion = self.topics.observe(event, step.is_new_metadata, &self.config);
+        if step.is_new_metadata
+            || matches!(event.data, EventData::World(_) | EventData::Client(HistoryEvent::Operated { .. }))
+        {
+            self.change_settings(event);
+            self.change_throttles(event);
+        }
+        self.retire_settings();
+        if !self.config.group_operations.is_empty() {
+            self.track_offset_resets(event, step);
+        }
+        match (&event.data, event.host) {
+            (EventData::Node(observation), Some(host)) => {
+                self.node(event, host, observation, step);
+                if self.uses_zookeeper() {
+                    self.track_zookeeper_mode(event, observation, step);
+                }
+            }
+            (EventData::World(data), host) => {
+                self.on_world_event(event, host, data, step);
+                if let (WorldEvent::Started { .. }, Some(host)) = (data, host) {
+                    self.on_share_member_start(host);
+                }
+                // The network does not know which thread of a process gets an error.
+                let is_of_process = matches!(data, WorldEvent::ErrorInjected { .. });
+                for thread in host.iter().flat_map(|host| self.config.threads_with(*host)) {
+                    if is_of_process || Some(thread) == host {
+                        self.clients.on_world_event(event, thread, data);
+                    }
+                }
+            }
+            (EventData::Client(HistoryEvent::Operated { fault, n, .. }), _) => {
+                self.on_election_response(fault, *n)
+            }
+            (EventData::Client(HistoryEvent::Share(data)), Some(host)) => {
+                self.on_share_member_event(host, data)
+            }
+            (EventData::Client(data), Some(host)) => self.on_client_event(event, host, data, step),
+            (EventData::Node(_) | EventData::Client(_), None) => {}
+        }
+        if self.config.has_streams() {
+            self.record_activity(event, step);
+        }
+        if self.config.has_external_clients {
+            self.track_external_clients(event, step);
+        }
+    }
+
+    fn index(&mut self, id: &LogId) -> usize {
+        if self.logs.get(self.last_lookup).is_some_and(|log| log.id == *id) {
+            return self.last_lookup;
+        }
+        if let Some(index) = self.index.get(id) {
+            self.last_lookup = *index;
+            return *index;
+        }
+        let index = self.logs.len();
+        self.metadata = self.metadata.or(id.is_metadata().then_some(index));
+        self.logs.push(LogModel::new(id.clone()));
+        self.index.insert(id.clone(), index);
+        self.newest.entry(id.partition.clone()).or_insert(index);
+        index
+    }
+}

@@ -1,0 +1,258 @@
+//! Applies the events of Kafka nodes to the model.
+
+use broker::trace::{Load, Observation, QuorumRole, TruncationReason};
+use plan::HostId;
+use plan::trace::TraceEvent;
+
+use super::{ContributingEvent, Model, QuorumState, Step};
+
+impl Model {
+    pub(super) fn node(
+        &mut self,
+        event: &TraceEvent,
+        host: HostId,
+        observation: &Observation,
+        step: &mut Step,
+    ) {
+        match observation {
+            Observation::LogOpened { log, log_start, log_end, high_watermark, batches } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                self.on_log_opened(index, host, (*log_start, *log_end, *high_watermark), batches, step);
+                self.logs[index].replica_mut(host).rebuilt_event = event.event;
+                self.on_log_start_advanced(event, index, host, *log_start, step);
+            }
+            Observation::LogCreated { log } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                self.on_log_opened(index, host, (0, 0, 0), &[], step);
+            }
+            Observation::LogDeleted { log } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                let log = &mut self.logs[index];
+                if let Some(replica) = log.replicas.remove(&host) {
+                    log.keep_former_chains(replica.before_truncations.into_iter().chain([replica.chain]));
+                }
+            }
+            Observation::Appended { log, role, batch } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                self.hosts[host.0 as usize].appended_bytes += u64::from(batch.bytes);
+                self.on_append(event, index, host, *role, batch, step);
+            }
+            Observation::Truncated { log, from, to, reason } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                if *reason != TruncationReason::Recovery {
+                    step.high_watermark_before_truncation =
+                        self.logs[index].replica(host).map(|replica| replica.high_watermark);
+                    self.on_truncation(index, host, *to, *reason);
+                    self.logs[index].replica_mut(host).rebuilt_event = event.event;
+                    if *reason == TruncationReason::OutOfRange {
+                        self.on_log_start_advanced(event, index, host, *to, step);
+                    }
+                    let description = format!(
+                        "{} truncates {log} from offset {from} to {to} ({reason:?})",
+                        self.name(host)
+                    );
+                    self.record_evidence(event, Some(index), description);
+                }
+            }
+            Observation::ProducersExpired { log } => {
+                let index = self.index(log);
+                self.logs[index].replica_mut(host).expired_event = event.event;
+            }
+            Observation::Flushed { log, up_to } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                let replica = self.logs[index].replica_mut(host);
+                replica.flushed = replica.flushed.max(*up_to);
+            }
+            Observation::HighWatermark { log, to, leader, .. } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                if leader.is_none() {
+                    self.logs[index].align_below_log_start(host);
+                }
+                self.logs[index].replica_mut(host).high_watermark = *to;
+                self.logs[index].max_high_watermark = self.logs[index].max_high_watermark.max(*to);
+                if let Some(view) = leader {
+                    self.committed(index, host, *to, view, step);
+                    if step.is_current_leader && self.logs[index].uses_old_min_isr(view) {
+                        let description =
+                            format!("{} has not yet applied a larger min.insync.replicas", self.name(host));
+                        self.logs[index]
+                            .committed_under_old_min_isr
+                            .get_or_insert(ContributingEvent::event(event, description));
+                    }
+                    if view.leader_epoch == self.logs[index].newest_epoch {
+                        let log = &mut self.logs[index];
+                        log.update_caught_up_at(host, event.at);
+                        let end = log.replica(host).map_or(0, |replica| replica.chain.end());
+                        log.record_commit(*to, end, event.at);
+                    }
+                    self.summarise(index, step);
+                }
+            }
+            Observation::BecameLeader { log, leader_epoch, epoch_start, .. } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                let description =
+                    format!("{} leads {log} in epoch {leader_epoch} from {epoch_start}", self.name(host));
+                self.record_evidence(event, Some(index), description);
+                let log = &mut self.logs[index];
+                if *leader_epoch <= log.started_epoch {
+                    log.resumed_epoch = log.started_epoch;
+                }
+                log.started_epoch = log.started_epoch.max(*leader_epoch);
+                log.replicas.get_mut(&host).into_iter().for_each(|replica| replica.led_until = u64::MAX);
+                if *leader_epoch == log.newest_epoch {
+                    (log.epoch_start, log.newest_leader) = (Some(*epoch_start), Some(host));
+                    log.update_caught_up_at(host, event.at);
+                }
+                self.logs[index].last_takeover_event = event.event;
+                self.on_become_leader(index, host, *leader_epoch, step);
+            }
+            Observation::LogStartAdvanced { log, to, .. } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                self.on_log_start_advanced(event, index, host, *to, step);
+                self.logs[index].replica_mut(host).start = *to;
+                if self.config.has_external_clients {
+                    self.prune_deleted(index);
+                }
+            }
+            Observation::TransactionChanged { transactional_id, producer_id, .. } => {
+                self.transactional_ids.entry(*producer_id).or_insert_with(|| transactional_id.clone());
+            }
+            Observation::TransactionAborted { log, producer_id, first_offset, last_offset } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                self.logs[index].record_abort(host, *producer_id, *first_offset, *last_offset);
+            }
+            Observation::CleaningBegan { log, .. }
+            | Observation::SegmentCleaned { log, .. }
+            | Observation::Cleaning { log, .. }
+            | Observation::Uncleanable { log, .. }
+            | Observation::FoundCompacted { log, .. } => {
+                let index = self.index(log);
+                self.on_cleaner_event(event, (index, host), observation, step);
+            }
+            Observation::OffsetCommitAccepted { group, partition, offset, .. } => {
+                self.commits.accepted(group, partition, *offset, event.event);
+            }
+            Observation::LogDirFailed { path, logs, .. } => self.log_dir_failed(event, host, path, logs),
+            Observation::LogMoved { log, path } => {
+                let index = self.index(log);
+                self.record_evidence(
+                    event,
+                    Some(index),
+                    format!("{} has moved {log} to {path}", self.name(host)),
+                );
+            }
+            Observation::FirstUndecided { log, offset } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                self.logs[index].replica_mut(host).first_unstable_offset = *offset;
+            }
+            Observation::IsrProposed { log, from, to, .. } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                let joining = to.iter().filter(|node| !from.contains(node));
+                joining
+                    .filter_map(|node| self.cluster.host_of(*node))
+                    .for_each(|host| self.logs[index].align_below_log_start(host));
+            }
+            Observation::FetcherChanged { log, leader_epoch, leader } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
+                    replica.fetch_epoch = leader.map(|_| *leader_epoch);
+                }
+            }
+            Observation::BecameFollower { log, .. } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
+                    replica.led_until = replica.led_until.min(event.event);
+                }
+            }
+            Observation::SegmentsExpired { log, .. } => {
+                let index = self.index(log);
+                (step.log, self.expiring) = (Some(index), Some((index, host)));
+            }
+            Observation::IsrCommitted { log, isr, .. } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
+                    replica.known_isr_size = isr.len();
+                }
+            }
+            Observation::ProducerStates { log, .. } | Observation::ProduceRejected { log, .. } => {
+                step.log = Some(self.index(log))
+            }
+            Observation::ReplicaThrottled { log, follower, side, rate } => {
+                self.on_throttled(host, log, *follower, *side, *rate)
+            }
+            Observation::LoadStarted { load: Load::Coordinator(partition), .. } => {
+                self.on_load_started(host, partition)
+            }
+            Observation::LoadEnded { load: Load::Coordinator(partition), .. } => {
+                self.end_loads(host, Some(partition))
+            }
+            Observation::ControllerActive { .. } => self.disturbances.controller_changed(event.at),
+            Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
+                self.on_metadata_record(event, record, step)
+            }
+            Observation::QuorumRoleChanged { epoch, role, leader } => {
+                let quorum_state =
+                    QuorumState { epoch: *epoch, role: *role, leader: *leader, since: event.at };
+                if let Some(host) = self.hosts.get_mut(host.0 as usize) {
+                    step.quorum_state_before = host.quorum_state.replace(quorum_state);
+                }
+                if *role == QuorumRole::Leader {
+                    self.on_quorum_leader(host, *epoch, step);
+                }
+            }
+            Observation::VotersKnown { voters, .. } | Observation::VotersChanged { voters, .. } => {
+                if let Some(host) = self.hosts.get_mut(host.0 as usize) {
+                    host.voters.clone_from(voters);
+                }
+            }
+            Observation::Tiered(tiered) => self.on_tiered_event(event, host, tiered, step),
+            Observation::Share(share) => self.on_share_event(event, host, share),
+            Observation::QuorumStatePersisted { .. }
+            | Observation::VoteGranted { .. }
+            | Observation::PreVoteGranted { .. }
+            | Observation::QuorumFetched { .. }
+            | Observation::SnapshotWritten { .. }
+            | Observation::SnapshotLoaded { .. }
+            | Observation::MetadataApplied { .. }
+            | Observation::FetchSessionPartitions { .. }
+            | Observation::GroupAssigned { .. }
+            | Observation::AssignmentStands { .. }
+            | Observation::GroupTarget { .. }
+            | Observation::GroupMembers { .. }
+            | Observation::GroupEmpty { .. }
+            | Observation::GroupDeleted { .. }
+            | Observation::ZooKeeper(_)
+            | Observation::ZkMode(_)
+            | Observation::GroupBatchTooLarge { .. }
+            | Observation::GroupUpgradeFailed { .. }
+            | Observation::BatchRestamped { .. }
+            | Observation::HeartbeatInOtherEpoch { .. }
+            | Observation::OffsetForgotten { .. }
+            | Observation::TransactionTimedOut { .. }
+            | Observation::QuotaChecked { .. }
+            | Observation::SessionExpired { .. }
+            | Observation::MetadataCommitted { .. }
+            | Observation::BrokerState { .. }
+            | Observation::LoadStarted { .. }
+            | Observation::LoadEnded { .. }
+            | Observation::LogCopied { .. }
+            | Observation::BrokerReplaced
+            | Observation::SteadyStateSkipped { .. } => {}
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! The changes that an operator has made to the committed offsets of groups (KIP-122, KIP-229).
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::trace::Observation;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use scenarios::model::ResetTo;
+
+use super::{ContributingEvent, GroupPartition, Model, Step};
+
+/// An operator's request to reset the offsets of a group, or to delete it.
+#[derive(Debug, Clone)]
+pub struct GroupRequest {
+    /// `group.id`.
+    pub group: Arc<str>,
+    /// Where the offsets move; `None` for a deletion.
+    pub to: Option<ResetTo>,
+    /// The firing of the fault.
+    pub responsible: ContributingEvent,
+    /// The offsets that the operator has asked the coordinator to commit.
+    offsets: Vec<(TopicPartition, Offset)>,
+}
+
+/// A change of one committed offset that a coordinator accepted from the operator.
+#[derive(Debug, Clone)]
+pub struct OffsetMove {
+    /// The operator's request.
+    pub request: Arc<GroupRequest>,
+    /// The index of the partition's log.
+    pub log: usize,
+    /// The event at which the coordinator accepted the change.
+    pub event: u64,
+    /// The new offset; `None` if it was deleted.
+    pub offset: Option<Offset>,
+    /// The offsets that the group passes without reading them.
+    pub skipped: Range<Offset>,
+    /// The offsets that the group had committed and can receive again.
+    pub repeated: Range<Offset>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct OffsetResets {
+    requests: Vec<Arc<GroupRequest>>,
+    moves: Vec<OffsetMove>,
+    /// The event of each topic's last deletion.
+    deleted: VecMap<String, u64>,
+}
+
+impl Model {
+    /// Returns the operator's changes of committed offsets, oldest first.
+    pub fn offset_moves(&self) -> &[OffsetMove] {
+        &self.offset_resets.moves
+    }
+
+    /// Returns the operator's changes of one group's offset in one partition, oldest first.
+    pub fn offset_moves_of<'a>(
+        &'a self,
+        group: &'a str,
+        partition: &TopicPartition,
+    ) -> impl DoubleEndedIterator<Item = &'a OffsetMove> + use<'a> {
+        let log = self.log_of(partition);
+        self.offset_moves().iter().filter(move |one| *one.request.group == *group && Some(one.log) == log)
+    }
+
+    /// Returns the operator's last request to delete this group.
+    pub fn group_deletion(&self, group: &str) -> Option<&Arc<GroupRequest>> {
+        self.offset_resets.requests.iter().rev().find(|one| *one.group == *group && one.to.is_none())
+    }
+
+    /// Processes one event, before its commit is recorded.
+    pub(super) fn track_offset_resets(&mut self, event: &TraceEvent, step: &Step) {
+        let resets = &mut self.offset_resets;
+        resets
+            .deleted
+            .extend(step.topic_deletion.as_ref().map(|deletion| (deletion.topic.clone(), event.event)));
+        match &event.data {
+            EventData::World(WorldEvent::FaultFired { id, n, what, .. }) => {
+                let Some((group, to)) = self.config.group_operations.get(id) else { return };
+                let (group, responsible) =
+                    (group.as_str().into(), ContributingEvent::fault(event, id, *n, what));
+                resets.requests.push(Arc::new(GroupRequest {
+                    group,
+                    to: *to,
+                    responsible,
+                    offsets: Vec::new(),
+                }));
+            }
+            EventData::Client(HistoryEvent::ResetRequested { fault, n, offsets, .. }) => {
+                let firing = Some(format!("{fault}#{n}"));
+                for request in resets.requests.iter_mut().filter(|one| one.responsible.fault == firing) {
+                    Arc::make_mut(request).offsets.clone_from(offsets);
+                }
+            }
+            EventData::Node(Observation::OffsetCommitAccepted {
+                group, partition, offset, member, ..
+            }) if member.is_empty() => {
+                let wanted = (partition.clone(), *offset);
+                let mut requests = resets.requests.iter().rev();
+                let Some(request) =
+                    requests.find(|one| one.group == *group && one.offsets.contains(&wanted)).cloned()
+                else {
+                    return;
+                };
+                let moved =
+                    self.offset_move(request, &(group.clone(), partition.clone()), Some(*offset), event);
+                self.offset_resets.moves.extend(moved);
+            }
+            EventData::Node(Observation::GroupDeleted { group }) => {
+                let Some(request) = self.group_deletion(group) else { return };
+                let keys = self.commits_of(group).map(|(key, _)| key);
+                let moves: Vec<OffsetMove> =
+                    keys.filter_map(|key| self.offset_move(request.clone(), key, None, event)).collect();
+                self.offset_resets.moves.extend(moves);
+            }
+            _ => {}
+        }
+    }
+
+    /// Describes a change to `offset`. The previous offset is that of the last acknowledged commit or of a
+    /// later one.
+    fn offset_move(
+        &self,
+        request: Arc<GroupRequest>,
+        key: &GroupPartition,
+        offset: Option<Offset>,
+        event: &TraceEvent,
+    ) -> Option<OffsetMove> {
+        let (log, commits) = (self.log_of(&key.1)?, self.commits(key));
+        let acked = commits.iter().rposition(|commit| commit.acked_at.is_some());
+        let previous = || commits[acked.unwrap_or(0)..].iter().map(|commit| commit.offset);
+        let deleted = self.offset_resets.deleted.get(&*key.1.topic).copied();
+        let removed =
+            self.offset_moves_of(&key.0, &key.1).rfind(|one| one.offset.is_none()).map(|one| one.event);
+        let is_stored = acked.is_some_and(|index| Some(commits[index].event) > deleted.max(removed));
+        let (lowest, highest) =
+            (previous().min().filter(|_| is_stored).unwrap_or(0), previous().max().unwrap_or(0));
+        // A reset goes further than requested only to reach the log start offset, which has its own cause.
+        let furthest = match request.to {
+            None | Some(ResetTo::Earliest) => 0,
+            Some(ResetTo::Offset(offset)) => offset,
+            Some(ResetTo::ShiftBy(count)) => highest.saturating_add(count),
+            Some(ResetTo::Latest | ResetTo::ByDuration(_)) => Offset::MAX,
+        };
+        let new = offset.unwrap_or(0);
+        let (skipped, repeated) = (lowest..new.min(furthest), new..highest);
+        Some(OffsetMove { request, log, event: event.event, offset, skipped, repeated })
+    }
+}

@@ -1,0 +1,174 @@
+//! Brokers in ZooKeeper mode that list only some partitions of a topic, a defect of Kafka 3.9.
+//!
+//! A broker answers Metadata with the partitions that UpdateMetadata requests have named since it started. A
+//! new controller names them in several requests, and a first state that it has [not
+//! recognised](super::ResentWrite) in none. Nor is a new partition named while none of its brokers is
+//! live. In a migration, a restarted broker can also get a change that was meant for its previous process.
+//! Source: `KafkaController.onControllerFailover`, `PartitionStateMachine.initializeLeaderAndIsrForPartitions`,
+//! `ZkMetadataCache.getPartitionMetadata`.
+
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LogId, NodeId, TopicId};
+use broker::time::Instant;
+use broker::trace::Observation;
+use broker::zk::ZkModeEvent;
+use plan::HostId;
+use plan::trace::TraceEvent;
+
+use super::{ContributingEvent, Model, PartitionStep};
+
+/// The UpdateMetadata requests of a failover: the brokers alone, then the partitions with online replicas,
+/// those with offline replicas, and the new ones.
+const FAILOVER_REQUESTS: u32 = 4;
+
+/// A topic of which a broker has listed too few partitions.
+#[derive(Debug, Clone)]
+pub struct PartialTopic {
+    /// The event at which that began.
+    pub since: ContributingEvent,
+    /// The event from which a broker listed some partitions, and not just none.
+    pub listed_since: Option<ContributingEvent>,
+    /// The numbers of partitions that brokers have listed.
+    pub counts: VecSet<usize>,
+    /// When the last such broker got the rest. `None` while one lacks them.
+    pub ended_at: Option<Instant>,
+}
+
+/// The metadata of one broker process.
+#[derive(Debug, Clone, Default)]
+struct Cache {
+    incarnation: u32,
+    logs: VecSet<LogId>,
+    controller_epoch: i32,
+    /// The UpdateMetadata requests of that controller.
+    requests: u32,
+    /// Whether the first of them had no partitions. A controller that sees a broker register sends it all.
+    is_failover: bool,
+    /// Whether the last of them came from a KRaft controller, and was meant for the broker's previous process.
+    is_for_predecessor: bool,
+    partial: VecSet<Arc<str>>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct PartialMetadata {
+    caches: VecMap<HostId, Cache>,
+    topics: VecMap<Arc<str>, PartialTopic>,
+    /// The brokers that could lead when each topic got its first partition state.
+    live_at_creation: VecMap<TopicId, Vec<NodeId>>,
+    /// The partitions that have no replica on those brokers, and so got their first state late.
+    late: VecSet<LogId>,
+}
+
+impl Model {
+    /// Notes a partition's first state, which the ZooKeeper controller has written.
+    pub(super) fn on_first_state(&mut self, event: &TraceEvent, change: &PartitionStep) {
+        let (id, cluster) = (self.logs[change.log].id.clone(), &self.cluster);
+        let is_live =
+            |node: &NodeId| cluster.broker(*node).is_some_and(|one| !one.is_fenced && !one.is_shutting_down);
+        let live = || cluster.nodes().map(|(node, _)| node).filter(is_live).collect();
+        let live = self.partial_metadata.live_at_creation.entry(id.topic_id).or_insert_with(live);
+        let mut replicas = self.logs[change.log].partition.iter().flat_map(|state| &state.replicas);
+        if !replicas.any(|node| live.contains(node)) {
+            self.partial_metadata.late.insert(id);
+            self.update_all_partial_topics(event);
+        }
+    }
+
+    pub(super) fn track_partial_metadata(&mut self, event: &TraceEvent, data: &Observation) {
+        let (Some(host), Observation::ZkMode(data)) = (event.host, data) else { return };
+        match data {
+            ZkModeEvent::ControlRequest {
+                api: "UpdateMetadata",
+                controller_epoch,
+                is_kraft,
+                error: None,
+                ..
+            } => {
+                let is_stale =
+                    self.node_of(host).is_some_and(|node| self.cluster.has_stale_registration(node));
+                let (incarnation, caches) =
+                    (self.cluster.incarnation(host), &mut self.partial_metadata.caches);
+                let cache = caches.entry(host).or_default();
+                if cache.incarnation != incarnation {
+                    *cache = Cache { incarnation, ..Cache::default() };
+                }
+                let is_same =
+                    std::mem::replace(&mut cache.controller_epoch, *controller_epoch) == *controller_epoch;
+                cache.requests = if is_same { cache.requests + 1 } else { 1 };
+                cache.is_for_predecessor = *is_kraft && is_stale;
+            }
+            ZkModeEvent::MetadataCached { partitions } => {
+                let cache = self.partial_metadata.caches.entry(host).or_default();
+                cache.logs.extend(partitions.iter().map(|(log, _)| log.clone()));
+                if cache.requests == 1 {
+                    cache.is_failover = partitions.is_empty() && cache.controller_epoch > 1;
+                }
+                self.update_partial_topics(event, host);
+            }
+            // The other partitions of that topic may have been announced already.
+            ZkModeEvent::WriteAbandoned { partition_epoch: 0, .. } => self.update_all_partial_topics(event),
+            _ => {}
+        }
+    }
+
+    fn update_all_partial_topics(&mut self, event: &TraceEvent) {
+        let hosts = Vec::from_iter(self.partial_metadata.caches.keys().copied());
+        hosts.into_iter().for_each(|host| self.update_partial_topics(event, host));
+    }
+
+    /// Returns the topics of which a broker lacks partitions for a known reason, each with the number that it
+    /// has.
+    fn partial_topics_of(&self, cache: &Cache) -> VecMap<Arc<str>, usize> {
+        let is_failover = cache.is_failover && cache.requests <= FAILOVER_REQUESTS;
+        let missing = self.logs().map(|(_, log)| log).filter(|log| {
+            let is_withheld = log.is_unannounced() || self.partial_metadata.late.contains(&log.id);
+            (is_failover
+                || cache.is_for_predecessor
+                || is_withheld
+                || cache.partial.contains(&log.id.partition.topic))
+                && log.partition.is_some()
+                && !cache.logs.contains(&log.id)
+        });
+        let count = |topic: &str| self.logs_of(topic).filter(|log| cache.logs.contains(&log.id)).count();
+        missing.map(|log| &log.id.partition.topic).map(|topic| (topic.clone(), count(topic))).collect()
+    }
+
+    fn update_partial_topics(&mut self, event: &TraceEvent, host: HostId) {
+        let Some(cache) = self.partial_metadata.caches.get(&host) else { return };
+        let (partial, name) = (self.partial_topics_of(cache), self.name(host));
+        let PartialMetadata { caches, topics, .. } = &mut self.partial_metadata;
+        caches.entry(host).or_default().partial = partial.keys().cloned().collect();
+        for (topic, count) in partial {
+            let now = ContributingEvent::event(
+                event,
+                format!("{name} lacks partitions of {topic} in its metadata"),
+            );
+            let new = || PartialTopic {
+                since: now.clone(),
+                listed_since: None,
+                counts: VecSet::new(),
+                ended_at: None,
+            };
+            let known = topics.entry(topic).or_insert_with(new);
+            known.listed_since = known.listed_since.take().or((count > 0).then_some(now));
+            known.counts.extend((count > 0).then_some(count));
+        }
+        for (topic, known) in topics.iter_mut() {
+            let lasts = caches.values().any(|cache| cache.partial.contains(topic));
+            known.ended_at = known.ended_at.or(Some(event.at)).filter(|_| !lasts);
+        }
+    }
+
+    /// Returns whether a partition of this topic got its first state later than others, because none of its
+    /// brokers was live. Only then does it show that brokers have listed too few partitions.
+    pub fn has_late_partition(&self, topic: &str) -> bool {
+        self.partial_metadata.late.iter().any(|log| *log.partition.topic == *topic)
+    }
+
+    /// Returns the topics of which a broker has listed too few partitions at some time.
+    pub fn partial_topics(&self) -> &VecMap<Arc<str>, PartialTopic> {
+        &self.partial_metadata.topics
+    }
+}

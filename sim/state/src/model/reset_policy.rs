@@ -1,0 +1,51 @@
+//! What `auto.offset.reset=none` keeps a group from reading, given the offsets that it has.
+
+use broker::ids::Offset;
+use plan::Misconfiguration;
+
+use super::{LogModel, Model};
+use crate::GroupSpec;
+
+impl Model {
+    /// Returns the setting that keeps a group from making any progress. `auto.offset.reset=none` does so only while a
+    /// partition has no committed offset.
+    pub fn blocking_setting(&self, group: &str) -> Option<Misconfiguration> {
+        let spec = self.config.groups.get(group)?;
+        let mut logs = spec.topics.iter().flat_map(|topic| self.logs_of(topic));
+        let has_offsets = has_no_reset_policy(spec)
+            && !self.may_have_lost_offsets(group)
+            && logs.all(|log| !log.is_deleted && self.committed_offset(group, log).is_some());
+        spec.blocking_setting.clone().filter(|_| !has_offsets)
+    }
+
+    /// Returns whether a group has `auto.offset.reset=none`, and a position in this log that may be out of range:
+    /// its committed offset is below the log start offset, or the log has lost committed records.
+    pub fn may_stop_out_of_range(&self, group: &str, log: usize) -> bool {
+        let log = self.log(log);
+        self.config.groups.get(group).is_some_and(has_no_reset_policy)
+            && self
+                .committed_offset(group, log)
+                .is_some_and(|offset| offset < log.start || !log.forks.is_empty())
+    }
+
+    /// Returns whether a group has `auto.offset.reset=none`, and has never committed an offset of this log.
+    pub fn lacks_start_offset(&self, group: &str, log: usize) -> bool {
+        self.config.groups.get(group).is_some_and(has_no_reset_policy)
+            && self.committed_offset(group, self.log(log)).is_none()
+    }
+
+    fn committed_offset(&self, group: &str, log: &LogModel) -> Option<Offset> {
+        Some(self.commits(&(group.into(), log.id.partition.clone())).last()?.offset)
+    }
+
+    /// Returns whether a group's offsets can have expired, been deleted, or been lost with their partition's records.
+    fn may_have_lost_offsets(&self, group: &str) -> bool {
+        self.now.0 >= self.config.offsets_retention.as_micros() as u64
+            || self.group_deletion(group).is_some()
+            || self.offsets_log(group).is_some_and(|log| !self.log(log).forks.is_empty())
+    }
+}
+
+fn has_no_reset_policy(group: &GroupSpec) -> bool {
+    group.blocking_setting.as_ref().is_some_and(|setting| *setting == Misconfiguration::no_reset_policy())
+}

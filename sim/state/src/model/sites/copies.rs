@@ -1,0 +1,275 @@
+//! Joins the records of each source partition with their copies, at the end of a run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use plan::history::Value;
+
+use super::flow::FlowPartition;
+use super::{Flow, SiteModel};
+
+/// One record of a source partition, and what a flow has done with it.
+#[derive(Debug, Clone, Default)]
+pub struct Record {
+    /// The record's id, as a number.
+    id: u64,
+    /// The index of the source log.
+    pub log: usize,
+    pub offset: Offset,
+    /// The further offsets at which the flow has read it, because its producer wrote it again.
+    pub other_offsets: Vec<Offset>,
+    pub acked_at: Option<Instant>,
+    /// The same time, or that of the records directly before it which compaction has removed before they were copied.
+    pub waiting_since: Option<Instant>,
+    /// Whether the source has acknowledged and committed it, and neither a leader change nor compaction has removed it.
+    pub is_durable: bool,
+    /// The index of its first read in the flow.
+    pub first_read: Option<usize>,
+    /// The index of the newest pass that has read it, if it was read more than once.
+    pub read_again_by: Option<usize>,
+    /// When the target first acknowledged a copy that it has kept.
+    pub copied_at: Option<Instant>,
+    /// The offsets of the copies that a `read_committed` consumer could get, in ascending order.
+    pub copies: Vec<Offset>,
+    /// For each copy that the target has acknowledged and then lost, the period in which it had the copy.
+    pub lost_copies: Vec<Range<Instant>>,
+    /// Whether its site was lost before this flow had copied it, and another site has a copy.
+    pub survives_elsewhere: bool,
+    /// When a shorter retention on the target deleted its last copy, if the source has kept the record.
+    pub expired_at: Option<Instant>,
+}
+
+impl Record {
+    /// Returns the record's id.
+    pub fn value(&self) -> Value {
+        Value(self.id)
+    }
+
+    /// Returns whether the copies of the record had expired by this time.
+    pub fn has_expired_by(&self, time: Instant) -> bool {
+        self.expired_at.is_some_and(|at| at <= time)
+    }
+}
+
+/// The records of one partition of one cluster, with their copies by one flow.
+#[derive(Debug, Clone)]
+pub struct CopiedPartition {
+    pub cluster: usize,
+    /// The name of the cluster, unless it is the first.
+    pub label: Option<String>,
+    pub partition: TopicPartition,
+    /// The index of the flow; `None` for the records as their producers wrote them, without any copies.
+    pub flow: Option<usize>,
+    /// The index of the log with the copies, if it exists.
+    pub target: Option<usize>,
+    /// The records, in the order of the source.
+    pub records: Vec<Record>,
+    /// The offsets of the target whose records the flow has never read.
+    pub unknown_copies: Vec<Offset>,
+}
+
+impl CopiedPartition {
+    /// Returns the indexes of the selected records, as ranges with consecutive offsets.
+    pub fn select(&self, mut is_selected: impl FnMut(usize, &Record) -> bool) -> Vec<Range<usize>> {
+        let mut ranges: Vec<Range<usize>> = Vec::new();
+        for (index, record) in
+            self.records.iter().enumerate().filter(|(index, record)| is_selected(*index, record))
+        {
+            match ranges.last_mut() {
+                Some(last) if last.end == index && self.records[index - 1].offset + 1 == record.offset => {
+                    last.end += 1
+                }
+                _ => ranges.push(index..index + 1),
+            }
+        }
+        ranges
+    }
+
+    /// Returns the index after the last record that has a copy: the position of the flow.
+    pub fn position(&self) -> usize {
+        self.records.iter().rposition(|record| !record.copies.is_empty()).map_or(0, |last| last + 1)
+    }
+}
+
+type Records = BTreeMap<Value, Record>;
+
+impl SiteModel {
+    /// Returns whether a record's site was lost after the copies of the record had expired.
+    pub fn had_expired_at_loss(&self, record: &Record) -> bool {
+        self.lost.get(&self.logs[record.log].cluster).is_some_and(|loss| record.has_expired_by(loss.at))
+    }
+
+    /// Returns the records that any of the selected flows has copied, except those whose copies had expired when
+    /// their site was lost.
+    pub fn copied_by(&self, is_selected: impl Fn(&Flow) -> bool) -> BTreeSet<Value> {
+        let selected =
+            self.copied.iter().filter(|one| one.flow.is_some_and(|flow| is_selected(&self.flows[flow])));
+        selected
+            .flat_map(|one| &one.records)
+            .filter(|one| !one.copies.is_empty() && !self.had_expired_at_loss(one))
+            .map(Record::value)
+            .collect()
+    }
+
+    /// Returns the records of which a site that is not lost has the original or a copy.
+    pub fn survivors(&self) -> BTreeSet<Value> {
+        let mut all = self.copied_by(|flow| !self.is_lost(flow.planned.to));
+        let originals = self.copied.iter().filter(|one| one.flow.is_none() && !self.is_lost(one.cluster));
+        all.extend(originals.flat_map(|one| &one.records).filter(|one| one.is_durable).map(Record::value));
+        all
+    }
+
+    /// Sets [`Record::survives_elsewhere`].
+    pub(super) fn mark_survivors(&mut self) {
+        if self.lost.is_empty() {
+            return;
+        }
+        let survivors = self.survivors();
+        for copied in self.copied.iter_mut().filter(|one| self.lost.contains_key(&one.cluster)) {
+            let position = copied.position();
+            for record in &mut copied.records[position..] {
+                record.survives_elsewhere = survivors.contains(&record.value());
+            }
+        }
+    }
+
+    /// Returns whether a record's transaction was aborted, or was open when its site was lost.
+    pub fn is_never_committed(&self, record: &Record) -> bool {
+        let (log, offset) = (&self.logs[record.log], record.offset);
+        let is_transactional =
+            || log.producer_at(offset).is_some_and(|id| self.transactions.contains_key(&(log.cluster, id)));
+        (log.is_aborted(offset)
+            || self.is_lost(log.cluster) && is_transactional() && !log.is_committed(offset))
+            && log.has_kept(offset, record.value())
+    }
+
+    /// Returns a partition's records with their copies by a flow.
+    pub(super) fn join(
+        &self,
+        cluster: usize,
+        partition: &TopicPartition,
+        flow: Option<usize>,
+    ) -> CopiedPartition {
+        let mut records = self.acked_records(cluster, partition, flow.is_some());
+        let (mut target, mut unknown_copies) = (None, Vec::new());
+        if let Some(flow) = flow.map(|flow| &self.flows[flow]) {
+            target = self.target_log(flow, partition);
+            if let Some(history) = flow.partitions.get(partition) {
+                add_reads(&mut records, history);
+                records
+                    .values_mut()
+                    .filter(|one| one.acked_at.is_none())
+                    .for_each(|one| self.correct_log(one));
+                unknown_copies = self.add_copies(&mut records, flow, history, target);
+            }
+            if let Some(target) = target.filter(|_| self.shorter_retention(flow, &partition.topic).is_some())
+            {
+                for record in records.values_mut().filter(|one| !self.logs[one.log].is_removed(one.offset)) {
+                    record.expired_at =
+                        record.copies.last().and_then(|last| self.logs[target].removed_at(*last));
+                }
+            }
+        }
+        let mut records = Vec::from_iter(records.into_values());
+        records.sort_by_key(|record| (record.log, record.offset));
+        let mut compacted_since = None;
+        for one in &mut records {
+            one.waiting_since = compacted_since.or(one.acked_at);
+            let is_compacted = one.copies.is_empty() && self.logs[one.log].is_compacted_at(one.offset);
+            compacted_since = one.waiting_since.filter(|_| is_compacted);
+        }
+        let label = (cluster > 0).then(|| self.name(cluster).to_owned());
+        CopiedPartition {
+            cluster,
+            label,
+            partition: partition.clone(),
+            flow,
+            target,
+            records,
+            unknown_copies,
+        }
+    }
+
+    /// Assigns a record with `acks=0` to its deleted log, if the fetch response arrived after the topic was re-created.
+    fn correct_log(&self, record: &mut Record) {
+        let (read_from, value) = (&self.logs[record.log], record.value());
+        let sent_to = self.logs.iter().position(|log| {
+            log.is_deleted && log.cluster == read_from.cluster && log.sent_without_acks.contains_key(&value)
+        });
+        record.log =
+            sent_to.filter(|_| read_from.value_at(record.offset) != Some(value)).unwrap_or(record.log);
+    }
+
+    fn acked_records(&self, cluster: usize, partition: &TopicPartition, with_copies: bool) -> Records {
+        let logs = self
+            .logs
+            .iter()
+            .enumerate()
+            .filter(|(_, log)| log.cluster == cluster && log.id.partition == *partition);
+        let acks = logs.flat_map(|(index, log)| log.acks.iter().map(move |ack| (index, log, ack)));
+        let records = acks.filter(|(.., ack)| with_copies || !ack.is_copy).map(|(index, log, ack)| {
+            let is_durable = log.has_kept(ack.offset, ack.value)
+                && !log.is_compacted_at(ack.offset)
+                && (!ack.is_transactional || log.is_committed(ack.offset));
+            let (id, offset, acked_at) = (ack.value.0, ack.offset, Some(ack.at));
+            (ack.value, Record { id, log: index, offset, acked_at, is_durable, ..Record::default() })
+        });
+        records.collect()
+    }
+
+    /// Adds the copies that the target has at the end, or had until they were deleted. Returns the offsets of its other
+    /// records.
+    fn add_copies(
+        &self,
+        records: &mut Records,
+        flow: &Flow,
+        history: &FlowPartition,
+        target: Option<usize>,
+    ) -> Vec<Offset> {
+        let is_visible =
+            |log: usize, offset| !flow.config().is_exactly_once || self.logs[log].is_committed(offset);
+        for copy in &history.copies {
+            let (log, offset) = (&self.logs[copy.log], copy.record.downstream);
+            let Some(record) = records.get_mut(&copy.record.value) else { continue };
+            if log.is_deleted || !log.has_kept(offset, copy.record.value) {
+                record.lost_copies.push(copy.at..log.truncated_at(offset, copy.at).unwrap_or(copy.at));
+            } else if is_visible(copy.log, offset) {
+                record.copied_at.get_or_insert(copy.at);
+                record.copies.extend(log.value_at(offset).is_none().then_some(offset));
+            }
+        }
+        let mut unknown = Vec::new();
+        let Some(target) = target else { return unknown };
+        for held in self.logs[target].contents.iter().flat_map(|log| log.iter()) {
+            match records.get_mut(&held.value).filter(|record| record.first_read.is_some()) {
+                Some(record) if is_visible(target, held.offset) => record.copies.push(held.offset),
+                Some(_) => {}
+                None => unknown.push(held.offset),
+            }
+        }
+        records.values_mut().for_each(|record| record.copies.sort_unstable());
+        unknown
+    }
+}
+
+fn add_reads(records: &mut Records, history: &FlowPartition) {
+    for (index, read) in history.reads.iter().enumerate() {
+        let record = records.entry(read.value).or_insert_with(|| Record {
+            id: read.value.0,
+            log: read.log,
+            ..Record::default()
+        });
+        if record.first_read.is_none() {
+            (record.first_read, record.offset) = (Some(index), read.offset);
+        } else if record.offset == read.offset || record.other_offsets.contains(&read.offset) {
+            record.read_again_by = record
+                .read_again_by
+                .max(Some(read.pass))
+                .max(record.first_read.map(|first| history.reads[first].pass));
+        } else {
+            record.other_offsets.push(read.offset);
+        }
+    }
+}

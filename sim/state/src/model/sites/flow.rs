@@ -1,0 +1,262 @@
+//! What the nodes of one MirrorMaker flow have done.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use broker::trace::TransactionState;
+use plan::history::{CopiedRecord, MirrorEvent, PositionReason, Value};
+use plan::trace::{TraceEvent, WorldEvent};
+use plan::{HostId, MirrorConfig, PlannedMirror};
+
+use crate::ContributingEvent;
+
+/// One uninterrupted pass of a source task over a partition.
+#[derive(Debug, Clone)]
+pub struct Pass {
+    pub host: Option<HostId>,
+    pub task: u32,
+    pub began: ContributingEvent,
+    /// The last offset that the flow had stored as copied when the pass began.
+    pub stored: Option<Offset>,
+    /// The offset to which the consumer was reset, if it did not continue after a stored offset.
+    pub reset_to: Option<Offset>,
+    /// When the task or its node stopped.
+    pub stopped_at: Option<Instant>,
+    /// Whether the coordinator has aborted a transaction of the task after `transaction.timeout.ms`.
+    pub is_timed_out: bool,
+    /// The error with which the task has failed.
+    pub failure: Option<(String, ContributingEvent)>,
+}
+
+impl Pass {
+    /// Returns whether the task has not stopped.
+    pub fn is_running(&self) -> bool {
+        self.stopped_at.is_none()
+    }
+}
+
+/// A record that a source task has read.
+#[derive(Debug, Clone, Copy)]
+pub struct Read {
+    pub offset: Offset,
+    pub value: Value,
+    /// The index of the source log.
+    pub log: usize,
+    /// The index of the pass.
+    pub pass: usize,
+    pub at: Instant,
+}
+
+/// A copy that the target has acknowledged.
+#[derive(Debug, Clone, Copy)]
+pub struct AckedCopy {
+    pub record: CopiedRecord,
+    /// The index of the target log.
+    pub log: usize,
+    pub at: Instant,
+}
+
+/// An offset of the source and its counterpart on the target: an offset sync or a checkpoint.
+#[derive(Debug, Clone, Copy)]
+pub struct OffsetPair {
+    pub upstream: Offset,
+    pub downstream: Offset,
+    pub event: u64,
+    pub at: Instant,
+}
+
+/// The history of one source partition in one flow. Every list is in the order of the run.
+#[derive(Debug, Clone, Default)]
+pub struct FlowPartition {
+    pub passes: Vec<Pass>,
+    pub reads: Vec<Read>,
+    /// The highest offset that `auto.offset.reset` has chosen.
+    pub reset_end: Offset,
+    /// The source offsets of the batches that were sent again, each with the error of the previous attempt.
+    pub retries: Vec<(RangeInclusive<Offset>, String)>,
+    /// The source offsets of the batches that have failed, each with its error and event.
+    pub failed_batches: Vec<(RangeInclusive<Offset>, String, ContributingEvent)>,
+    pub copies: Vec<AckedCopy>,
+    /// The last offset that is stored as copied.
+    pub stored: Option<Offset>,
+    pub syncs: Vec<OffsetPair>,
+    /// The checkpoints of each group.
+    pub checkpoints: VecMap<Arc<str>, Vec<OffsetPair>>,
+}
+
+impl FlowPartition {
+    /// Returns the error and the event with which the partition's task has failed, unless another task has taken over.
+    pub fn failure(&self) -> Option<&(String, ContributingEvent)> {
+        self.passes.last()?.failure.as_ref().filter(|_| self.passes.iter().all(|pass| !pass.is_running()))
+    }
+}
+
+/// One flow.
+#[derive(Debug, Clone)]
+pub struct Flow {
+    /// The name, as in `primary->backup`.
+    pub name: String,
+    pub planned: PlannedMirror,
+    /// The name of the copy of each topic of the source that the flow includes.
+    pub topics: VecMap<Arc<str>, Arc<str>>,
+    pub partitions: VecMap<TopicPartition, FlowPartition>,
+    /// The events about the offsets of groups and the configs and partitions of topics that were sent to the target.
+    pub requests: Vec<TraceEvent>,
+    /// The nodes that are running.
+    pub running: VecSet<HostId>,
+    /// The nodes that are down or paused, and since when. It stops changing when the source's site is lost.
+    pub(super) inactive: VecMap<HostId, Instant>,
+    /// When the open transaction of each source task began.
+    pub(super) transactions: VecMap<u32, Instant>,
+}
+
+impl Flow {
+    /// Returns MirrorMaker's configs.
+    pub fn config(&self) -> &MirrorConfig {
+        self.planned.config.typed()
+    }
+
+    /// Returns the partition of the target that holds the copies of a source partition.
+    pub fn copy_of(&self, partition: &TopicPartition) -> Option<TopicPartition> {
+        Some(TopicPartition {
+            topic: self.topics.get(&partition.topic)?.clone(),
+            partition: partition.partition,
+        })
+    }
+
+    /// Returns since when no active node had run a task for a partition, if that was so at the loss of the source.
+    pub fn without_task_since(&self, history: &FlowPartition, lost_at: Instant) -> Option<Instant> {
+        let end_of_node = |host: &HostId| self.inactive.get(host).copied().unwrap_or(lost_at);
+        let ends = history.passes.iter().filter(|pass| pass.began.at <= lost_at).map(|pass| {
+            pass.host.iter().map(end_of_node).fold(pass.stopped_at.unwrap_or(lost_at), Instant::min)
+        });
+        let last = ends.max().or_else(|| self.planned.nodes.iter().map(end_of_node).max());
+        last.filter(|last| *last < lost_at)
+    }
+
+    /// Processes a change of a node's process before the loss of the source.
+    pub(super) fn on_process_event(&mut self, node: HostId, event: &WorldEvent, at: Instant) {
+        match event {
+            WorldEvent::Started { .. } | WorldEvent::Resumed => _ = self.inactive.remove(&node),
+            WorldEvent::Stopped { .. } | WorldEvent::Paused => _ = self.inactive.entry(node).or_insert(at),
+            _ => {}
+        }
+    }
+
+    pub(super) fn partition(&mut self, partition: &TopicPartition) -> &mut FlowPartition {
+        self.partitions.get_or_insert_with(partition, FlowPartition::default)
+    }
+
+    /// Processes a new state of a source task's transaction.
+    pub(super) fn on_transaction(&mut self, task: u32, state: TransactionState, at: Instant) {
+        let began = *self.transactions.entry(task).or_insert(at);
+        if state != TransactionState::Ongoing {
+            self.transactions.remove(&task);
+        }
+        if state == TransactionState::PrepareAbort && at - began >= self.config().producer.transaction_timeout
+        {
+            let passes = self.partitions.values_mut().flat_map(|partition| &mut partition.passes);
+            passes
+                .filter(|pass| pass.is_running() && pass.task == task)
+                .for_each(|pass| pass.is_timed_out = true);
+        }
+    }
+
+    /// Ends the passes of a node, or of one of its tasks.
+    pub(super) fn stop(&mut self, event: &TraceEvent, task: Option<u32>, error: Option<&String>) {
+        let passes = self.partitions.values_mut().flat_map(|partition| &mut partition.passes);
+        for pass in passes.filter(|pass| {
+            pass.is_running() && pass.host == event.host && task.is_none_or(|task| task == pass.task)
+        }) {
+            let describe = |error| format!("source task {} of {} fails with {error}", pass.task, self.name);
+            pass.failure =
+                error.map(|error| (error.clone(), ContributingEvent::event(event, describe(error))));
+            pass.stopped_at = Some(event.at);
+        }
+    }
+
+    /// Processes an event other than [`MirrorEvent::Read`] and [`MirrorEvent::Copied`].
+    pub(super) fn observe(&mut self, event: &TraceEvent, data: &MirrorEvent) {
+        let pair = |upstream: &Offset, downstream: &Offset| OffsetPair {
+            upstream: *upstream,
+            downstream: *downstream,
+            event: event.event,
+            at: event.at,
+        };
+        if let MirrorEvent::Positioned {
+            partition,
+            offset,
+            reason: PositionReason::Start | PositionReason::Reset,
+        } = data
+        {
+            let end = &mut self.partition(partition).reset_end;
+            *end = (*end).max(*offset);
+        }
+        match data {
+            MirrorEvent::TaskStarted { task, partitions } => {
+                for (partition, stored) in partitions {
+                    let from = stored.map_or("without a stored position".to_owned(), |last| {
+                        format!("after offset {last}")
+                    });
+                    let began = ContributingEvent::event(
+                        event,
+                        format!("{} starts to copy {partition} {from}", self.name),
+                    );
+                    let own = self.partition(partition);
+                    let (host, task, stored) = (event.host, *task, own.stored);
+                    own.passes.push(Pass {
+                        host,
+                        task,
+                        began,
+                        stored,
+                        reset_to: None,
+                        stopped_at: None,
+                        is_timed_out: false,
+                        failure: None,
+                    });
+                }
+            }
+            MirrorEvent::TaskStopped { task, error } => self.stop(event, Some(*task), error.as_ref()),
+            MirrorEvent::Positioned {
+                partition,
+                offset,
+                reason: PositionReason::Reset | PositionReason::TruncationDetected,
+            } => {
+                let began = ContributingEvent::event(
+                    event,
+                    format!("{} is reset to offset {offset} of {partition}", self.name),
+                );
+                let passes = &mut self.partition(partition).passes;
+                let last = passes.iter().rfind(|pass| pass.host == event.host).cloned();
+                passes.extend(last.map(|last| Pass { began, reset_to: Some(*offset), ..last }));
+            }
+            MirrorEvent::Retried { partition, upstream: (first, last), error } => {
+                self.partition(partition).retries.push((*first..=*last, error.clone()))
+            }
+            MirrorEvent::BatchFailed { partition, upstream: (first, last), error } => {
+                let failed = ContributingEvent::event(event, format!("{} {data}", self.name));
+                self.partition(partition).failed_batches.push((*first..=*last, error.clone(), failed))
+            }
+            MirrorEvent::PositionStored { partition, offset } => {
+                self.partition(partition).stored = Some(*offset)
+            }
+            MirrorEvent::SyncSent { partition, upstream, downstream } => {
+                self.partition(partition).syncs.push(pair(upstream, downstream))
+            }
+            MirrorEvent::Checkpointed { group, partition, upstream, downstream } => self
+                .partition(partition)
+                .checkpoints
+                .entry(group.clone())
+                .or_default()
+                .push(pair(upstream, downstream)),
+            MirrorEvent::GroupOffsetSent { .. }
+            | MirrorEvent::PartitionsRequested { .. }
+            | MirrorEvent::TopicConfigsSent { .. }
+            | MirrorEvent::TopicConfigsRefused { .. } => self.requests.push(event.clone()),
+            MirrorEvent::Positioned { .. } | MirrorEvent::Read { .. } | MirrorEvent::Copied { .. } => {}
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! The remote segments of tiered logs, and which offsets they cover (KIP-405).
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet, sort_by_key};
+use broker::ids::{Offset, Uuid};
+use broker::tiered::{PrefixSource, RemoteSegment, SegmentState, TieredChange, TieredEvent};
+use plan::HostId;
+use plan::trace::{TraceEvent, describe_tiered};
+
+use super::{HashChain, LogModel, Model, Step};
+
+/// A remote segment, in the latest state that any broker has read.
+#[derive(Debug, Clone)]
+pub struct KnownSegment {
+    pub segment: Arc<RemoteSegment>,
+    pub state: SegmentState,
+    /// Whether its objects are in the store.
+    pub is_stored: bool,
+    /// The event at which its upload began; `None` if that was before the run.
+    pub began: Option<u64>,
+}
+
+/// The remote segments of one log.
+#[derive(Debug, Clone, Default)]
+pub struct RemoteTier {
+    /// The segments that are not deleted, by id.
+    pub segments: VecMap<Uuid, KnownSegment>,
+    deleted: VecSet<Uuid>,
+    /// The local log start offset of the replica that is about to be reported as opened.
+    pub(super) recovered_start: Option<Offset>,
+}
+
+impl RemoteTier {
+    fn entry(&mut self, segment: &Arc<RemoteSegment>) -> &mut KnownSegment {
+        let new = KnownSegment {
+            segment: segment.clone(),
+            state: SegmentState::CopyStarted,
+            is_stored: false,
+            began: None,
+        };
+        self.segments.entry(segment.id).or_insert(new)
+    }
+
+    /// Applies a state, and returns whether it ends the time in which the segment could be read.
+    fn record(&mut self, segment: &Arc<RemoteSegment>, state: SegmentState) -> bool {
+        if state == SegmentState::DeleteFinished || self.deleted.contains(&segment.id) {
+            self.deleted.insert(segment.id);
+            self.segments.remove(&segment.id);
+            return false;
+        }
+        let known = self.entry(segment);
+        let was_readable = known.state == SegmentState::CopyFinished;
+        known.state = known.state.max(state);
+        known.is_stored |= known.began.is_none() && known.state == SegmentState::CopyFinished;
+        was_readable && state == SegmentState::DeleteStarted
+    }
+}
+
+/// Returns the offsets at which a segment has the same leader epoch, and so the same records, as a log. Offsets
+/// below what is known of the log count as the same.
+pub fn agreeing(segment: &RemoteSegment, chain: &HashChain) -> Range<Offset> {
+    let start = segment.epochs.first().map_or(segment.offsets.end, |(_, start)| *start);
+    let divergence = segment.epoch_ranges().filter(|(_, offsets)| offsets.end > chain.start()).find_map(
+        |(epoch, offsets)| {
+            let first = offsets.start.max(chain.start());
+            let end =
+                if chain.epoch_end(epoch - 1) <= first { chain.epoch_end(epoch).max(first) } else { first };
+            (end < offsets.end).then_some(end)
+        },
+    );
+    start..divergence.unwrap_or(segment.offsets.end)
+}
+
+impl LogModel {
+    /// Returns the parts of `offsets` above the log start offset whose records in `chain` no readable segment has.
+    pub fn not_uploaded(&self, chain: &HashChain, offsets: Range<Offset>) -> Vec<Range<Offset>> {
+        let readable = self
+            .remote
+            .segments
+            .values()
+            .filter(|one| one.state == SegmentState::CopyFinished && one.is_stored);
+        let mut covered =
+            Vec::from_iter(readable.map(|one| agreeing(&one.segment, chain)).filter(|own| !own.is_empty()));
+        sort_by_key(&mut covered, |own| own.start);
+        let (mut gaps, mut next) = (Vec::new(), offsets.start.max(self.start).max(chain.start()));
+        for own in covered.into_iter().chain(std::iter::once(offsets.end..offsets.end)) {
+            gaps.extend(Some(next..own.start.min(offsets.end)).filter(|gap| !gap.is_empty()));
+            next = next.max(own.end);
+        }
+        gaps
+    }
+}
+
+impl Model {
+    /// Returns the offsets that a partition's leader has neither on its disk nor in the object store.
+    pub fn offsets_in_no_tier(&self, log: &LogModel) -> Vec<Range<Offset>> {
+        let leader = self.leader_of(log).and_then(|host| log.replica(host)).filter(|_| !log.is_deleted);
+        leader
+            .map(|leader| log.not_uploaded(&leader.chain, leader.start..leader.local_start))
+            .unwrap_or_default()
+    }
+
+    pub(super) fn on_tiered_event(
+        &mut self,
+        event: &TraceEvent,
+        host: HostId,
+        tiered: &TieredEvent,
+        step: &mut Step,
+    ) {
+        // The metadata topic also has the segments of topics that were deleted before the run.
+        let is_unknown =
+            |id| matches!(tiered.change, TieredChange::Recorded(..)) && self.index_of(id).is_none();
+        if is_unknown(&tiered.log) {
+            return;
+        }
+        let index = self.index(&tiered.log);
+        step.log = Some(index);
+        let log = &mut self.logs[index];
+        match &tiered.change {
+            TieredChange::UploadBegan(segment) => log.remote.entry(segment).began = Some(event.event),
+            TieredChange::Stored(segment) => log.remote.entry(segment).is_stored = true,
+            TieredChange::Removed(segment) => log.remote.entry(segment).is_stored = false,
+            TieredChange::Recorded(segment, state) => {
+                step.is_remote_deletion = log.remote.record(segment, *state)
+            }
+            TieredChange::LocalDeleted { offsets } => log.replica_mut(host).local_start = offsets.end,
+            TieredChange::Expiring { .. } => self.expiring = Some((index, host)),
+            TieredChange::PrefixLoaded { source: PrefixSource::Disk, offsets, .. } => {
+                log.remote.recovered_start = Some(offsets.end)
+            }
+            TieredChange::PrefixLoaded { offsets, .. } => {
+                let replica = log.replica_mut(host);
+                (replica.start, replica.local_start) = (offsets.start, offsets.end);
+                replica.lost.take_if(|lost| offsets.end >= lost.to);
+            }
+            TieredChange::Disabled => self.record_evidence(
+                event,
+                Some(index),
+                format!("{} {}", self.name(host), describe_tiered(tiered)),
+            ),
+            TieredChange::HighestUploaded { .. }
+            | TieredChange::Read { .. }
+            | TieredChange::ReadFailed { .. }
+            | TieredChange::CallFailed(_)
+            | TieredChange::Usage(_) => {}
+        }
+    }
+}

@@ -1,0 +1,250 @@
+//! Tracks which topic each client means by a topic name. A topic that is deleted and re-created is a
+//! different topic (KIP-516), and a client learns of that later than the cluster. Until then, its responses
+//! concern records that were deleted on request.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{TopicId, TopicPartition};
+use broker::time::Instant;
+use broker::trace::{MetadataEvent, Observation};
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+
+use super::{ContributingEvent, Model};
+use crate::CheckerConfig;
+
+/// The text that stands in for an error name when a deleted topic has acknowledged a write.
+pub const ACKED_BY_DELETED_TOPIC: &str = "acknowledged by a deleted topic";
+
+/// The deletion of a topic, with all its records.
+#[derive(Debug, Clone)]
+pub struct TopicDeletion {
+    /// The name of the topic.
+    pub topic: String,
+    /// The operator's request; `None` if there was none.
+    pub request: Option<ContributingEvent>,
+}
+
+impl TopicDeletion {
+    /// Returns whether this partition belongs to the deleted topic, by name.
+    pub fn includes(&self, partition: &TopicPartition) -> bool {
+        *partition.topic == *self.topic
+    }
+}
+
+/// The way in which a client event is presented to the checks, given the topics that were deleted.
+pub enum EventView {
+    /// The event is passed on unchanged.
+    Unchanged,
+    /// The event is replaced by this one.
+    Replaced(Box<TraceEvent>),
+    /// The event concerns a deleted topic and is passed only to [`crate::Check::observe_deleted_topic`].
+    DeletedTopic,
+}
+
+/// The current topic id of each name, and the id that each client knows.
+#[derive(Debug, Clone, Default)]
+pub struct Topics {
+    /// The first topic id of each name.
+    first: VecMap<String, TopicId>,
+    /// The current topic id of each name; absent while the topic does not exist.
+    newest: VecMap<String, TopicId>,
+    /// The topic id that each client knows for a name. If absent, the first id is assumed.
+    known: VecMap<(HostId, String), TopicId>,
+    /// Names of topics that were ever deleted.
+    deleted: VecSet<String>,
+    /// The operator's deletion request, by topic.
+    deletion_requests: VecMap<String, ContributingEvent>,
+    /// The topics whose last requested deletion lets clients create them again.
+    created_on_demand: VecSet<String>,
+    /// The topics that a client has re-created, each with the time and the new id.
+    auto_created: VecMap<String, (Instant, TopicId)>,
+    /// The client and partition whose next polled records come from a different topic id than the client now
+    /// knows, with that id.
+    next_poll_topic: Option<(HostId, TopicPartition, TopicId)>,
+    /// The topic id of the records that each client received last. Absent if it has received nothing since
+    /// the first deletion, in which case the first id is assumed.
+    last_polled_topic: VecMap<(HostId, TopicPartition), Option<TopicId>>,
+}
+
+impl Model {
+    /// Returns whether a client has re-created this topic, which then has the brokers' defaults.
+    pub fn is_auto_created(&self, topic: &str) -> bool {
+        self.topics.auto_created.contains_key(topic)
+    }
+
+    /// Returns the topics that a client has re-created, each with the time and the new id.
+    pub fn auto_created_topics(&self) -> impl Iterator<Item = (&String, &(Instant, TopicId))> {
+        self.topics.auto_created.iter()
+    }
+}
+
+impl Topics {
+    /// Processes one event. `is_first` is set for the first report of a committed metadata record.
+    pub fn observe(
+        &mut self,
+        event: &TraceEvent,
+        is_first: bool,
+        config: &CheckerConfig,
+    ) -> Option<TopicDeletion> {
+        if let (Some(host), EventData::Client(data)) = (event.host, &event.data)
+            && !matches!(data, HistoryEvent::Polled { .. })
+        {
+            self.next_poll_topic = match data {
+                HistoryEvent::FromOtherTopic { partition, topic_id } => {
+                    Some((host, partition.clone(), *topic_id))
+                }
+                _ => None,
+            };
+        }
+        match (&event.data, event.host) {
+            (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) if is_first => {
+                self.on_metadata_record(data, event.at)
+            }
+            (EventData::Client(HistoryEvent::Polled { partition, .. }), Some(host))
+                if !self.deleted.is_empty() =>
+            {
+                let next_poll_topic = self
+                    .next_poll_topic
+                    .take()
+                    .filter(|(client, polled, _)| (*client, polled) == (host, partition));
+                let id = next_poll_topic.map(|(.., id)| id).or_else(|| self.known(host, &partition.topic));
+                self.last_polled_topic.insert((host, partition.clone()), id);
+                None
+            }
+            (
+                EventData::Client(
+                    HistoryEvent::TopicFound { topic, topic_id }
+                    | HistoryEvent::TopicReplaced { topic, topic_id },
+                ),
+                Some(host),
+            ) => {
+                self.known.insert((host, topic.clone()), *topic_id);
+                None
+            }
+            (EventData::World(WorldEvent::Started { .. }), Some(host)) if !self.deleted.is_empty() => {
+                // A restarted client learns the current topic ids without reporting a replacement.
+                let now = self.newest.iter().map(|(topic, id)| ((host, topic.clone()), *id));
+                self.known.extend(now);
+                None
+            }
+            (EventData::World(WorldEvent::FaultFired { id, n, what: polled, .. }), _) => {
+                let topic = config.topic_deletions.get(id)?;
+                self.deletion_requests.insert(topic.clone(), ContributingEvent::fault(event, id, *n, polled));
+                match config.deletions_before_auto_creation.contains(id) {
+                    true => _ = self.created_on_demand.insert(topic.clone()),
+                    false => _ = self.created_on_demand.remove(topic),
+                }
+                None
+            }
+            _ => None,
+        }
+    }
+
+    fn on_metadata_record(&mut self, data: &MetadataEvent, at: Instant) -> Option<TopicDeletion> {
+        match data {
+            MetadataEvent::TopicCreated { topic, topic_id } => {
+                self.first.entry(topic.clone()).or_insert(*topic_id);
+                self.newest.insert(topic.clone(), *topic_id);
+                match self.deleted.contains(topic) && self.created_on_demand.contains(topic) {
+                    true => _ = self.auto_created.insert(topic.clone(), (at, *topic_id)),
+                    false => _ = self.auto_created.remove(topic),
+                }
+                None
+            }
+            // A topic that is created with configs comes from a retry of the scenario's own CreateTopics.
+            MetadataEvent::ConfigChanged { resource, .. } => {
+                let topic = resource.topic()?;
+                self.auto_created.retain(|own, (created, _)| own != topic || *created != at);
+                None
+            }
+            MetadataEvent::TopicDeleted { topic, topic_id } => {
+                self.first.entry(topic.clone()).or_insert(*topic_id);
+                self.newest.retain(|_, id| id != topic_id);
+                self.deleted.insert(topic.clone());
+                Some(TopicDeletion {
+                    topic: topic.clone(),
+                    request: self.deletion_requests.get(topic).cloned(),
+                })
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns how an event is presented to the checks. A response about a deleted topic says nothing about
+    /// the current one, and a write acknowledged there has an unknown outcome.
+    pub fn event_view(&self, event: &TraceEvent) -> EventView {
+        let (EventData::Client(data), Some(host)) = (&event.data, event.host) else {
+            return EventView::Unchanged;
+        };
+        if self.deleted.is_empty() {
+            return EventView::Unchanged;
+        }
+        match data {
+            HistoryEvent::Acked { partition, values, .. } if self.knows_deleted_topic(host, partition) => {
+                let data = EventData::Client(HistoryEvent::Failed {
+                    partition: partition.clone(),
+                    is_definite: false,
+                    error: ACKED_BY_DELETED_TOPIC.to_owned(),
+                    setting: None,
+                    values: values.clone(),
+                });
+                EventView::Replaced(Box::new(TraceEvent { data, ..event.clone() }))
+            }
+            HistoryEvent::Polled { partition, .. }
+            | HistoryEvent::Processed { partition, .. }
+            | HistoryEvent::RecordProcessed { partition, .. }
+            | HistoryEvent::ProcessingFailed { partition, .. }
+            | HistoryEvent::Derived { from: partition, .. }
+                if self.polled_deleted_topic(host, partition) =>
+            {
+                EventView::DeletedTopic
+            }
+            HistoryEvent::Positioned { partition, .. }
+            | HistoryEvent::CaughtUp { partition, .. }
+            | HistoryEvent::EndOffset { partition, .. }
+                if self.knows_deleted_topic(host, partition) =>
+            {
+                EventView::DeletedTopic
+            }
+            HistoryEvent::OffsetsCommitted { .. } | HistoryEvent::OffsetsFetched { .. } => {
+                self.without_deleted_offsets(data.clone(), host, event)
+            }
+            _ => EventView::Unchanged,
+        }
+    }
+
+    /// Returns the event with the offsets of deleted topics removed.
+    fn without_deleted_offsets(&self, mut data: HistoryEvent, host: HostId, event: &TraceEvent) -> EventView {
+        match &mut data {
+            HistoryEvent::OffsetsCommitted { offsets, .. } => {
+                offsets.retain(|(partition, _)| !self.knows_deleted_topic(host, partition));
+            }
+            HistoryEvent::OffsetsFetched { offsets, .. } => {
+                offsets.retain(|(partition, _)| !self.knows_deleted_topic(host, partition));
+            }
+            _ => {}
+        }
+        EventView::Replaced(Box::new(TraceEvent { data: EventData::Client(data), ..event.clone() }))
+    }
+
+    /// Returns the topic id that a client knows for this name.
+    fn known(&self, host: HostId, topic: &str) -> Option<TopicId> {
+        self.known.get(&(host, topic.to_owned())).or(self.first.get(topic)).copied()
+    }
+
+    /// Returns whether the client still knows this partition's topic by the id of a deleted topic.
+    fn knows_deleted_topic(&self, host: HostId, partition: &TopicPartition) -> bool {
+        let topic = &*partition.topic;
+        self.deleted.contains(topic) && self.known(host, topic).as_ref() != self.newest.get(topic)
+    }
+
+    /// Returns whether the records that the client received last belong to a deleted topic. It may still
+    /// process them long after it has learned of the new one.
+    fn polled_deleted_topic(&self, host: HostId, partition: &TopicPartition) -> bool {
+        let topic = &*partition.topic;
+        let of = self.last_polled_topic.get(&(host, partition.clone())).copied();
+        let of = of.unwrap_or_else(|| self.first.get(topic).copied());
+        self.deleted.contains(topic) && (of.is_none() || of.as_ref() != self.newest.get(topic))
+    }
+}
