@@ -12,6 +12,7 @@ use scenarios::model::Level;
 use state::{ContributingEvent, EndOfRun, EvidenceStep, Model};
 
 use crate::anomaly::Anomaly;
+use crate::causes::metadata_lost::ReplacedDisks;
 use crate::{Cause, Remedy};
 
 /// A violation of a checked property.
@@ -127,7 +128,11 @@ impl PermittedLoss {
     /// Returns the partition as `topic/index`, or only the topic if the whole topic is concerned.
     pub fn partition_label(&self) -> String {
         match self.partition.partition {
-            _ if matches!(self.cause, Cause::MetadataLost { quorum: MetadataQuorum::ZooKeeper, .. }) => {
+            _ if matches!(
+                self.cause,
+                Cause::MetadataLost(ReplacedDisks { quorum: MetadataQuorum::ZooKeeper, .. })
+            ) =>
+            {
                 ZNODES.to_owned()
             }
             _ if matches!(self.cause, Cause::MigrationBrokeDown(_)) => MIGRATION.to_owned(),

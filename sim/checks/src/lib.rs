@@ -56,9 +56,9 @@
 //! assert_eq!(TruncationShortens.interest().numbers().count(), 1);
 //! ```
 
-mod anomaly;
+pub mod anomaly;
 mod catalogue;
-mod causes;
+pub mod causes;
 mod checker;
 mod dense_map;
 mod findings;
@@ -75,7 +75,7 @@ mod tolerated;
 mod witness;
 
 pub use catalogue::{CHECKS, CheckDefinition, CheckKind};
-pub use causes::{CAUSES, Cause, CauseRow, ExplainedExit};
+pub use causes::{Cause, CauseRow, ExplainedExit};
 pub use checker::{Check, CheckResults, Checker};
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;

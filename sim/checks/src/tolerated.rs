@@ -9,7 +9,8 @@ use reports::model::{Anomaly as Harm, CauseKind};
 use state::{ContributingEvent, EvidenceStep, Model};
 
 use crate::anomaly::{Anomaly, RecordCount};
-use crate::causes::{Cause, ExplainedPart, MirrorCause, Remedies, Taints};
+use crate::causes::mirror::MirrorCause;
+use crate::causes::{Cause, ExplainedPart, Remedies, Taints};
 use crate::findings::inclusive;
 use crate::{Finding, Findings, PermittedLoss, Remedy, Violation, WHOLE_TOPIC};
 

@@ -1,5 +1,6 @@
 //! `cargo dev`: the commands that test and measure kafkasim itself. They are not installed.
 
+mod baseline;
 mod bench;
 mod museum;
 mod skipping;
@@ -20,6 +21,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 enum Command {
     /// Verify that the checks detect each built-in bug.
     Museum(museum::MuseumArgs),
+    /// Print the results of many runs, to compare two commits.
+    Baseline(baseline::BaselineArgs),
     /// Measure the speed and memory use of the simulator.
     Bench(bench::BenchArgs),
     /// Verify that skipping steady state changes no result.
@@ -31,6 +34,7 @@ impl Command {
         let screen = Screen::new(Colour::Auto);
         let result = match self {
             Command::Museum(args) => museum::museum(args, &screen),
+            Command::Baseline(args) => baseline::baseline(args, &screen),
             Command::Bench(args) => bench::bench(args, &screen),
             Command::Skipping(args) => skipping::skipping(args, &screen),
         };

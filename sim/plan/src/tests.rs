@@ -1,11 +1,9 @@
 //! Tests of planning: what a seed determines, and what an edit of the scenario leaves unchanged.
 
-use std::collections::BTreeMap;
-
 use scenarios::model::*;
 
 use super::*;
-use crate::fixture::{fault, phase, scenario};
+use crate::fixture::{fault, scenario};
 use crate::seed::Seed;
 
 fn plan(scenario: &Scenario, seed: u64) -> Plan {

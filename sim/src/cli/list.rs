@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::args::Format;
 use super::screen::Screen;
 use super::{Exit, Failure, built_in, regress, select};
-use crate::checks::{CAUSES, CHECKS, CheckKind};
+use crate::checks::{CHECKS, Cause, CheckKind};
 use crate::client::StreamsConfig;
 use crate::language::LANGUAGE;
 use crate::nemesis::POINTS;
@@ -113,7 +113,7 @@ struct CauseRow {
 }
 
 fn cause_rows() -> Vec<CauseRow> {
-    CAUSES
+    Cause::situations()
         .iter()
         .map(|row| CauseRow {
             name: row.kind.name(),

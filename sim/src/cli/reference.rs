@@ -155,7 +155,7 @@ fn checks() -> String {
 }
 
 fn causes() -> String {
-    let rows = crate::checks::CAUSES.iter().map(|row| {
+    let rows = crate::checks::Cause::situations().into_iter().map(|row| {
         [&code(row.kind.name()), row.recorded_when, row.scope, row.closes, row.explains, row.source]
             .map(str::to_owned)
     });

@@ -3,7 +3,7 @@
 //! A [`Guarantee`] says whether a topic or group survives one failure mode. If not, it names the
 //! settings responsible and their remedies. It must hold for the whole run, so config changes by an operator
 //! count. It covers one failure at a time: a second failure before the replicas are back in sync may do more
-//! harm. A loss that the checker permits (`sim/checks/src/causes/budget.rs`) must not be guaranteed against
+//! harm. A loss that the checker permits (`sim/checks/src/causes/committed_suffix_lost/budget.rs`) must not be guaranteed against
 //! here. Tests on the shipped recipes keep the two consistent.
 //!
 //! | file | contents |

@@ -17,9 +17,9 @@ use scenarios::model::{DiskMode, FaultType};
 use state::outline::Traffic;
 use state::{ElectionBlock, LogModel, Model};
 
-use super::bootstrap::BootstrapWaits;
-use super::quotas::{PRODUCER_RATE, describe_quota};
-use super::{Observed, migration};
+use crate::causes::Observed;
+use crate::causes::blocked::bootstrap::BootstrapWaits;
+use crate::causes::blocked::quotas::{PRODUCER_RATE, describe_quota};
 
 /// An [`OutageCause`] with the details that its text needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,7 +79,7 @@ pub enum WriteBehind {
 }
 
 /// Returns the cause of an outage without this quorum.
-pub(super) fn no_quorum(quorum: MetadataQuorum) -> OutageCause {
+pub fn no_quorum(quorum: MetadataQuorum) -> OutageCause {
     match quorum {
         MetadataQuorum::KRaft => OutageCause::NoQuorum,
         MetadataQuorum::ZooKeeper => OutageCause::NoZookeeperQuorum,
@@ -155,7 +155,7 @@ const NETWORK_FAULTS: [FaultType; 4] =
 
 /// The history of each partition's availability, and how many nodes failed during the run.
 #[derive(Debug, Default)]
-pub(super) struct Outages {
+pub struct Outages {
     /// By log: each change of what keeps it from accepting writes, oldest first.
     history: VecMap<usize, Vec<(Instant, Option<RootCause>)>>,
     /// By log: since when a running leader has been the only replica behind a network fault, and the longest
@@ -206,8 +206,8 @@ pub(super) struct Outages {
 impl Outages {
     #[inline]
     pub fn observe(&mut self, Observed { event, step, model }: Observed<'_>) {
-        if model.cluster().migrates() && self.write_behind != migration::write_behind(model) {
-            self.write_behind = migration::write_behind(model);
+        if model.cluster().migrates() && self.write_behind != write_behind(model) {
+            self.write_behind = write_behind(model);
             self.update_all(model);
         }
         if let Some(change) = &step.partition {
@@ -610,7 +610,7 @@ impl Outages {
 }
 
 /// Returns the cause that lasted longest, unless all of them account for less than a quarter of `period`.
-pub(super) fn main_cause(times: &VecMap<RootCause, Duration>, period: Duration) -> Option<RootCause> {
+pub fn main_cause(times: &VecMap<RootCause, Duration>, period: Duration) -> Option<RootCause> {
     let total: Duration = times.values().copied().sum();
     let (cause, _) = times.iter().max_by_key(|(_, time)| **time)?;
     (total * 4 >= period).then_some(*cause)
@@ -618,7 +618,7 @@ pub(super) fn main_cause(times: &VecMap<RootCause, Duration>, period: Duration) 
 
 /// Returns the root cause if a client used dropped connections for at least `time`, and at all, during a
 /// period.
-pub(super) fn idle_connection(
+pub fn idle_connection(
     client: HostId,
     period: (Instant, Instant),
     time: Duration,
@@ -635,7 +635,7 @@ fn is_broker(node: NodeId, model: &Model) -> bool {
 }
 
 /// Returns the brokers that have ever registered.
-pub(super) fn brokers(model: &Model) -> impl Iterator<Item = NodeId> {
+pub fn brokers(model: &Model) -> impl Iterator<Item = NodeId> {
     let hosts = (0..model.config().hosts.len() as u32).map(HostId);
     hosts.filter_map(|host| model.node_of(host)).filter(|node| is_broker(*node, model))
 }
@@ -656,7 +656,7 @@ fn brokers_out(model: &Model) -> Vec<NodeId> {
 }
 
 /// Returns the number of running voters, and of all voters.
-pub(crate) fn running_voters(model: &Model) -> (usize, usize) {
+pub fn running_voters(model: &Model) -> (usize, usize) {
     let controllers = || model.controllers().filter_map(|host| model.host(host));
     let mut views = controllers().map(|host| &host.voters).chain(controllers().map(|host| &host.last_voters));
     let voters: Vec<HostId> =
@@ -665,4 +665,16 @@ pub(crate) fn running_voters(model: &Model) -> (usize, usize) {
             None => model.quorum_hosts().collect(),
         };
     (voters.iter().filter(|host| model.is_running(**host)).count(), voters.len())
+}
+
+/// Returns why brokers in ZooKeeper mode wait for changes that the quorum has committed, if they do.
+pub fn write_behind(model: &Model) -> Option<WriteBehind> {
+    model.write_behind_since()?;
+    let has_failed =
+        model.cluster().kraft_controller().is_some_and(|host| model.cluster().needs_restart(host));
+    Some(match () {
+        () if !model.has_zookeeper_quorum() => WriteBehind::NoZooKeeperQuorum,
+        () if has_failed => WriteBehind::DriverFailed,
+        () => WriteBehind::Backlog,
+    })
 }

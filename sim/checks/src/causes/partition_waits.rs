@@ -9,7 +9,7 @@ use broker::trace::Observation;
 use plan::history::HistoryEvent;
 use plan::trace::EventData;
 
-use super::Observed;
+use crate::causes::Observed;
 
 /// The longest pause between two rejections of one retry loop: twice the default of `retry.backoff.max.ms`.
 const RETRY_GAP: Duration = Duration::from_secs(2);
@@ -21,7 +21,7 @@ type Periods = VecMap<TopicPartition, Vec<(Instant, Instant)>>;
 const OPEN: Instant = Instant(u64::MAX);
 
 #[derive(Debug, Default)]
-pub(super) struct PartitionWaits {
+pub struct PartitionWaits {
     deletions: Periods,
     sequence_gaps: Periods,
     /// By log: when its leader took over, and the end of the records that it had then and has not committed yet.

@@ -15,11 +15,12 @@ use plan::trace::{EventData, StopKind, WorldEvent};
 use state::{ContributingEvent, EndOfRun, Model, StreamSpec};
 use streams::assignor::TaskId;
 
-use super::cause::{Cause, ClientSetting, Expiry, StaleRole};
-use super::forks::Forks;
-use super::taint::TaintId;
-use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
+use crate::causes::client_setting::ClientSetting;
+use crate::causes::stale_authority::StaleRole;
+use crate::causes::state_expired::Expiry;
+use crate::causes::taint::TaintId;
+use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
 
 /// The events in one stream application that can explain wrong results: re-reads, lost records and zombies.
 #[derive(Debug, Default)]
@@ -46,16 +47,11 @@ struct Application {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Streams(VecMap<String, Application>);
+pub struct Streams(VecMap<String, Application>);
 
-impl Streams {
-    pub(super) fn observe(
-        &mut self,
-        observed: Observed<'_>,
-        branch: Option<TaintId>,
-        forks: &Forks,
-        taints: &mut Taints,
-    ) {
+impl Detector for Streams {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+        let (branch, forks) = (context.branch, &context.forks);
         let Observed { event, step, model } = observed;
         if let Some((branch, log)) = branch.zip(step.log) {
             let affected =
@@ -83,20 +79,22 @@ impl Streams {
         application.observe(host, observed);
     }
 
-    fn of(&mut self, name: &str) -> &mut Application {
-        if !self.0.contains_key(name) {
-            self.0.insert(name.to_owned(), Application::default());
-        }
-        self.0.get_mut(name).expect("it has just been inserted")
-    }
-
-    pub(super) fn finish(&self, end: &EndOfRun, model: &Model, taints: &mut Taints) {
+    fn finish(&self, end: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
         for (name, application) in &self.0 {
             let mut derived = application.consequences(name, model, taints);
             derived.extend(application.at_least_once(name, end, model));
             derived.extend(retried_output(name, model, taints));
             derived.into_iter().for_each(|taint| _ = taints.add(taint));
         }
+    }
+}
+
+impl Streams {
+    fn of(&mut self, name: &str) -> &mut Application {
+        if !self.0.contains_key(name) {
+            self.0.insert(name.to_owned(), Application::default());
+        }
+        self.0.get_mut(name).expect("it has just been inserted")
     }
 }
 
@@ -186,7 +184,7 @@ fn affects(taint: &Taint, name: &str, spec: &StreamSpec, model: &Model) -> bool 
         Subject::Transactions(log) => is_own(*log),
         Subject::Branch(log) => is_own(*log) && taint.cause == Cause::StateExpired(Expiry::EpochStart),
         Subject::Input(_, group) => {
-            is_named(group) && (spec.is_exactly_once || matches!(taint.cause, Cause::OffsetsReset(..)))
+            is_named(group) && (spec.is_exactly_once || matches!(taint.cause, Cause::OffsetsReset(_)))
         }
         Subject::Commits(group, None) => is_named(group) && taint.consequence.is_some(),
         _ => false,

@@ -6,8 +6,9 @@ use broker::collections::{VecMap, sort_by_key};
 use reports::model::Anomaly as Harm;
 use state::ContributingEvent;
 
-use super::{Cause, table};
 use crate::anomaly::{Anomaly, Observer, Scope, Subject};
+use crate::causes::Cause;
+use crate::causes::behaviour::CauseDescription;
 
 /// An indirect effect of a cause, which the cause's description mentions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -155,7 +156,7 @@ pub struct Taints {
 impl Taints {
     /// Records an occurrence of a cause, or extends the last one of its subject. An empty scope explains
     /// nothing and is dropped.
-    pub(super) fn add(&mut self, taint: Taint) -> Option<TaintId> {
+    pub fn add(&mut self, taint: Taint) -> Option<TaintId> {
         if taint.scope.range.is_empty() {
             return None;
         }
@@ -170,25 +171,25 @@ impl Taints {
     }
 
     /// Records a cause that only explains anomalies of the current event.
-    pub(super) fn add_for_current_event(&mut self, taint: Taint) {
+    pub fn add_for_current_event(&mut self, taint: Taint) {
         self.single_event.push(taint);
     }
 
     /// Drops the causes that applied to the previous trace event only.
-    pub(super) fn next_event(&mut self) {
+    pub fn next_event(&mut self) {
         self.single_event.clear();
     }
 
-    pub(super) fn get(&self, id: TaintId) -> &Taint {
+    pub fn get(&self, id: TaintId) -> &Taint {
         &self.all[id.0]
     }
 
-    pub(super) fn get_mut(&mut self, id: TaintId) -> &mut Taint {
+    pub fn get_mut(&mut self, id: TaintId) -> &mut Taint {
         &mut self.all[id.0]
     }
 
     /// Empties the scope of each selected taint of a subject, so that it explains nothing.
-    pub(super) fn withdraw(&mut self, subject: &Subject, is_selected: impl Fn(&Taint) -> bool) {
+    pub fn withdraw(&mut self, subject: &Subject, is_selected: impl Fn(&Taint) -> bool) {
         for id in self.by_subject.get(subject).into_iter().flatten() {
             let taint = &mut self.all[id.0];
             if is_selected(taint) {
@@ -198,15 +199,12 @@ impl Taints {
     }
 
     /// Returns the recorded causes that affect a subject, oldest first.
-    pub(super) fn of<'a>(
-        &'a self,
-        subject: &Subject,
-    ) -> impl DoubleEndedIterator<Item = &'a Taint> + use<'a> {
+    pub fn of<'a>(&'a self, subject: &Subject) -> impl DoubleEndedIterator<Item = &'a Taint> + use<'a> {
         self.by_subject.get(subject).into_iter().flatten().map(|id| self.get(*id))
     }
 
     /// Returns the newest recorded cause that covers this offset, record id or event number of a subject.
-    pub(super) fn at(&self, subject: &Subject, position: i64) -> Option<&Taint> {
+    pub fn at(&self, subject: &Subject, position: i64) -> Option<&Taint> {
         self.of(subject).rev().find(|taint| taint.scope.range.contains(&position))
     }
 
@@ -217,7 +215,7 @@ impl Taints {
 
     /// Decides which parts of an anomaly, detected at event `now`, are explained.
     ///
-    /// A taint explains a part if the table lists the anomaly's kind for its cause, its scope covers that
+    /// A taint explains a part if its cause can produce the anomaly's kind, its scope covers that
     /// part, it had opened when the anomaly happened, and it had not closed before the anomaly's earlier
     /// observation. The oldest taint wins.
     pub fn explain(&self, anomaly: &Anomaly, now: u64) -> Explanation<'_> {
@@ -235,7 +233,7 @@ impl Taints {
                 let Some(range) = covered(taint, happened, scope, &whole).filter(|_| is_open) else {
                     continue;
                 };
-                let entry = table::lookup(&taint.cause, anomaly.kind);
+                let entry = taint.cause.entry(anomaly.kind);
                 candidates.extend(entry.map(|(_, harm)| ExplainedPart { taint, harm: *harm, range }));
             }
         }
@@ -275,5 +273,45 @@ impl<'a> Explanation<'a> {
             );
             self.parts.push(ExplainedPart { range, ..*by });
         }
+    }
+}
+
+impl Taint {
+    /// Returns the description of the cause, including any indirect effect.
+    pub fn text(&self) -> CauseDescription {
+        let mut text = self.cause.text();
+        text.reason += match self.consequence {
+            None => "",
+            Some(Consequence::Transactions) => ", which also affected transactions",
+            Some(Consequence::OpenTransaction) => ", which left a transaction open",
+            Some(Consequence::ShareState) => ", which lost the stored state of a share group",
+            Some(Consequence::ReusedOffsets) => {
+                ", after which a share group skipped the new records at offsets that it had completed"
+            }
+        };
+        text
+    }
+}
+
+/// A recorded cause that explains why a client, a group or a partition makes no progress.
+#[derive(Debug, Clone)]
+pub struct Blocking {
+    pub taint: Taint,
+    /// Whether the block is permanent. A temporary one counts only if the cluster does not recover in time at
+    /// the end of the run.
+    pub is_permanent: bool,
+}
+
+impl Blocking {
+    pub fn permanent(taint: Taint) -> Blocking {
+        Blocking { taint, is_permanent: true }
+    }
+
+    pub fn temporary(taint: Taint) -> Blocking {
+        Blocking { taint, is_permanent: false }
+    }
+
+    pub fn derive(&self, scope: Scope) -> Blocking {
+        Blocking { taint: self.taint.derive(scope), ..*self }
     }
 }

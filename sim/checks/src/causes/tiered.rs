@@ -13,14 +13,18 @@ use broker::trace::Observation;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::EventData;
 use plan::{Fix, HostId, Misconfiguration};
+use reports::model::CauseKind;
 use scenarios::model::Correction;
 use state::{ContributingEvent, Model, agreeing};
 
-use super::blocked::Blocking;
-use super::cause::{BlockReason, Cause, DeletionTarget};
-use super::taint::TaintId;
-use super::{Observed, Taint, Taints};
-use crate::anomaly::{Reader, Subject};
+use crate::anomaly::{AnomalyKind, Reader, Subject};
+use crate::causes::behaviour::{
+    ABORTED, CauseDescription, Explains, LOST, NO_PROGRESS, UNREAD, WRONG_RESULTS, plain, text,
+};
+use crate::causes::blocked::BlockReason;
+use crate::causes::deleted_by_request::DeletionTarget;
+use crate::causes::taint::TaintId;
+use crate::causes::{Behaviour, Blocking, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// How long after a timeout a reader still counts as blocked.
 const RECENT: Duration = Duration::from_secs(5);
@@ -50,7 +54,7 @@ struct TieredLog {
 
 /// The state of the detectors, by log.
 #[derive(Debug, Default)]
-pub(super) struct Tiered(VecMap<usize, TieredLog>);
+pub struct Tiered(VecMap<usize, TieredLog>);
 
 fn is_simulated(defect: Correction, model: &Model) -> bool {
     model.config().tiered_storage.as_ref().is_some_and(|own| !own.corrected.contains(&defect))
@@ -77,8 +81,11 @@ fn add_loss(
     }
 }
 
-impl Tiered {
-    pub(super) fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) {
+impl Detector for Tiered {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+        if let Some(branch) = context.branch {
+            self.on_fork(branch, observed, taints);
+        }
         let Observed { event, step, model } = observed;
         if let EventData::Client(HistoryEvent::Positioned {
             partition,
@@ -119,28 +126,7 @@ impl Tiered {
         }
     }
 
-    /// Records the offsets whose remote segments a discarded branch of `__remote_log_metadata` may describe.
-    pub(super) fn on_fork(
-        &self,
-        branch: TaintId,
-        Observed { event, step, model }: Observed<'_>,
-        taints: &mut Taints,
-    ) {
-        let Some(fork) = &step.fork else { return };
-        for (&index, state) in self.0.iter().filter(|(index, _)| metadata_log(**index, model) == step.log) {
-            if let Some((first, _)) = state.recorded.iter().find(|(_, end)| **end > fork.offsets.start) {
-                for subject in [Subject::Remote(index), Subject::Log(index)] {
-                    let scope = subject.over(*first..state.upload_end);
-                    let loss = taints.get(branch).responsible.clone();
-                    taints
-                        .add(Taint::new(Cause::SegmentsForgotten, scope, event.event).with_responsible(loss));
-                }
-            }
-        }
-    }
-
-    /// Returns the readers and followers that cannot get past missing or slow remote segments.
-    pub(super) fn blocks(&self, taints: &Taints, model: &Model) -> Vec<Blocking> {
+    fn blocks(&self, taints: &Taints, model: &Model) -> Vec<Blocking> {
         let mut all = Vec::new();
         for (&index, state) in &self.0 {
             let log = model.log(index);
@@ -159,8 +145,10 @@ impl Tiered {
                 }
                 causes.push(block);
             }
-            let is_forgotten =
-                |taint: &&Taint| taint.cause == Cause::SegmentsForgotten && taint.scope.range.end > log.start;
+            let is_forgotten = |taint: &&Taint| {
+                taint.cause == Cause::SegmentsForgotten(ForgottenSegments)
+                    && taint.scope.range.end > log.start
+            };
             for block in
                 taints.of(&Subject::Log(index)).filter(is_forgotten).cloned().map(Blocking::temporary)
             {
@@ -178,6 +166,30 @@ impl Tiered {
             }
         }
         all
+    }
+}
+
+impl Tiered {
+    /// Records the offsets whose remote segments a discarded branch of `__remote_log_metadata` may describe.
+    pub fn on_fork(
+        &self,
+        branch: TaintId,
+        Observed { event, step, model }: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let Some(fork) = &step.fork else { return };
+        for (&index, state) in self.0.iter().filter(|(index, _)| metadata_log(**index, model) == step.log) {
+            if let Some((first, _)) = state.recorded.iter().find(|(_, end)| **end > fork.offsets.start) {
+                for subject in [Subject::Remote(index), Subject::Log(index)] {
+                    let scope = subject.over(*first..state.upload_end);
+                    let loss = taints.get(branch).responsible.clone();
+                    taints.add(
+                        Taint::new(Cause::SegmentsForgotten(ForgottenSegments), scope, event.event)
+                            .with_responsible(loss),
+                    );
+                }
+            }
+        }
     }
 }
 
@@ -326,5 +338,109 @@ fn on_read(
             );
             taints.add(taint.with_responsible(election.clone()));
         }
+    }
+}
+
+impl Behaviour for TieringDefect {
+    const SITUATIONS: &[CauseRow] = &[
+        CauseRow {
+            kind: CauseKind::TieringReenabled,
+            recorded_when: "Tiered storage was turned off and on, and a replica deletes local records that are not in the store.",
+            scope: "Those of them whose upload had begun before it was turned off. While the leader lacks them: the readers \
+                    of the partition, and followers that need them to start.",
+            closes: "Never.",
+            explains: "Lost records, offset resets, consumers and followers that stall",
+            source: "recipe P43",
+        },
+        CauseRow {
+            kind: CauseKind::DivergentRemoteRead,
+            recorded_when: "A remote read begins in the leader's history and continues into a discarded branch.",
+            scope: "The offsets of that read on the discarded branch.",
+            closes: "Never.",
+            explains: "Unread records, two records at one offset, aborted reads",
+            source: "recipe P44",
+        },
+        CauseRow {
+            kind: CauseKind::StaleUploadOffset,
+            recorded_when: "A replica truncates below its highest uploaded offset and, without a restart, deletes local \
+                            records that are not in the store.",
+            scope: "Those of them between the two offsets. While the leader lacks them: as for `tiering-reenabled`.",
+            closes: "Never.",
+            explains: "Lost records, offset resets, consumers and followers that stall",
+            source: "recipe P45",
+        },
+    ];
+
+    fn kind(&self) -> CauseKind {
+        match self {
+            TieringDefect::Reenabled => CauseKind::TieringReenabled,
+            TieringDefect::DivergentRead => CauseKind::DivergentRemoteRead,
+            TieringDefect::StaleUploadOffset => CauseKind::StaleUploadOffset,
+        }
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        match self {
+            TieringDefect::DivergentRead => &[
+                &[(Misread, UNREAD), (Skipped, None), (Unread, None), (Rewind, None), (AbortedRead, ABORTED)],
+                &[(OutputNotProduced, None), (OutputNotDelivered, None)],
+                WRONG_RESULTS,
+            ],
+            TieringDefect::Reenabled | TieringDefect::StaleUploadOffset => &[
+                &[
+                    (InNoTier, LOST),
+                    (NotUploaded, None),
+                    (Removed, None),
+                    (Lost, None),
+                    (LostAfterRead, None),
+                ],
+                &[(Rewind, None), (OutputNotDelivered, None)],
+                NO_PROGRESS,
+            ],
+        }
+    }
+
+    fn text(&self) -> CauseDescription {
+        let clean = "unclean.leader.election.enable=false, and enough replicas that no leader lacks committed records";
+        let (reason, suggestion) = match self {
+            TieringDefect::Reenabled => (
+                "after tiered storage was turned off and on, brokers deleted local segments as if they were still uploaded",
+                "remote.log.copy.disable=true to pause uploads, instead of remote.storage.enable=false",
+            ),
+            TieringDefect::DivergentRead => {
+                ("a remote read returned the discarded records of an earlier leader in their place", clean)
+            }
+            TieringDefect::StaleUploadOffset => (
+                "a replica kept its highest uploaded offset across a truncation, and deleted them without an upload",
+                clean,
+            ),
+        };
+        text(format!("{reason} (a known defect of Kafka 4.4.0)"), suggestion)
+    }
+}
+
+/// `__remote_log_metadata` has lost committed records about remote segments.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ForgottenSegments;
+
+impl Behaviour for ForgottenSegments {
+    const SITUATIONS: &[CauseRow] = &[];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::CommittedSuffixLost
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        &[
+            &[(Removed, None), (Lost, LOST), (LostAfterRead, LOST)],
+            &[(Skipped, None), (Rewind, None), (OutputNotDelivered, None)],
+            NO_PROGRESS,
+        ]
+    }
+
+    fn text(&self) -> CauseDescription {
+        plain("__remote_log_metadata lost the records of their remote segments")
     }
 }

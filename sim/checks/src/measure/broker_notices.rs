@@ -16,7 +16,7 @@ use reports::time::seconds;
 use state::{Model, Step};
 
 use super::micros;
-use crate::causes::running_voters;
+use crate::causes::outages::running_voters;
 
 /// The time within which a broker exits after the failure of a directory that it needs. Source: ours.
 const EXIT_DELAY: Duration = Duration::from_secs(1);

@@ -35,8 +35,8 @@ fn a_log_without_comparable_hashes_keeps_every_record_that_was_not_overwritten()
     for (is_overwritten, expected) in [(false, vec![0, 1]), (true, vec![1])] {
         let mut trace = acknowledged_twice(is_overwritten);
         trace.commit(1, 1, 0, 2);
-        let logs = &trace.model().logs;
-        let mut log = logs.iter().find(|log| !log.acked.batches.is_empty()).unwrap().clone();
+        let model = trace.model();
+        let mut log = model.log(model.log_of(&partition()).unwrap()).clone();
         log.committed.unanchor();
         let offsets: Vec<_> = log.acked_records().map(|(offset, _)| offset).collect();
         assert_eq!(offsets, expected, "{is_overwritten}");

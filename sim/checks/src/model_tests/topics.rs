@@ -20,7 +20,7 @@ fn deleted(is_requested: bool) -> TraceBuilder {
     trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
     trace.ack(0, values(1..3)).poll(0, values(1..3));
     if is_requested {
-        let (id, kind, polled) = (FaultType::Drop, FaultType::Admin, "delete topic orders".to_owned());
+        let (id, kind, polled) = ("drop".to_owned(), FaultType::Admin, "delete topic orders".to_owned());
         let fired = WorldEvent::FaultFired { id, n: 1, kind, what: polled, targets: Vec::new() };
         trace.event(None, EventData::World(fired));
     }

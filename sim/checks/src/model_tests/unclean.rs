@@ -11,7 +11,11 @@ use crate::fixture::*;
 /// Runs a trace in which the only ISR member crashes with two acknowledged records, and another broker is
 /// elected.
 fn lost(before: impl FnOnce(&mut TraceBuilder)) -> (CheckResult, CheckResult) {
-    let mut config = config().with_change(AlterTarget::Topic("orders".to_owned()), super::ENABLE, "true");
+    let mut config = config().with_change(
+        AlterTarget::Topic("orders".to_owned()),
+        "unclean.leader.election.enable",
+        "true",
+    );
     config.unclean_requests.insert("force".to_owned(), "orders".to_owned());
     let mut trace = TraceBuilder::started(config);
     trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
@@ -31,7 +35,7 @@ fn set(trace: &mut TraceBuilder, resource: &ConfigResource, value: &str) {
 fn commit_setting(trace: &mut TraceBuilder, resource: &ConfigResource, value: &str) {
     trace.commit_metadata(MetadataEvent::ConfigChanged {
         resource: resource.to_owned(),
-        name: super::ENABLE.to_owned(),
+        name: "unclean.leader.election.enable".to_owned(),
         value: Some(value.to_owned()),
     });
 }

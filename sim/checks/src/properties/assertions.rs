@@ -36,9 +36,9 @@ mod tests {
     use plan::HostId;
     use plan::trace::CrashMode;
 
-    use super::super::CheckResult;
-    use super::super::fixture::*;
     use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
 
     #[test]
     fn a_crash_is_not_a_panic() {

@@ -8,7 +8,7 @@ use broker::io::Input;
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::messages::CreateTopicsRequest;
 use broker::wire::{NO_ERROR, Response};
-use engine::client::{Cluster, ConsumerConfig, RequestFailure};
+use engine::client::{Cluster, ClusterSettings, ConsumerConfig, RequestFailure};
 use engine::world::Outputs;
 use scenarios::catalogue::Section;
 use scenarios::model::ClientLibrary;
@@ -128,7 +128,8 @@ impl<C: ClientContext> FromClientConfigAndContext<C> for AdminClient<C> {
         // All clients of librdkafka have the same settings for connections and metadata.
         let config = ConsumerConfig::from_map(&ClientLibrary::Librdkafka.member_config(&given));
         let requests = Handle::new(|name, seed, _| {
-            let cluster = Cluster::new(config.map_err(invalid)?.cluster_settings(name), &bootstrap, seed);
+            let cluster =
+                Cluster::new(ClusterSettings::of_consumer(&config.map_err(invalid)?, name), &bootstrap, seed);
             KafkaResult::Ok(Requests { cluster, calls: BTreeMap::new(), next_id: 0 })
         })?;
         Ok(AdminClient { requests, _context: context })

@@ -6,7 +6,11 @@ use plan::ShorterRetention;
 use reports::model::CauseKind;
 use state::sites::MissingOffset;
 
-use crate::causes::text::CauseDescription;
+use crate::anomaly::AnomalyKind;
+use crate::causes::behaviour::{
+    ABORTED, CauseDescription, DUPLICATED, Explains, LOST, REORDERED, UNREAD, same_variant,
+};
+use crate::causes::{Behaviour, CauseRow};
 use crate::{Change, Remedy};
 
 /// A documented behaviour of a deployment with several clusters.
@@ -82,7 +86,91 @@ pub enum MirrorCause {
 }
 
 impl MirrorCause {
-    pub(in crate::causes) fn kind(&self) -> CauseKind {
+    pub fn remedy(&self) -> Option<Remedy> {
+        let (change, trade_off) = match self {
+            MirrorCause::SitesLost
+            | MirrorCause::SiteLost(_)
+            | MirrorCause::GroupReset { is_rewind: false, .. } => {
+                return Some(Remedy::Unavoidable);
+            }
+            MirrorCause::Restarted { .. } | MirrorCause::Retried => (
+                Change::Mirrors("exactly.once.source.support", "enabled"),
+                Some("only for consumers with isolation.level=read_committed"),
+            ),
+            MirrorCause::ReadUncommitted => {
+                (Change::Mirrors("consumer.isolation.level", "read_committed"), None)
+            }
+            MirrorCause::NoOffset { .. } => (
+                Change::Clients("auto.offset.reset", "earliest".to_owned()),
+                Some("a group without an offset reads every record again"),
+            ),
+            _ => return None,
+        };
+        Some(Remedy::Changes { changes: vec![change], trade_off: trade_off.map(str::to_owned) })
+    }
+}
+
+/// Returns what lets MirrorMaker copy a batch that was rejected with this error.
+fn limits(error: &str) -> &'static str {
+    let remedies = [
+        ("delivery.timeout.ms", "the default producer.delivery.timeout.ms of MirrorMaker"),
+        ("retries", "the default producer.retries of MirrorMaker"),
+        ("RecordTooLarge", "a higher producer.max.request.size in MirrorMaker"),
+        (
+            "MESSAGE_TOO_LARGE",
+            "a higher message.max.bytes on the target, or max.message.bytes if the copy overrides it",
+        ),
+        ("RECORD_LIST_TOO_LARGE", "a producer.batch.size in MirrorMaker below the segment.bytes of the copy"),
+        ("INVALID_TIMESTAMP", "a higher message.timestamp.before.max.ms or message.timestamp.after.max.ms"),
+    ];
+    let known = remedies.into_iter().find(|(name, _)| error.contains(name));
+    known.map_or("configs of the copy that admit every record of the source", |(_, remedy)| remedy)
+}
+
+impl Behaviour for MirrorCause {
+    const SITUATIONS: &[CauseRow] = &[
+        CauseRow {
+            kind: CauseKind::NotMirrored,
+            recorded_when: "A site is lost; a source task fails at a record that is too large or invalid, or because its \
+                retries are limited, its transaction timed out or the target lost its state; no node of a flow \
+                runs at the end, or one of its clusters stays impaired; or no flow leads to where a topic is needed.",
+            scope: "The records after the last one that was copied, stored as copied or delivered. Without a flow: the topic.",
+            closes: "Never.",
+            explains: "Records that the target lacks, or that a moved group never receives",
+            source: "KIP-382",
+        },
+        CauseRow {
+            kind: CauseKind::MirrorGap,
+            recorded_when: "The source deletes records that a flow has not passed; it reuses offsets in a re-created topic or \
+                after a lost commit; or the target loses acknowledged copies or the state of the flow, or has a shorter retention.",
+            scope: "The deleted records; those at the reused offsets; those whose copies or marker were lost or have expired, or that were read again.",
+            closes: "Never.",
+            explains: "Missing, duplicated, reordered and aborted copies; translations that skip them",
+            source: "`MirrorSourceTask`",
+        },
+        CauseRow {
+            kind: CauseKind::MirroredAgain,
+            recorded_when: "Without exactly-once mode, a source task starts again or its producer retries. In any mode, the \
+                task's consumer is reset, or the target rejects a batch.",
+            scope: "The rejected batch. The deleted records that only a replaced task had read. The records that were read or sent twice and, with one node, were not stored as copied. For a translation: the \
+                records whose last copy precedes a repeated copy of an older one.",
+            closes: "Never.",
+            explains: "Duplicated and reordered copies; translations that skip records",
+            source: "`offset.flush.interval.ms`, KIP-618",
+        },
+        CauseRow {
+            kind: CauseKind::GroupMoved,
+            recorded_when: "A failover moves a group. It applies `auto.offset.reset` there, an operator has reset it, its new \
+                cluster deletes records or has kept its offset in a deleted topic, or its translated offset passes that cluster's own records. Or a failover moves only its producers.",
+            scope: "On the old cluster, what the group had not passed. On the new one, the records below the position, the \
+                records to replay, or the deleted ones. For a group that stays, the records of the other cluster.",
+            closes: "Never.",
+            explains: "Unread records",
+            source: "KIP-545",
+        },
+    ];
+
+    fn kind(&self) -> CauseKind {
         use MirrorCause::*;
         match self {
             SitesLost
@@ -120,7 +208,48 @@ impl MirrorCause {
         }
     }
 
-    pub(in crate::causes) fn text(&self) -> CauseDescription {
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        use MirrorCause::*;
+        match self {
+            CopiedAfterFailure(_) | CopiedByReplacedTask | RetryOvertaken => &[&[(Reordered, REORDERED)]],
+            SitesLost
+            | CopyDeleted
+            | SiteLost(_)
+            | NotDiscovered { .. }
+            | NoTask
+            | TargetStalled { .. }
+            | SourceDeleted
+            | Override(_)
+            | TaskFailed(_)
+            | TransactionFailed { .. } => &[&[(Lost, LOST)]],
+            NotMirrored(_) | Blocked(_) | CopyExpired(_) => &[&[(Lost, LOST), (Unread, UNREAD)]],
+            OffsetsReused { .. } => {
+                &[&[(Lost, LOST), (Reordered, REORDERED), (Skipped, None), (Unread, UNREAD)]]
+            }
+            TargetLost { .. } => &[&[
+                (Lost, LOST),
+                (Duplicate, DUPLICATED),
+                (Reordered, REORDERED),
+                (Skipped, None),
+                (Unread, UNREAD),
+            ]],
+            Restarted { .. } | Retried | Reset => &[&[(Duplicate, DUPLICATED)]],
+            Overtaken => &[&[(Skipped, None), (Unread, UNREAD)]],
+            MarkerLost | ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
+            NoOffset { .. }
+            | GroupReset { .. }
+            | GroupStayed(_)
+            | Unmovable(_)
+            | OnOtherSite(_)
+            | SharedTopic(_)
+            | StaleOffset(_)
+            | GoneBeforeRead(_) => &[&[(Unread, UNREAD)]],
+            GroupMoved => &[&[(Stalled, None), (Unassigned, None), (Unread, None)]],
+        }
+    }
+
+    fn text(&self) -> CauseDescription {
         use MirrorCause::*;
         let (reason, suggestion) = match self {
             SiteLost(site) => (
@@ -283,43 +412,7 @@ impl MirrorCause {
         CauseDescription { reason, suggestion: suggestion.map(str::to_owned) }
     }
 
-    pub(in crate::causes) fn remedy(&self) -> Option<Remedy> {
-        let (change, trade_off) = match self {
-            MirrorCause::SitesLost
-            | MirrorCause::SiteLost(_)
-            | MirrorCause::GroupReset { is_rewind: false, .. } => {
-                return Some(Remedy::Unavoidable);
-            }
-            MirrorCause::Restarted { .. } | MirrorCause::Retried => (
-                Change::Mirrors("exactly.once.source.support", "enabled"),
-                Some("only for consumers with isolation.level=read_committed"),
-            ),
-            MirrorCause::ReadUncommitted => {
-                (Change::Mirrors("consumer.isolation.level", "read_committed"), None)
-            }
-            MirrorCause::NoOffset { .. } => (
-                Change::Clients("auto.offset.reset", "earliest".to_owned()),
-                Some("a group without an offset reads every record again"),
-            ),
-            _ => return None,
-        };
-        Some(Remedy::Changes { changes: vec![change], trade_off: trade_off.map(str::to_owned) })
+    fn is_similar_to(&self, other: &Self) -> bool {
+        same_variant(self, other)
     }
-}
-
-/// Returns what lets MirrorMaker copy a batch that was rejected with this error.
-fn limits(error: &str) -> &'static str {
-    let remedies = [
-        ("delivery.timeout.ms", "the default producer.delivery.timeout.ms of MirrorMaker"),
-        ("retries", "the default producer.retries of MirrorMaker"),
-        ("RecordTooLarge", "a higher producer.max.request.size in MirrorMaker"),
-        (
-            "MESSAGE_TOO_LARGE",
-            "a higher message.max.bytes on the target, or max.message.bytes if the copy overrides it",
-        ),
-        ("RECORD_LIST_TOO_LARGE", "a producer.batch.size in MirrorMaker below the segment.bytes of the copy"),
-        ("INVALID_TIMESTAMP", "a higher message.timestamp.before.max.ms or message.timestamp.after.max.ms"),
-    ];
-    let known = remedies.into_iter().find(|(name, _)| error.contains(name));
-    known.map_or("configs of the copy that admit every record of the source", |(_, remedy)| remedy)
 }

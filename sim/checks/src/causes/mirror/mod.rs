@@ -10,6 +10,9 @@ use broker::time::{Duration, Instant};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::OffsetReset;
 use plan::history::Acks;
+use state::{EndOfRun, Model};
+
+use crate::causes::{Blocking, Context, Detector};
 
 pub use cause::MirrorCause;
 
@@ -18,8 +21,8 @@ use state::sites::{
     CopiedPartition, Flow, FlowPartition, Jump, MissingOffset, MovableGroup, Read, Record, SiteLog, SiteModel,
 };
 
-use super::{Cause, Taint, Taints};
 use crate::anomaly::Subject;
+use crate::causes::{Cause, Taint, Taints};
 
 /// The time after which a write to the target is no longer part of a flow's ordinary lag. Source: ours.
 const STALLED_WRITE: Duration = Duration::from_secs(5);
@@ -53,7 +56,7 @@ fn may_fail(flow: &Flow, error: &str, event: &ContributingEvent) -> bool {
 }
 
 /// Records the causes of one subject. Of two that cover a record, the one that is added first explains it.
-struct Detector<'a> {
+struct FlowCauses<'a> {
     sites: &'a SiteModel,
     copied: &'a CopiedPartition,
     subject: Subject,
@@ -61,9 +64,9 @@ struct Detector<'a> {
 }
 
 /// Records all causes across clusters.
-pub(super) fn record(sites: &SiteModel, taints: &mut Taints) {
+fn record(sites: &SiteModel, taints: &mut Taints) {
     for (index, copied) in sites.copied.iter().enumerate() {
-        let mut detector = Detector { sites, copied, subject: Subject::Copies(index), taints };
+        let mut detector = FlowCauses { sites, copied, subject: Subject::Copies(index), taints };
         let Some(flow) = copied.flow.map(|flow| &sites.flows[flow]) else {
             detector.add(
                 MirrorCause::NotMirrored(sites.name(copied.cluster).to_owned()),
@@ -85,20 +88,20 @@ pub(super) fn record(sites: &SiteModel, taints: &mut Taints) {
     }
     for (id, group) in &sites.groups {
         for (index, copied) in sites.inputs_of(group) {
-            Detector { sites, copied, subject: Subject::MovedReads(index, id.clone()), taints }
+            FlowCauses { sites, copied, subject: Subject::MovedReads(index, id.clone()), taints }
                 .of_group(id, group);
         }
     }
     for (id, index, copied) in sites.inputs_left_behind() {
         let mut detector =
-            Detector { sites, copied, subject: Subject::MovedReads(index, id.clone()), taints };
+            FlowCauses { sites, copied, subject: Subject::MovedReads(index, id.clone()), taints };
         let failover =
             sites.failovers.iter().find(|one| one.producers_started.is_some()).map(|one| &one.began);
         detector.add(MirrorCause::Unmovable(id.clone()), failover, |_, one| sites.is_of_moved_producer(one));
     }
 }
 
-impl Detector<'_> {
+impl FlowCauses<'_> {
     fn add(
         &mut self,
         cause: MirrorCause,
@@ -490,6 +493,28 @@ impl Detector<'_> {
                 None,
                 |n, _| Some(n) > position,
             );
+        }
+    }
+}
+
+/// Records the causes across clusters.
+#[derive(Debug, Default)]
+pub struct Mirrors;
+
+impl Detector for Mirrors {
+    fn blocks(&self, _: &Taints, model: &Model) -> Vec<Blocking> {
+        let mut all = Vec::new();
+        for (group, moved) in &model.moved_groups {
+            let (cause, scope) =
+                (Cause::Mirror(MirrorCause::GroupMoved), Subject::Group(group.as_str().into()).whole());
+            all.push(Blocking::permanent(Taint::caused_by(cause, scope, moved.clone())));
+        }
+        all
+    }
+
+    fn finish(&self, end: &EndOfRun, _: &Context, _: &Model, taints: &mut Taints) {
+        if let Some(sites) = &end.sites {
+            record(sites, taints);
         }
     }
 }

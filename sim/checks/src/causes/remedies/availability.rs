@@ -6,9 +6,9 @@ use reports::model::{NoticeKind, OutageCause};
 use state::{BrokerList, LogModel};
 
 use super::{Remedies, brokers, clients, topics};
-use crate::causes::cause::{Delay, Limit};
+use crate::causes::blocked::quotas::PRODUCER_RATE;
 use crate::causes::outages;
-use crate::causes::quotas::PRODUCER_RATE;
+use crate::causes::send_failed::{Delay, Limit};
 use crate::{Change, Measurements, OutageRemedy, Remedy, Suggestion, Symptom};
 
 /// The default of `delivery.timeout.ms`. Suggested timeouts are multiples of it.
@@ -176,7 +176,7 @@ impl Remedies<'_> {
                 changes[..],
                 [Change::Replicas { .. } | Change::MinIsr { .. } | Change::AllBootstrapServers]
             )
-            && self.causes.outages.has_unannounced_stop
+            && self.causes.context.outages.has_unannounced_stop
             && ms < failover
         {
             changes.push(clients(name, failover.next_multiple_of(DELIVERY_TIMEOUT_MS)));
@@ -201,7 +201,7 @@ impl Remedies<'_> {
         let (model, config) = (self.model, self.model.config());
         let mut logs = model.logs_of(topic).filter_map(|log| model.index_of(&log.id));
         let mut producers = config.producers.iter().filter(|one| one.topic == topic);
-        let is_possible = logs.all(|log| self.causes.outages.is_available(log))
+        let is_possible = logs.all(|log| self.causes.context.outages.is_available(log))
             && model
                 .logs_of(topic)
                 .all(|log| !log.is_deleted && !self.ended_by_settle.contains(&log.id.partition.to_string()))
@@ -220,7 +220,7 @@ impl Remedies<'_> {
             _ => MetadataQuorum::KRaft.host_name(),
         };
         match cause {
-            OutageCause::NoZookeeperQuorum if self.causes.outages.had_slow_majority => {
+            OutageCause::NoZookeeperQuorum if self.causes.context.outages.had_slow_majority => {
                 suggest("faster disks for the ZooKeeper servers, which sync every write")
             }
             OutageCause::ZookeeperWriteBehind => suggest(
@@ -243,7 +243,7 @@ impl Remedies<'_> {
             OutageCause::ZombieLeader => suggest(
                 "stopping a broker that cannot reach ZooKeeper: it acts as the leader until it reconnects",
             ),
-            OutageCause::NoQuorum if self.causes.outages.had_slow_majority => suggest(
+            OutageCause::NoQuorum if self.causes.context.outages.had_slow_majority => suggest(
                 "faster disks for the controllers, or a controller.quorum.fetch.timeout.ms and \
                  controller.quorum.election.timeout.ms well above their fsync time",
             ),
@@ -276,7 +276,7 @@ impl Remedies<'_> {
                     MetadataQuorum::KRaft => "writes still pause until a failed broker is fenced",
                     MetadataQuorum::ZooKeeper => "writes still pause until a failed broker's session expires",
                 };
-                let trade_off = self.causes.outages.has_unannounced_stop.then(|| pause.to_owned());
+                let trade_off = self.causes.context.outages.has_unannounced_stop.then(|| pause.to_owned());
                 Some(Remedy::Changes { changes: vec![self.enough_replicas(topic)?], trade_off })
             }
             OutageCause::DiskFull => {
@@ -321,7 +321,7 @@ impl Remedies<'_> {
     pub(super) fn shorter_idle_time(&self) -> Option<Remedy> {
         let ms = self.model.dropped_connections().first()?.idle_timeout.as_millis() * 3 / 4;
         // A paused process closes nothing, and the simulator applies no limit below a second.
-        if self.causes.outages.has_paused_client() || ms < 1_000 {
+        if self.causes.context.outages.has_paused_client() || ms < 1_000 {
             return Some(Remedy::suggest("TCP keepalive, with a tcp_keepalive_time below that".to_owned()));
         }
         Some(Remedy::of([clients("connections.max.idle.ms", ms)]))
@@ -330,7 +330,7 @@ impl Remedies<'_> {
     /// Returns the change that keeps `min.insync.replicas` replicas of a topic available at the peak number of
     /// stopped brokers. Returns `None` if the run has network faults, which can shrink an ISR of any size.
     fn enough_replicas(&self, name: &str) -> Option<Change> {
-        let (config, outages) = (self.model.config(), &self.causes.outages);
+        let (config, outages) = (self.model.config(), &self.causes.context.outages);
         let spec = config.topics.get(name)?;
         if config.outline.has_other_faults || config.outline.targets_all_replicas || outages.has_lost_majority
         {
@@ -378,7 +378,8 @@ impl Remedies<'_> {
 
     /// Returns a clause about the replicas of a topic, if the stopped brokers alone can stop its writes.
     fn too_few_replicas(&self, topic: &str) -> Option<String> {
-        let (spec, out) = (self.model.config().topics.get(topic)?, self.causes.outages.most_brokers_out());
+        let (spec, out) =
+            (self.model.config().topics.get(topic)?, self.causes.context.outages.most_brokers_out());
         let (replicas, min_isr) = (spec.replication_factor as usize, usize::try_from(spec.min_isr).ok()?);
         (replicas > 1 && out + min_isr > replicas).then(|| {
             format!(

@@ -17,7 +17,7 @@ impl Remedies<'_> {
             let Some(spec) = self.model.config().groups.get(name) else { continue };
             let from = Instant(group.unconsumed_from_us);
             let length = Duration::from_micros(group.unconsumed_us.values().copied().max().unwrap_or(0));
-            let waits = &self.causes.outages.bootstrap_waits;
+            let waits = &self.causes.context.outages.bootstrap_waits;
             let list_of = |host| waits.longer_than(length / 2, host, (from, from + length));
             if spec
                 .members
@@ -37,7 +37,8 @@ impl Remedies<'_> {
         for producer in &model.config().producers {
             let name = model.name(producer.host);
             let partitions = || model.logs_of(&producer.topic).map(|log| log.id.partition.to_string());
-            for (from, to) in self.causes.outages.bootstrap_waits.periods(producer.host, model.now()) {
+            for (from, to) in self.causes.context.outages.bootstrap_waits.periods(producer.host, model.now())
+            {
                 let covers = |one: &Window| {
                     let overlap = one.to_us.min(to.0).saturating_sub(one.from_us.max(from.0));
                     one.producer.as_ref().is_none_or(|own| *own == name) && overlap * 2 >= to.0 - from.0

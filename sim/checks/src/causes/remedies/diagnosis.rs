@@ -8,8 +8,8 @@ use state::ProducerSpec;
 
 use super::Remedies;
 use crate::Symptom;
+use crate::causes::blocked::quotas::PRODUCER_RATE;
 use crate::causes::outages::{RootCause, idle_connection, main_cause};
-use crate::causes::quotas::PRODUCER_RATE;
 
 /// The time from which a cause is named beside the main one.
 const NOTABLE: Duration = Duration::from_secs(5);
@@ -47,7 +47,7 @@ impl Remedies<'_> {
         if length < writes.unwrap_or_default() + NOTABLE {
             return None;
         }
-        let times = self.causes.outages.durations([log], (from, from + length), true);
+        let times = self.causes.context.outages.durations([log], (from, from + length), true);
         let root = main_cause(&times, length * 2).filter(|_| partition.unreadable_reason.is_none());
         if let Some(root @ (RootCause::BelowMinIsr { .. } | RootCause::FollowerUnreachable)) = root {
             let suggestion = self.procedure(root, topic);
@@ -69,7 +69,7 @@ impl Remedies<'_> {
 
     /// Returns how long each cause held. A cause in a producer gets only the time that the cluster does not explain.
     fn durations(&self, log: usize, window: &Window) -> VecMap<RootCause, Duration> {
-        let (model, outages) = (self.model, &self.causes.outages);
+        let (model, outages) = (self.model, &self.causes.context.outages);
         let period @ (from, to) = (Instant(window.from_us), Instant(window.to_us));
         let producers = Vec::from_iter(model.config().producers.iter().filter(|one| {
             one.topic == *model.log(log).id.partition.topic
@@ -137,7 +137,7 @@ impl Remedies<'_> {
     fn time_without_coordinator(&self, producers: &[&ProducerSpec], period: (Instant, Instant)) -> Duration {
         let logs =
             producers.iter().filter_map(|one| self.model.transaction_log(one.transactional_id.as_ref()?));
-        logs.map(|log| self.causes.outages.durations([log], period, true).values().copied().sum())
+        logs.map(|log| self.causes.context.outages.durations([log], period, true).values().copied().sum())
             .max()
             .unwrap_or_default()
     }
@@ -154,10 +154,11 @@ impl Remedies<'_> {
         // librdkafka also stops waiting when the record expires.
         let wait = producers.iter().map(|one| one.limits.delivery_timeout).fold(timeout, Duration::min);
         let is_during = |at: Instant| from < at + NOTABLE && at + NOTABLE < to;
-        if self.causes.outages.zombie_elections.iter().any(|(own, at)| *own == log && is_during(*at)) {
+        if self.causes.context.outages.zombie_elections.iter().any(|(own, at)| *own == log && is_during(*at))
+        {
             return Some(RootCause::ZombieLeader);
         }
-        let has_waited = self.causes.outages.elections(log).any(is_during)
+        let has_waited = self.causes.context.outages.elections(log).any(is_during)
             && to - from >= wait - wait / 10
             && to < self.model.now();
         (has_waited && producers.iter().all(|one| one.transactional_id.is_none()))

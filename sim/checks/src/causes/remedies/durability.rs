@@ -8,7 +8,8 @@ use plan::history::Acks;
 
 use super::{Remedies, clients, topics};
 use crate::anomaly::Subject;
-use crate::causes::cause::{Cause, LossReason, LossRemedy};
+use crate::causes::Cause;
+use crate::causes::committed_suffix_lost::{LossReason, LossRemedy};
 use crate::causes::outages::brokers;
 use crate::{Change, Remedy};
 
@@ -76,7 +77,7 @@ impl Remedies<'_> {
     }
 
     fn is_wiped(&self, node: NodeId) -> bool {
-        self.model.host_of(node).is_some_and(|host| self.causes.outages.wiped_nodes.contains(&host))
+        self.model.host_of(node).is_some_and(|host| self.causes.context.outages.wiped_nodes.contains(&host))
     }
 
     /// Returns all topics of the stream applications that use this topic.
@@ -151,7 +152,7 @@ impl Remedies<'_> {
             return None;
         }
         let copies =
-            copies.max(self.causes.outages.unclean_brokers.len().max(config.outline.max_crashed) + 1);
+            copies.max(self.causes.context.outages.unclean_brokers.len().max(config.outline.max_crashed) + 1);
         let mut changes = Vec::new();
         if copies > replicas {
             let needs_brokers = copies >= brokers(model).count();

@@ -25,11 +25,23 @@ use state::{EndOfRun, Model, NotIdempotent, SendLimits};
 use streams::reference::DifferenceCause;
 
 use super::Causes;
-use super::cause::{
-    AbortReason, BlockReason, Carryover, Cause, ClientSetting, Expiry, FencedBy, HostLoss, Limit,
-    OffsetChange, QueryRule, ResetOccasion, ResetTrigger, RetentionRule, SendFailure, ShareCause, StaleRole,
-};
-use super::quotas::CONSUMER_RATE;
+use crate::anomaly::QueryRule;
+use crate::causes::Cause;
+use crate::causes::blocked::BlockReason;
+use crate::causes::blocked::permanent::HostLoss;
+use crate::causes::blocked::quotas::CONSUMER_RATE;
+use crate::causes::blocked::shared_ids::FencedBy;
+use crate::causes::client_setting::aborts::AbortReason;
+use crate::causes::client_setting::{ClientSetting, ResetOccasion};
+use crate::causes::metadata_lost::ReplacedDisks;
+use crate::causes::offsets_reset::{OffsetChange, ResetGroup};
+use crate::causes::retention::RetentionRule;
+use crate::causes::send_failed::{Limit, SendFailure};
+use crate::causes::sequence_reset::ResetTrigger;
+use crate::causes::shares::ShareCause;
+use crate::causes::stale_authority::StaleRole;
+use crate::causes::state_expired::Expiry;
+use crate::causes::topic_replaced::{Carryover, ReplacedTopic};
 use crate::{Change, Measurements, Remedy};
 
 const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
@@ -69,7 +81,7 @@ impl<'a> Remedies<'a> {
     ) -> Remedies<'a> {
         let windows = measurements.availability.values().flat_map(|partition| &partition.windows);
         let longest_outage = windows.map(|window| Duration::from_micros(window.to_us - window.from_us)).max();
-        let healed_at = end.settle_started.filter(|start| causes.outages.healed_at >= Some(*start));
+        let healed_at = end.settle_started.filter(|start| causes.context.outages.healed_at >= Some(*start));
         let is_ended =
             |window: &Window| healed_at.is_some_and(|at| (window.from_us..window.to_us).contains(&at.0));
         let ended = measurements.availability.iter().filter(|(_, one)| one.windows.iter().any(is_ended));
@@ -84,14 +96,14 @@ impl<'a> Remedies<'a> {
     /// Returns the remedy for the anomalies that a cause has produced in a topic.
     pub fn of_cause(&self, cause: &Cause, topic: &str) -> Remedy {
         let remedy = match cause {
-            Cause::OffsetsReset(_, OffsetChange::GroupDeleted { reset_policy: Some(_) }) => {
+            Cause::OffsetsReset(ResetGroup(_, OffsetChange::GroupDeleted { reset_policy: Some(_) })) => {
                 Some(Remedy::Changes {
                     changes: vec![clients("auto.offset.reset", "earliest")],
                     trade_off: Some("the group consumes every record again".to_owned()),
                 })
             }
             Cause::DeletedByRequest(_)
-            | Cause::OffsetsReset(..)
+            | Cause::OffsetsReset(_)
             | Cause::Repartitioned(_)
             | Cause::Blocked(BlockReason::OutputDeleted(_)) => Some(Remedy::Unavoidable),
             Cause::Blocked(BlockReason::InvalidTimestamps(output)) => {
@@ -105,10 +117,10 @@ impl<'a> Remedies<'a> {
             }
             Cause::WeakAck(_) => Some(self.of_weak_ack(topic)),
             Cause::SentOnDroppedConnection(_) => self.shorter_idle_time(),
-            Cause::MetadataLost { quorum, .. } if self.model.config().outline.has_wiping_roll => {
+            Cause::MetadataLost(ReplacedDisks { quorum, .. }) if self.model.config().outline.has_wiping_roll => {
                 Some(Remedy::suggest(format!("persistent volumes for the {}s", quorum.host_name())))
             }
-            Cause::MetadataLost { controllers: 1, quorum: MetadataQuorum::KRaft, .. } => self.of_lost_metadata(),
+            Cause::MetadataLost(ReplacedDisks { controllers: 1, quorum: MetadataQuorum::KRaft, .. }) => self.of_lost_metadata(),
             Cause::SendFailed(failure) => self.of_failed_send(&failure.limit, topic),
             Cause::SequenceReset(ResetTrigger::After(cause)) => match &**cause {
                 // A batch that expires in any outage resets the sequences.
@@ -123,7 +135,7 @@ impl<'a> Remedies<'a> {
                 self.of_removed_producer(topic, *is_checkpointed).or_else(|| self.longer_transactions(*ms))
             }
             Cause::Blocked(BlockReason::OutOfService(HostLoss::Outage(_)))
-                if self.causes.outages.are_lost_nodes_full(self.model) =>
+                if self.causes.context.outages.are_lost_nodes_full(self.model) =>
             {
                 Some(Remedy::suggest(
                     "adding space to the full disks and restarting their nodes".to_owned(),
@@ -249,8 +261,12 @@ impl<'a> Remedies<'a> {
 
     fn single_change(&self, cause: &Cause) -> Option<Change> {
         Some(match cause {
-            Cause::TopicReplaced(_, Carryover::PartitionCount) => brokers("auto.create.topics.enable", false),
-            Cause::TopicReplaced(_, Carryover::Assignment) => clients("group.protocol", "classic"),
+            Cause::TopicReplaced(ReplacedTopic(_, Carryover::PartitionCount)) => {
+                brokers("auto.create.topics.enable", false)
+            }
+            Cause::TopicReplaced(ReplacedTopic(_, Carryover::Assignment)) => {
+                clients("group.protocol", "classic")
+            }
             Cause::StaleAuthority(StaleRole::LateJoin | StaleRole::UnpersistedMember)
             | Cause::Blocked(BlockReason::StaticAssignment) => Change::DynamicMembers,
             Cause::SequenceReset(ResetTrigger::TooManyInFlight) => clients(IN_FLIGHT, 1),
@@ -334,7 +350,7 @@ impl<'a> Remedies<'a> {
         let producers =
             config.producers.iter().filter(|one| one.topic == topic && one.transactions.is_some());
         let host = producers.map(|one| one.host).find(|host| {
-            self.causes.aborts.is_abandoned(*host)
+            self.causes.detectors.aborts.is_abandoned(*host)
                 || model.out_of_service().any(|(other, _)| other == *host)
                 || is_checkpointed && config.outline.unflushed_exits.contains(host)
         })?;

@@ -11,7 +11,7 @@ impl Remedies<'_> {
     /// Returns what an operator can try against an outage of a topic.
     pub(super) fn procedure(&self, root: RootCause, topic: &str) -> Option<Suggestion> {
         use RootCause::{BelowMinIsr, FollowerUnreachable, LeaderUnreachable, NoEligibleReplica};
-        let (model, outages) = (self.model, &self.causes.outages);
+        let (model, outages) = (self.model, &self.causes.context.outages);
         let session = model.config().broker_session_timeout;
         let states = model.logs_of(topic).filter_map(|log| log.partition.as_ref());
         let replicas = states.map(|state| state.replicas.len()).min()?;
@@ -88,7 +88,7 @@ impl Remedies<'_> {
     /// Returns a shorter session if one broker's expiry alone has ended this wait. It does not help while
     /// ZooKeeper has no quorum or other brokers are missing, and turns a short network fault into a failover.
     fn shorter_zookeeper_session(&self, wait: Duration) -> Option<Suggestion> {
-        let (config, outages) = (self.model.config(), &self.causes.outages);
+        let (config, outages) = (self.model.config(), &self.causes.context.outages);
         let is_alone =
             !outages.has_lost_majority && outages.most_brokers_out() <= 1 && !config.outline.has_other_faults;
         let wait = wait.min(self.longest_outage?);
@@ -116,7 +116,7 @@ impl Remedies<'_> {
         else {
             return Some(suggestion);
         };
-        let (outages, outline) = (&self.causes.outages, &self.model.config().outline);
+        let (outages, outline) = (&self.causes.context.outages, &self.model.config().outline);
         if outages::brokers(self.model).count() < 3 {
             return Some(
                 format!(

@@ -6,12 +6,12 @@ use plan::trace::{EventData, StopKind, WorldEvent};
 use scenarios::model::{OnFailure, OnPoison};
 use state::{ContributingEvent, Model, ShareKey};
 
+use super::reads;
 use super::stored_state::lost_group;
-use super::{Shares, reads};
 use crate::anomaly::Subject;
-use crate::causes::blocked::Blocking;
-use crate::causes::cause::{BlockReason, Cause};
-use crate::causes::{Observed, Taint, Taints, permanent};
+use crate::causes::blocked::{BlockReason, permanent};
+use crate::causes::shares::Shares;
+use crate::causes::{Blocking, Cause, Observed, Taint, Taints};
 
 impl Shares {
     /// Returns the cause if this event is the exit of a member: at the poison record, with share groups turned off, or because

@@ -17,8 +17,8 @@ use state::ranges::RangeSet;
 use state::{ContributingEvent, Model, ShareKey, batch_offsets};
 
 use super::reads;
-use crate::causes::cause::{Cause, FailedAttempts, ShareCause};
-use crate::causes::{Observed, Taint, Taints};
+use crate::causes::shares::{FailedAttempts, ShareCause};
+use crate::causes::{Cause, Observed, Taint, Taints};
 
 /// The records of one share-partition whose deliveries have failed.
 #[derive(Debug, Default)]

@@ -10,15 +10,19 @@ mod blocked;
 mod discards;
 mod stored_state;
 
+use broker::share::DeadLetterDrop;
 use broker::trace::Observation;
+use broker::wire::ErrorCode;
 use plan::history::HistoryEvent;
 use plan::trace::EventData;
+use reports::model::CauseKind;
+use state::{EndOfRun, Model, ShareKey};
 
-use super::cause::{Cause, ShareCause};
-use super::taint::TaintId;
-use super::{Observed, Taint, Taints};
-use crate::anomaly::{Reader, Subject};
-use state::{Model, ShareKey};
+use crate::anomaly::{AnomalyKind, Reader, Subject};
+use crate::causes::behaviour::{
+    ABORTED, CauseDescription, DUPLICATED, Explains, LOST, UNREAD, plain, same_variant, text,
+};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// The offsets of a share-partition that its group does not get.
 fn reads((group, log): &ShareKey) -> Subject {
@@ -26,19 +30,16 @@ fn reads((group, log): &ShareKey) -> Subject {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Shares {
+pub struct Shares {
     state: stored_state::StoredState,
     discards: discards::Discards,
 }
 
-impl Shares {
-    /// Processes an event that has discarded committed records for the cause `branch`.
-    pub(super) fn on_fork(&mut self, branch: TaintId, observed: Observed<'_>, taints: &mut Taints) {
-        self.state.on_fork(taints.get(branch).clone(), observed, taints);
-    }
-
-    /// Processes an event of a share-partition or of a member.
-    pub(super) fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) {
+impl Detector for Shares {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+        if let Some(branch) = context.branch {
+            self.state.on_fork(taints.get(branch).clone(), observed, taints);
+        }
         let Observed { event, model, .. } = observed;
         match (&event.data, event.host) {
             (EventData::Node(Observation::Share(share)), Some(broker)) => {
@@ -53,8 +54,7 @@ impl Shares {
         }
     }
 
-    /// Records the causes that depend on how the run ends.
-    pub(super) fn finish(&self, model: &Model, taints: &mut Taints) {
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
         self.discards.finish(model, taints);
         let is_uncommitted =
             |id| model.config().share_groups.get(id).is_some_and(|group| !group.is_read_committed());
@@ -62,4 +62,204 @@ impl Shares {
             taints.add(Taint::new(Cause::ShareGroup(ShareCause::ReadUncommitted), reads(key).whole(), 0));
         }
     }
+}
+
+/// A documented behaviour of share groups.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ShareCause {
+    /// A leader applied this `share.auto.offset.reset`, for the first time or again, because no start offset was stored.
+    StartReset { policy: String, is_first: bool },
+    /// Records reached this `share.delivery.count.limit`.
+    DeliveryLimit { limit: i16, attempts: FailedAttempts },
+    /// The dead letters of records were not written to this topic. `None`: `share.version` was below 2.
+    DeadLetterDropped { topic: String, drop: Option<broker::share::DeadLetterDrop> },
+    /// `share.isolation.level=read_uncommitted`.
+    ReadUncommitted,
+    /// A replaced leader delivered records that its successor had completed.
+    StaleLeader,
+    /// A repeated request initialized the state a second time.
+    Reinitialized,
+    /// The share coordinator deleted records that later snapshots have replaced.
+    StatePruned,
+}
+
+/// Why the deliveries of a record in a share group have failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailedAttempts {
+    /// It is the poison record.
+    Poison,
+    /// It was in a poll that failed at the poison record.
+    WithPoison,
+    /// A client acquired it while it renewed other records, and did not return it (KIP-1222).
+    Hidden,
+    /// Its last lock expired.
+    Expired,
+    /// Its last holder released it.
+    Released,
+    /// The session or the connection of its last holder closed.
+    Closed,
+}
+
+impl Behaviour for ShareCause {
+    const SITUATIONS: &[CauseRow] = &[
+        CauseRow {
+            kind: CauseKind::CommittedSuffixLost,
+            recorded_when: "The same, in a partition that a share group reads or in which its coordinators store it.",
+            scope: "In a partition that it reads: the offsets from the first lost one on that the group had completed or \
+                passed. In `__share_group_state`: the writes from the first lost one on. In `__consumer_offsets`: the \
+                group's members, and the state that it initializes again.",
+            closes: "Never.",
+            explains: "New records at reused offsets that are never delivered, deliveries after an acknowledgement, members \
+                that exit, a group that stalls",
+            source: "KIP-932",
+        },
+        CauseRow {
+            kind: CauseKind::Retention,
+            recorded_when: "The log start offset of `__share_group_state` advances.",
+            scope: "The removed offsets.",
+            closes: "Never.",
+            explains: "The removal, and no effect on a share group",
+            source: "KIP-932",
+        },
+        CauseRow {
+            kind: CauseKind::StaleAuthority,
+            recorded_when: "A leader delivers records that a share group has acknowledged in a later leader epoch. Or a \
+                share coordinator gets a second initialization with the same state epoch.",
+            scope: "That delivery; the acknowledgements before the initialization.",
+            closes: "Delivery: same event. Otherwise never.",
+            explains: "Deliveries after an acknowledgement",
+            source: "KIP-932",
+        },
+        CauseRow {
+            kind: CauseKind::ShareStartReset,
+            recorded_when: "A leader loads a share-partition with `latest` or `by_duration`, and no write of its start offset \
+                has succeeded. Not in a partition that was added to a topic which the group already read.",
+            scope: "For that group, the committed offsets below the new start offset.",
+            closes: "Never.",
+            explains: "Unread records",
+            source: "KIP-932, `share.auto.offset.reset`",
+        },
+        CauseRow {
+            kind: CauseKind::DeliveryLimit,
+            recorded_when: "A delivery in a share group fails, and the record's count has reached `share.delivery.count.limit`.",
+            scope: "That record. In a group with a dead-letter topic, only if its dead letter was written.",
+            closes: "Never.",
+            explains: "Unread records; dead letters of records that were processed",
+            source: "KIP-932",
+        },
+        CauseRow {
+            kind: CauseKind::DeadLetterDropped,
+            recorded_when: "A leader gives up a dead letter, because the topic is invalid or the write has failed; or \
+                `share.version` is 1.",
+            scope: "That record, unless another attempt has written its dead letter.",
+            closes: "Never.",
+            explains: "Lost records",
+            source: "KIP-1191",
+        },
+    ];
+
+    fn kind(&self) -> CauseKind {
+        match self {
+            ShareCause::StartReset { .. } => CauseKind::ShareStartReset,
+            ShareCause::DeliveryLimit { .. } => CauseKind::DeliveryLimit,
+            ShareCause::DeadLetterDropped { .. } => CauseKind::DeadLetterDropped,
+            ShareCause::ReadUncommitted => CauseKind::ClientSetting,
+            ShareCause::StaleLeader | ShareCause::Reinitialized => CauseKind::StaleAuthority,
+            ShareCause::StatePruned => CauseKind::Retention,
+        }
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        match self {
+            ShareCause::StartReset { .. } => &[&[(Unread, UNREAD)]],
+            ShareCause::DeliveryLimit { .. } => &[&[(Unread, UNREAD), (Duplicate, DUPLICATED)]],
+            ShareCause::DeadLetterDropped { .. } => &[&[(Unread, LOST)]],
+            ShareCause::ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
+            ShareCause::StaleLeader | ShareCause::Reinitialized => &[&[(Duplicate, DUPLICATED)]],
+            ShareCause::StatePruned => &[&[(Removed, None)]],
+        }
+    }
+
+    fn text(&self) -> CauseDescription {
+        match self {
+            ShareCause::StartReset { policy, is_first: true } => plain(format!(
+                "share.auto.offset.reset={policy} applied at the first fetch, after they were written"
+            )),
+            ShareCause::StartReset { policy, .. } => plain(format!(
+                "share.auto.offset.reset={policy} applied again, because the start offset is not stored before the first acknowledgement"
+            )),
+            ShareCause::DeliveryLimit { limit, attempts } => {
+                let (how, suggestion) = match attempts {
+                    FailedAttempts::Poison => {
+                        ("by the poison record", "a dead-letter topic (errors.deadletterqueue.topic.name)")
+                    }
+                    FailedAttempts::WithPoison => (
+                        "in polls that failed at a poison record",
+                        "releasing or rejecting only the record that fails, or a limit above 2, whose last delivery is of one record",
+                    ),
+                    FailedAttempts::Hidden => (
+                        "before any application saw them: polls that renewed locks had acquired and hidden them",
+                        "calling commitSync() after RENEW (`commit_sync = true`)",
+                    ),
+                    FailedAttempts::Expired => (
+                        "after their locks had expired",
+                        "a longer share.record.lock.duration.ms, fewer records per poll, or renewing the locks",
+                    ),
+                    FailedAttempts::Released => (
+                        "after members had released them, with no backoff between deliveries",
+                        "a higher limit, or pausing the polls while processing keeps failing",
+                    ),
+                    FailedAttempts::Closed => (
+                        "after their holders had stopped or lost their connections, which counts as a failed delivery",
+                        "a higher limit",
+                    ),
+                };
+                text(format!("share.delivery.count.limit={limit} was reached {how}"), suggestion)
+            }
+            ShareCause::DeadLetterDropped { topic, drop: None } => {
+                text(format!("share.version=1 ignores the dead-letter topic {topic}"), "share.version=2")
+            }
+            ShareCause::DeadLetterDropped { topic, drop: Some(drop) } => CauseDescription {
+                reason: format!(
+                    "their dead letters in {topic} were dropped: {}",
+                    plan::trace::describe_drop(*drop)
+                ),
+                suggestion: dead_letter_remedy(topic, *drop),
+            },
+            ShareCause::ReadUncommitted => plain("share.isolation.level=read_uncommitted"),
+            ShareCause::StaleLeader => {
+                plain("a stale leader delivered records that had been acknowledged to its successor")
+            }
+            ShareCause::Reinitialized => {
+                plain("a delayed request initialized the state of a share group again")
+            }
+            ShareCause::StatePruned => plain("the share coordinator pruned its topic"),
+        }
+    }
+
+    fn is_similar_to(&self, other: &Self) -> bool {
+        match (self, other) {
+            (
+                ShareCause::DeliveryLimit { attempts: a, .. },
+                ShareCause::DeliveryLimit { attempts: b, .. },
+            ) => a == b,
+            _ => same_variant(self, other),
+        }
+    }
+}
+
+fn dead_letter_remedy(topic: &str, drop: DeadLetterDrop) -> Option<String> {
+    let DeadLetterDrop::Failed(error) = drop else { return None };
+    Some(match error.error() {
+        ErrorCode::InvalidRecord => {
+            format!("cleanup.policy=delete for {topic}: a dead letter may have no key")
+        }
+        ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => {
+            format!("a larger max.message.bytes and segment.bytes for {topic}")
+        }
+        _ => format!(
+            "enough replicas for {topic} to stay writable, or writing dead letters in the application before it accepts"
+        ),
+    })
 }

@@ -11,9 +11,9 @@ use state::{ContributingEvent, Model, ShareKey, SharePartition, batch_offsets};
 
 use super::reads;
 use crate::anomaly::Subject;
-use crate::causes::cause::{Cause, ShareCause};
+use crate::causes::shares::ShareCause;
 use crate::causes::taint::Consequence;
-use crate::causes::{Observed, Taint, Taints};
+use crate::causes::{Cause, Observed, Taint, Taints};
 
 /// The writes of one share-partition.
 #[derive(Debug, Default)]

@@ -13,12 +13,13 @@ mod derived;
 mod operations;
 mod rules;
 mod scopes;
+mod similarity;
 mod tiered;
 
 use plan::trace::CrashMode;
 use reports::model::CauseKind;
 
-use crate::fixture::{TraceBuilder, batch, config, values};
+use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, values};
 use crate::{CheckResult, Finding};
 
 /// Asserts that a check reported anomalies, and that this cause and no other explained all of them.

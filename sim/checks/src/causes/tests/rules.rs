@@ -105,3 +105,10 @@ fn every_permitted_reason_is_kept_and_counted() {
         }
     }
 }
+
+#[test]
+fn every_cause_is_described() {
+    let mut kinds = Vec::from_iter(crate::Cause::situations().iter().map(|row| row.kind));
+    kinds.dedup();
+    assert_eq!(kinds, CauseKind::ALL);
+}

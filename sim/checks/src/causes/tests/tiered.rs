@@ -11,7 +11,7 @@ use scenarios::model::{Correction, TieredStorage};
 
 use super::scopes::Case::{self, After, Outside};
 use crate::Finding;
-use crate::fixture::{TraceBuilder, batch, config, log};
+use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, log};
 
 fn segment(end: Offset) -> Arc<RemoteSegment> {
     Arc::new(RemoteSegment {

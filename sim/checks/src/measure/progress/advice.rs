@@ -6,7 +6,7 @@ use plan::HostId;
 use state::ProducerSpec;
 
 use super::text::Subject;
-use crate::causes::CONSUMER_RATE;
+use crate::causes::blocked::quotas::CONSUMER_RATE;
 use crate::measure::sessions;
 use crate::suggestion::Timer;
 use crate::{Change, Suggestion};

@@ -10,7 +10,7 @@ use state::{GroupSpec, Model};
 use super::advice::ASSIGNORS;
 use super::reader::Reader;
 use super::reason::{Reason, StateLoss};
-use crate::causes::CONSUMER_RATE;
+use crate::causes::blocked::quotas::CONSUMER_RATE;
 use crate::suggestion::Timer;
 use crate::{Change, Suggestion};
 
@@ -310,7 +310,9 @@ impl Subject<'_> {
         let config = self.model.config();
         let rates = config.quotas_of(host).filter(|(name, rate)| *name == CONSUMER_RATE && **rate > 0);
         let clients = config.consumers_sharing_quota(host).len();
-        let value = rates.min().map(|(name, rate)| crate::causes::describe_quota(name, *rate, clients));
+        let value = rates
+            .min()
+            .map(|(name, rate)| crate::causes::blocked::quotas::describe_quota(name, *rate, clients));
         let value = value.map(|quota| format!(": {quota}")).unwrap_or_default();
         (format!("the consumer was throttled by its quota{value}"), self.higher_quota(host))
     }

@@ -346,7 +346,7 @@ mod tests {
     use super::super::fixture::{GROUP, group_config};
     use super::*;
     use crate::CheckResult;
-    use crate::fixture::{CONSUMER, DELETE_TOPIC, TraceBuilder, batch, log, partition, values};
+    use crate::fixture::{CONSUMER, ConfigEdits, DELETE_TOPIC, TraceBuilder, batch, log, partition, values};
 
     const NAME: &str = "group-reads-all";
 

@@ -304,7 +304,7 @@ mod tests {
 
     use super::*;
     use crate::CheckResult::{self, Held, Violated};
-    use crate::fixture::{TraceBuilder, batch, config, log, values};
+    use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, log, values};
 
     const VALUE: (RecordKind, Option<ProducerId>) = (Value { key: 1 }, None);
     const OTHER: (RecordKind, Option<ProducerId>) = (Value { key: 2 }, None);

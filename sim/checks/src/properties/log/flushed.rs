@@ -158,7 +158,7 @@ impl Check for FlushedBeforeAck {
 mod tests {
     use super::{Acks, Observation};
     use crate::CheckResult;
-    use crate::fixture::{TraceBuilder, batch, config, log, values};
+    use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, log, values};
 
     #[test]
     fn an_acks_1_response_needs_the_leaders_sync() {

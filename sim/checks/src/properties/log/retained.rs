@@ -265,11 +265,10 @@ impl Check for RecoveryFindsDamage {
 
 #[cfg(test)]
 mod tests {
-    use broker::trace::ConfigResource;
     mod damage {
         use super::super::*;
         use crate::CheckResult;
-        use crate::fixture::{TraceBuilder, batch, config, log};
+        use crate::fixture::*;
 
         #[test]
         fn recovery_removes_a_corrupt_batch() {
@@ -290,7 +289,7 @@ mod tests {
 
     mod retention {
         use crate::CheckResult::{Held, Violated};
-        use crate::fixture::{TraceBuilder, batch, config};
+        use crate::fixture::*;
 
         #[test]
         fn retention_follows_the_observed_ages_and_sizes_and_ignores_what_the_broker_claims() {
@@ -465,7 +464,7 @@ mod tests {
                     trace.fire_admin_fault(CONFIGURE);
                 }
                 let (resource, name) =
-                    (ConfigResource::Topic(String::from(topic)), "retention.bytes".to_owned());
+                    (broker::trace::ConfigResource::Topic(String::from(topic)), "retention.bytes".to_owned());
                 let value = Some("100".to_owned());
                 trace.commit_metadata(broker::trace::MetadataEvent::ConfigChanged { resource, name, value });
                 trace.advance_start(0, 0, 2);

@@ -334,7 +334,7 @@ mod tests {
 
     use super::MetadataEvent;
     use crate::CheckResult;
-    use crate::fixture::{CONFIGURE, TraceBuilder, config};
+    use crate::fixture::{CONFIGURE, ConfigEdits, TraceBuilder, config};
 
     #[test]
     fn the_controller_may_commit_only_a_rate_that_was_requested() {

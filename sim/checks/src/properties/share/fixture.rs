@@ -13,7 +13,7 @@ use plan::{HostId, PlannedShareGroup, PlannedShareMember, ShareWork};
 use reports::model::CauseKind;
 use scenarios::model::{Micros, Ppm};
 
-use crate::fixture::{CONSUMER, TraceBuilder, batch, config, log, values};
+use crate::fixture::{CONSUMER, ConfigEdits, TraceBuilder, batch, config, log, values};
 use crate::{CheckResult, Finding};
 
 const LIMIT: i16 = 2;

@@ -608,7 +608,7 @@ mod tests {
                 HistoryEvent::GroupAssigned { group, generation, partitions }
             };
             let (id, kind, description) =
-                (FaultType::Drop, FaultType::Admin, "delete topic orders".to_owned());
+                ("drop".to_owned(), FaultType::Admin, "delete topic orders".to_owned());
             let fired = WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: Vec::new() };
             let reason = plan::history::PositionReason::Start;
             trace.client(PRODUCER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
@@ -632,7 +632,7 @@ mod tests {
             config.topic_deletions.insert("drop".to_owned(), "orders".to_owned());
             let mut trace = copied(config);
             let (id, kind, description) =
-                (FaultType::Drop, FaultType::Admin, "delete topic orders".to_owned());
+                ("drop".to_owned(), FaultType::Admin, "delete topic orders".to_owned());
             let fired = WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: Vec::new() };
             trace.event(None, EventData::World(fired)).delete_topic().create("orders", NEW, 3);
             let replaced = |topic_id| HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id };

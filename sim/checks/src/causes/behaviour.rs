@@ -1,0 +1,126 @@
+//! What every cause declares about itself.
+
+use std::mem::discriminant;
+
+use reports::model::{Anomaly as Harm, CauseKind};
+
+use crate::anomaly::AnomalyKind;
+use crate::anomaly::AnomalyKind::*;
+
+/// A documented behaviour of Kafka. A value has the details of one occurrence.
+pub trait Behaviour: PartialEq {
+    /// The situations in which it occurs, for `kafkasim list causes` and the reference page.
+    const SITUATIONS: &[CauseRow];
+
+    /// Where a recorded scope is wider than the harm, so that a bug inside it is reported as permitted.
+    const LIMITS: &[&str] = &[];
+
+    /// Returns the name under which reports and scenarios know it.
+    fn kind(&self) -> CauseKind;
+
+    /// Returns the kinds of anomaly that it can produce.
+    fn explains(&self) -> Explains;
+
+    /// Returns its description for reports.
+    fn text(&self) -> CauseDescription;
+
+    /// Returns whether an occurrence in another run is the same behaviour. Hosts, partitions, counts and the values of
+    /// limits may differ.
+    fn is_similar_to(&self, other: &Self) -> bool {
+        self == other
+    }
+}
+
+/// One situation in which Kafka may lose, duplicate, reorder or withhold records by design.
+#[derive(Debug, Clone, Copy)]
+pub struct CauseRow {
+    /// The cause under which reports list the situation.
+    pub kind: CauseKind,
+    /// The condition on which the checker records that this situation has occurred.
+    pub recorded_when: &'static str,
+    /// The records, offsets or clients that one occurrence of this situation can affect.
+    pub scope: &'static str,
+    /// The condition after which an occurrence of this situation explains no further anomaly.
+    pub closes: &'static str,
+    /// The kinds of anomaly, such as lost or duplicated records, that the checker can attribute to this situation
+    /// instead of reporting a violation.
+    pub explains: &'static str,
+    /// The KIPs, issues or classes of Kafka that document the behaviour; may be empty.
+    pub source: &'static str,
+}
+
+/// The description of a cause, for reports.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CauseDescription {
+    /// The setting or event that allows the anomaly.
+    pub reason: String,
+    /// What to try if no setting is known to prevent the anomaly.
+    pub suggestion: Option<String>,
+}
+
+/// Returns a description with a suggestion.
+pub fn text(reason: impl Into<String>, suggestion: impl Into<String>) -> CauseDescription {
+    CauseDescription { reason: reason.into(), suggestion: Some(suggestion.into()) }
+}
+
+/// Returns a description without a suggestion.
+pub fn plain(reason: impl Into<String>) -> CauseDescription {
+    CauseDescription { reason: reason.into(), suggestion: None }
+}
+
+/// Returns whether two values of an enum are the same variant.
+pub fn same_variant<T>(a: &T, b: &T) -> bool {
+    discriminant(a) == discriminant(b)
+}
+
+/// The anomalies that a cause can explain, in groups.
+pub type Explains = &'static [&'static [Entry]];
+
+/// A kind of anomaly, and how a report lists it. `None`: it is only counted, because it harms no application
+/// or another check lists the same harm.
+pub type Entry = (AnomalyKind, Option<Harm>);
+
+pub const LOST: Option<Harm> = Some(Harm::Lost);
+pub const DUPLICATED: Option<Harm> = Some(Harm::Duplicated);
+pub const REORDERED: Option<Harm> = Some(Harm::Reordered);
+pub const UNREAD: Option<Harm> = Some(Harm::Unread);
+pub const ABORTED: Option<Harm> = Some(Harm::Aborted);
+pub const FAILED: Option<Harm> = Some(Harm::Failed);
+
+/// The kinds of anomaly that can result when a client stops making progress.
+pub const NO_PROGRESS: &[Entry] =
+    &[(Stalled, None), (Unassigned, None), (Unread, UNREAD), (OutputNotProduced, None)];
+
+/// The ways in which the state or the results of a stream application can be wrong.
+pub const WRONG_RESULTS: &[Entry] = &[
+    (Duplicate, DUPLICATED),
+    (MissingResult, LOST),
+    (StaleResult, LOST),
+    (ChangedResult, LOST),
+    (Conflict, None),
+];
+
+/// What follows when a retry is appended as a new batch. A stream application's last row of a key may then be
+/// an old one.
+pub const RETRY_APPENDED: &[Entry] = &[
+    (Duplicate, DUPLICATED),
+    (Reordered, REORDERED),
+    (Conflict, None),
+    (StaleResult, LOST),
+    (ChangedResult, LOST),
+];
+
+/// What follows when a group and its offsets are removed.
+pub const OFFSETS_REMOVED: &[Entry] = &[
+    (OffsetMissing, None),
+    (OlderOffsetMissing, None),
+    (Rewind, None),
+    (Duplicate, DUPLICATED),
+    (ChangedResult, LOST),
+];
+
+/// What follows when a partition or a host does not recover.
+pub const OUT_OF_SERVICE: Explains = &[
+    &[(Unavailable, Some(Harm::Unavailable)), (Unresolved, FAILED), (OutputNotDelivered, None)],
+    NO_PROGRESS,
+];

@@ -1,0 +1,68 @@
+//! Partitions that a group does not read: librdkafka has left them paused, or a static leader has not assigned them.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::Offset;
+use broker::trace::Observation;
+use plan::history::{HistoryEvent, StaleAssignments};
+use plan::trace::EventData;
+use state::{ContributingEvent, GroupPartition, Model};
+
+use crate::causes::blocked::BlockReason;
+use crate::causes::scopes::group_reads;
+use crate::causes::{Blocking, Cause, Context, Detector, Observed, Taint, Taints};
+
+/// Follows the assignments of all groups.
+#[derive(Debug, Default)]
+pub struct Assignments {
+    /// The partitions that were left paused, until a poll returns records of them.
+    stuck: VecMap<GroupPartition, Taint>,
+    pub static_assignments: StaleAssignments,
+}
+
+impl Detector for Assignments {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, _: &mut Taints) {
+        let Observed { event, step, model } = observed;
+        if let Some(deletion) = &step.topic_deletion {
+            self.static_assignments.on_topic_deleted(&deletion.topic);
+            self.stuck.retain(|(_, partition), _| !deletion.includes(partition));
+        }
+        let Some(host) = event.host else { return };
+        let group = || model.config().group_of(host).map(Arc::<str>::from);
+        match &event.data {
+            EventData::Node(
+                data @ (Observation::GroupAssigned { group, .. }
+                | Observation::AssignmentStands { group, .. }),
+            ) if model.config().groups.get(&**group).is_some_and(|group| group.is_static) => {
+                self.static_assignments.observe(data);
+            }
+            EventData::Client(HistoryEvent::LeftPaused { partition }) => {
+                let Some((group, log)) = group().zip(model.log_of(partition)) else { return };
+                let observed = ContributingEvent::event(
+                    event,
+                    format!(
+                        "{} is assigned {partition} again, but the partition is still paused",
+                        model.name(host)
+                    ),
+                );
+                let scope = group_reads(&group, log)
+                    .over(context.committed(&(group.clone(), partition.clone()), model)..Offset::MAX);
+                self.stuck.insert(
+                    (group, partition.clone()),
+                    Taint::caused_by(Cause::Blocked(BlockReason::LeftPaused), scope, observed),
+                );
+            }
+            EventData::Client(HistoryEvent::Polled { partition, .. }) if !self.stuck.is_empty() => {
+                if let Some(group) = group() {
+                    self.stuck.remove(&(group, partition.clone()));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn blocks(&self, _: &Taints, _: &Model) -> Vec<Blocking> {
+        self.stuck.values().cloned().map(Blocking::permanent).collect()
+    }
+}

@@ -1,0 +1,198 @@
+//! What hosts that stay out of service block: themselves, partitions, the quorum, and the clients of those.
+
+use broker::ids::Offset;
+use broker::time::Duration;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use plan::HostId;
+use state::{LogModel, Model, PermanentOutage};
+
+use crate::anomaly::{Reader, Scope, Subject};
+use crate::causes::behaviour::{CauseDescription, plain, text};
+use crate::causes::blocked::BlockReason;
+use crate::causes::resent_write::{AbandonedWrite, resent_write};
+use crate::causes::{Behaviour, Blocking, Cause, Taint};
+
+/// The longest `delivery.timeout.ms` that the settle phase waits out for a partition that cannot recover.
+const MAX_AWAITED_DELIVERY: Duration = Duration::from_secs(300);
+
+/// Returns a cause that the selected hosts are responsible for; `None` if none of them is out of service.
+fn taint(loss: HostLoss, scope: Scope, selects: impl Fn(HostId) -> bool, model: &Model) -> Option<Taint> {
+    let hosts = || model.out_of_service().filter(|(host, _)| selects(*host));
+    let opened = hosts().map(|(_, state)| state.since.event).max()?;
+    let taint = Taint::new(Cause::Blocked(BlockReason::OutOfService(loss)), scope, opened);
+    Some(taint.with_responsible(hosts().map(|(_, state)| state.since.clone())))
+}
+
+/// Returns the cause for an internal topic that does not exist, if any node is out of service.
+pub fn missing_internal_topic(scope: Scope, model: &Model) -> Option<Taint> {
+    taint(HostLoss::InternalTopic, scope, |host| model.is_server(host), model)
+}
+
+fn quorum(model: &Model) -> Option<Taint> {
+    let quorum = model.lost_quorum()?;
+    let is_member = |host| quorum.hosts(&model.config().hosts).any(|one| one == host);
+    taint(HostLoss::Outage(PermanentOutage::NoQuorum(quorum)), Subject::Quorum.whole(), is_member, model)
+}
+
+/// Returns the cause for a partition that cannot recover. Below `min.insync.replicas`, what is committed must
+/// still be read, unless a new leader's high watermark is stuck below the start of its epoch (KIP-207).
+fn partition(index: usize, log: &LogModel, model: &Model) -> Option<Taint> {
+    let (outage, state) = (model.permanent_outage(log)?, log.partition.as_ref()?);
+    if matches!(outage, PermanentOutage::NoQuorum(_)) {
+        return Some(quorum(model)?.derive(Subject::Log(index).whole()));
+    }
+    let (committed, leader) = (log.committed.end(), model.leader_of(log).and_then(|host| log.replica(host)));
+    let is_election_blocked = matches!(outage, PermanentOutage::ElectionBlocked(_));
+    let has_lost_its_leader =
+        is_election_blocked && state.leader.is_some_and(|node| model.is_node_out_of_service(node));
+    let is_readable = leader
+        .is_some_and(|one| one.high_watermark >= committed.max(log.epoch_start.unwrap_or(0)))
+        && !model.has_no_broker_left()
+        && !has_lost_its_leader
+        && !log.is_unannounced();
+    let scope = Subject::Log(index).over(if is_readable { committed } else { Offset::MIN }..Offset::MAX);
+    if outage == PermanentOutage::ResentWrite {
+        return resent_write(log, scope);
+    }
+    if is_election_blocked {
+        let cause = Cause::Blocked(BlockReason::OutOfService(HostLoss::Outage(outage)));
+        return Some(Taint::caused_by(cause, scope, model.handover()?.clone()));
+    }
+    let is_replica = |host| model.node_of(host).is_some_and(|node| state.replicas.contains(&node));
+    taint(HostLoss::Outage(outage), scope, is_replica, model)
+}
+
+/// Returns the partitions that cannot recover, and the producers and stream applications that need them.
+pub fn partition_blocks(model: &Model) -> Vec<Blocking> {
+    let (config, mut all) = (model.config(), Vec::new());
+    let has_lost_hosts = model.out_of_service().next().is_some();
+    let may_be_stuck = |log: &LogModel| log.resent_write.is_some() || model.election_block(log).is_some();
+    for (index, log) in model.logs().filter(|(_, log)| has_lost_hosts || may_be_stuck(log)) {
+        let Some(block) = partition(index, log, model).map(Blocking::permanent) else { continue };
+        let topic = &*log.id.partition.topic;
+        for producer in &config.producers {
+            let id = producer.transactional_id.as_ref();
+            let never_expires = id.is_some() || producer.limits.delivery_timeout > MAX_AWAITED_DELIVERY;
+            if producer.topic == topic && never_expires
+                || id.and_then(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id)) == Some(index)
+            {
+                all.push(block.derive(Subject::Client(producer.host).whole()));
+            }
+        }
+        for (name, stream) in &config.streams {
+            // A running instance does not need the topic of a global table.
+            if stream.topology.find(topic).is_some() && !stream.is_global(topic) {
+                all.push(block.derive(Subject::Group(name.as_str().into()).whole()));
+            }
+        }
+        all.push(block);
+    }
+    all
+}
+
+/// Returns whether a block keeps this client from reading.
+fn stops_reader(block: &Blocking, host: HostId, model: &Model) -> bool {
+    match &block.taint.scope.subject {
+        Subject::Client(client) => *client == host,
+        Subject::Group(name) | Subject::Reads(_, Reader::Group(name)) => {
+            model.config().group_of(host) == Some(&**name)
+        }
+        Subject::Reads(log, _) => model.topics_read_by(host).contains(&&*model.log(*log).id.partition.topic),
+        _ => false,
+    }
+}
+
+/// Returns the hosts that are out of service, the groups that have no member or coordinator left, and a lost
+/// quorum with the clients that need it. One of the `known` blocks can be why a probe keeps killing a client.
+pub fn host_blocks(known: &[Blocking], model: &Model) -> Vec<Blocking> {
+    let (config, mut all) = (model.config(), Vec::new());
+    if model.out_of_service().next().is_none() {
+        return all;
+    }
+    let of_host = |host: HostId| {
+        let has_reason =
+            !model.fails_without_reason(host) || known.iter().any(|block| stops_reader(block, host, model));
+        let (_, state) = model.out_of_service().find(|(other, _)| *other == host && has_reason)?;
+        let loss = state
+            .failure
+            .clone()
+            .map_or_else(|| HostLoss::Removed(model.name(host).to_string()), HostLoss::Failed);
+        taint(loss, Subject::Client(host).whole(), |other| other == host, model)
+    };
+    all.extend(model.out_of_service().filter_map(|(host, _)| of_host(host)).map(Blocking::permanent));
+    if let Some(quorum) = quorum(model) {
+        let hosts =
+            config.producers.iter().map(|one| one.host).chain(config.consumers.iter().map(|one| one.host));
+        let groups = config.groups.keys().map(|name| Subject::Group(name.as_str().into()));
+        let clients =
+            hosts.map(Subject::Client).chain(groups).filter(|client| !client.works_without_controller(model));
+        all.extend(clients.map(|client| Blocking::temporary(quorum.derive(client.whole()))));
+        all.push(Blocking::permanent(quorum));
+    }
+    for (name, spec) in &config.groups {
+        let group = || Subject::Group(name.as_str().into()).whole();
+        let is_empty = spec.members.iter().all(|host| !model.is_running(*host) || of_host(*host).is_some());
+        let lost = spec.members.iter().filter_map(|member| of_host(*member));
+        let last = lost.max_by_key(|taint| taint.opened).filter(|_| is_empty);
+        all.extend(last.map(|taint| Blocking::permanent(taint.derive(group()))));
+        let writers = config.producers.iter().filter(|one| spec.members.contains(&one.host));
+        let mut ids = writers.filter_map(|one| one.transactional_id.as_ref());
+        let (offsets, transactions) = config.outline.internal_replication;
+        let brokers = model.cluster().nodes().filter(|(node, _)| model.is_serving(*node)).count() as i32;
+        if brokers < offsets && model.offsets_log(name).is_none()
+            || brokers < transactions
+                && ids.any(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id).is_none())
+        {
+            all.extend(missing_internal_topic(group(), model).map(Blocking::temporary));
+        }
+    }
+    all
+}
+
+/// What follows when hosts stay out of service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum HostLoss {
+    /// The host itself stays down after this failure.
+    Failed(plan::trace::HostFailure),
+    /// The scenario removed the host with this name.
+    Removed(String),
+    /// A partition or the metadata quorum cannot recover.
+    Outage(state::PermanentOutage),
+    /// The topic of a coordinator cannot be created.
+    InternalTopic,
+}
+
+/// Describes what follows from hosts that stay out of service.
+pub fn host_loss(loss: &HostLoss) -> CauseDescription {
+    use state::PermanentOutage::{BelowMinIsr, ElectionBlocked, NoQuorum, Offline, ResentWrite};
+    const REASSIGN: &str = "reassigning the replicas before the brokers stop";
+    match loss {
+        HostLoss::Failed(failure) if failure.is_probe_kill() => {
+            text(failure.to_string(), "a probe that waits longer")
+        }
+        HostLoss::Failed(failure) => plain(failure.to_string()),
+        HostLoss::Removed(name) => plain(format!("{name} never returns")),
+        HostLoss::Outage(ResentWrite) => AbandonedWrite { is_first_state: false }.text(),
+        HostLoss::Outage(ElectionBlocked(block)) => plain(block.outage().label()),
+        HostLoss::Outage(Offline) => {
+            text("offline, because every replica that may become leader stays down", REASSIGN)
+        }
+        HostLoss::Outage(BelowMinIsr(min_isr)) => text(
+            format!(
+                "no write is committed, because fewer than min.insync.replicas={min_isr} replicas remain"
+            ),
+            REASSIGN,
+        ),
+        HostLoss::Outage(NoQuorum(quorum)) => CauseDescription {
+            reason: format!(
+                "no majority of the {}s remains, so no leader or ISR can change",
+                quorum.host_name()
+            ),
+            suggestion: Some(format!("keeping a majority of the {}s", quorum.host_name())),
+        },
+        HostLoss::InternalTopic => text(
+            "too few brokers remain to create the coordinator's internal topic",
+            "a lower replication factor for the coordinator's internal topic",
+        ),
+    }
+}

@@ -1,0 +1,271 @@
+//! Stream threads that fail because a call keeps timing out (KIP-572), and the advice against their exits.
+
+use broker::collections::{VecMap, VecSet};
+use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::history::{BlockingCall, HistoryEvent, StreamEvent, task_name};
+use plan::trace::{EventData, StopKind, WorldEvent};
+use reports::model::{Notice, NoticeKind};
+use scenarios::model::FaultType;
+use state::outline::InstanceLimits;
+use state::{ContributingEvent, Model};
+use streams::assignor::TaskId;
+
+use crate::anomaly::Subject;
+use crate::causes::blocked::BlockReason;
+use crate::causes::outages::Outages;
+use crate::causes::{Cause, ExplainedExit, Observed, Taint};
+use crate::{Change, Measurements, Remedy, Suggestion, Symptom};
+
+/// A suggested timeout is a multiple of this many milliseconds.
+const TIMEOUT_STEP_MS: u128 = 600_000;
+/// The shortest downtime against which a restart policy is suggested: well above its default backoff.
+const MIN_DOWNTIME: Duration = Duration::from_secs(25);
+
+/// A legitimate failure of a thread.
+#[derive(Debug)]
+struct Failure {
+    host: HostId,
+    at: Instant,
+    call: BlockingCall,
+    reason: String,
+    /// The name of the config whose time has passed, and since when the thread had been waiting.
+    limit: (&'static str, Instant),
+    is_replaced: bool,
+    /// Whether the instance may have been closing, in which case no handler replaces a thread.
+    may_be_closing: bool,
+    restarted_at: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+pub struct StreamTimeouts {
+    /// The first timeout of each task since it was opened or restored.
+    first_timeouts: VecMap<(HostId, TaskId), Instant>,
+    failures: Vec<Failure>,
+    /// The hosts that have been the target of a shutdown or a rolling restart since they started.
+    told_to_stop: VecSet<HostId>,
+}
+
+impl StreamTimeouts {
+    /// Processes a client or world event. Returns the cause to record if it is the exit after a legitimate
+    /// failure.
+    pub fn observe(
+        &mut self,
+        Observed { event, model, .. }: Observed<'_>,
+        outages: &Outages,
+    ) -> Option<Taint> {
+        if let EventData::World(WorldEvent::FaultFired { kind, targets, .. }) = &event.data
+            && matches!(kind, FaultType::Shutdown | FaultType::RollingRestart)
+        {
+            self.told_to_stop.extend(targets.iter().copied());
+        }
+        let host = event.host?;
+        match &event.data {
+            EventData::Client(HistoryEvent::Stream(stream_event)) => match *stream_event {
+                StreamEvent::Opened { task } | StreamEvent::Running { task, .. } => {
+                    self.first_timeouts.remove(&(host, task));
+                }
+                StreamEvent::TimedOut { task: Some(task), .. } => {
+                    self.first_timeouts.entry((host, task)).or_insert(event.at);
+                }
+                StreamEvent::ThreadFailed { task, call, is_replaced } => {
+                    let failure = self.explain(host, (task, call), outages, model)?;
+                    self.failures.push(Failure { is_replaced, ..failure });
+                }
+                _ => {}
+            },
+            EventData::World(WorldEvent::Started { .. }) => {
+                self.told_to_stop.remove(&host);
+                self.failures.iter_mut().rfind(|one| one.host == host)?.restarted_at.get_or_insert(event.at);
+            }
+            EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } }) => {
+                let failure = self.failures.iter().rfind(|one| one.host == host)?;
+                (!failure.is_replaced && failure.restarted_at.is_none()).then_some(())?;
+                let error = reason.error().filter(|error| *error == failure.call.exception())?;
+                let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));
+                let cause = Cause::Blocked(BlockReason::Exited(format!("{error}: {}", failure.reason)));
+                return Some(Taint::caused_by(cause, Subject::Client(host).whole(), exit));
+            }
+            _ => {}
+        }
+        None
+    }
+
+    /// Returns the failure of a thread, if its limit has passed and something can have delayed its call
+    /// meanwhile.
+    fn explain(
+        &self,
+        host: HostId,
+        (task, call): (Option<TaskId>, BlockingCall),
+        outages: &Outages,
+        model: &Model,
+    ) -> Option<Failure> {
+        let limits = model.config().outline.instance_limits.get(&host)?;
+        let (config, mut waited) = call_timeout(call, limits);
+        let (name, what) = match task {
+            Some(task) => {
+                let first = *self.first_timeouts.get(&(host, task))?;
+                let limit = limits.task_timeout.unwrap_or_default();
+                (model.elapsed_on(host, first) >= limit).then_some(())?;
+                waited = waited.saturating_add(limit);
+                let value = match limits.task_timeout {
+                    Some(time) => time.as_millis().to_string(),
+                    None => "Long.MAX_VALUE, which overflows and acts like 0".to_owned(),
+                };
+                let task = task_name(task);
+                let what = format!(
+                    "task {task} did not make progress within task.timeout.ms={value}: {call} timed out"
+                );
+                ("task.timeout.ms", what)
+            }
+            None => (
+                config,
+                format!("with exactly_once_v2, {call} timed out after {config}={}", waited.as_millis()),
+            ),
+        };
+        let (at, since) = (model.now(), Instant::ZERO + (model.now() - Instant::ZERO).saturating_sub(waited));
+        let reason = format!("{what} ({})", delay_reason(host, call, since, outages, model)?);
+        let may_be_closing = self.told_to_stop.contains(&host);
+        Some(Failure {
+            host,
+            at,
+            call,
+            reason,
+            limit: (name, since),
+            is_replaced: false,
+            may_be_closing,
+            restarted_at: None,
+        })
+    }
+
+    /// Adds the symptoms of the exits and the notices of the replaced threads. Returns the exits with their
+    /// advice.
+    pub fn finish(&self, measured: &mut Measurements, model: &Model) -> Vec<ExplainedExit> {
+        let mut exits = Vec::new();
+        for (index, failure) in self.failures.iter().enumerate() {
+            let Failure { host, at, reason, is_replaced, .. } = failure;
+            let is_same = |other: &&Failure| {
+                (other.host, other.is_replaced, other.call.exception())
+                    == (*host, *is_replaced, failure.call.exception())
+            };
+            if self.failures[..index].iter().any(|other| is_same(&other)) {
+                continue;
+            }
+            if *is_replaced {
+                let count = self.failures.iter().filter(is_same).count();
+                let times = if count == 1 { "once".to_owned() } else { format!("{count} times") };
+                let (name, error) = (model.name(*host), failure.call.exception());
+                let description = format!("{name} replaced its thread {times} after a {error}");
+                measured.notices.push(Notice {
+                    kind: NoticeKind::ThreadReplaced,
+                    description,
+                    detail: reason.clone(),
+                });
+                continue;
+            }
+            let symptoms = failure.symptoms(model);
+            let advice = symptoms.iter().filter_map(|one| Some(one.suggestion.as_ref()?.to_string()));
+            let remedy =
+                advice.reduce(|all, one| format!("{all}, or {one}")).map(Remedy::suggest).unwrap_or_default();
+            exits.push(ExplainedExit { host: *host, at: *at, reason: reason.clone(), remedy });
+            measured.symptoms.extend(symptoms);
+        }
+        exits
+    }
+}
+
+impl Failure {
+    /// Returns the exit once for each setting that avoids it, and the downtime that followed it.
+    fn symptoms(&self, model: &Model) -> Vec<Symptom> {
+        let (config, (name, since)) = (model.config(), self.limit);
+        let application = config.group_of(self.host).unwrap_or_default();
+        let exit = |change: Change| Symptom {
+            name: format!("the exits of {application} after {name}"),
+            size: 1,
+            unit: "exits",
+            suggestion: Some(change.into()),
+        };
+        // No timeout outlasts an outage that does not end.
+        let has_ended = model.undisturbed_since().is_some()
+            && needed_logs(self.host, self.call, model)
+                .iter()
+                .all(|log| log.is_some_and(|log| model.is_writable(model.log(log))));
+        let ms = ((model.now() - since) + model.clock_gain_of(self.host)).as_millis() + 1;
+        let longer =
+            has_ended.then(|| Change::Clients(name, ms.next_multiple_of(TIMEOUT_STEP_MS).to_string()));
+        let downtime = self.restarted_at.unwrap_or(model.now()) - self.at;
+        let lacks_policy =
+            config.outline.instance_limits.get(&self.host).is_some_and(|own| !own.has_restart_policy);
+        let restart = (lacks_policy && downtime >= MIN_DOWNTIME)
+            .then(|| Suggestion::from(Change::RestartPolicy(application.to_owned())));
+        let downtime =
+            Symptom::lasting(format!("the downtime of {}", model.name(self.host)), downtime, restart);
+        let handler = (!self.may_be_closing).then_some(Change::ReplaceThread);
+        longer.into_iter().chain(handler).map(exit).chain([downtime]).collect()
+    }
+}
+
+/// Returns the name and the value of the config that limits one attempt of a call.
+fn call_timeout(call: BlockingCall, limits: &InstanceLimits) -> (&'static str, Duration) {
+    match call {
+        BlockingCall::Delivery => ("delivery.timeout.ms", limits.delivery_timeout),
+        BlockingCall::Metadata | BlockingCall::InitTransactions => ("max.block.ms", limits.max_block),
+        _ => ("default.api.timeout.ms", limits.api_timeout),
+    }
+}
+
+/// Returns the logs on which a call of an instance depends; `None` for a coordinator's log that does not
+/// exist.
+fn needed_logs(host: HostId, call: BlockingCall, model: &Model) -> Vec<Option<usize>> {
+    let Some(name) = model.config().group_of(host) else { return Vec::new() };
+    let Some(spec) = model.config().streams.get(name) else { return Vec::new() };
+    let transactions = spec.is_exactly_once.then(|| model.transaction_log(&model.name(host)));
+    let written = spec.topology.topics.iter().filter(|topic| {
+        topic.is_written && (call != BlockingCall::EndOffsets || spec.is_changelog(&topic.name))
+    });
+    let written = written.flat_map(|topic| model.logs_of(&topic.name)).map(|log| model.index_of(&log.id));
+    match call {
+        BlockingCall::Commit => vec![model.offsets_log(name)],
+        // Offsets stay unstable until their transaction ends (KIP-447).
+        BlockingCall::CommittedOffsets => transactions.into_iter().chain([model.offsets_log(name)]).collect(),
+        BlockingCall::InitTransactions => transactions.into_iter().collect(),
+        BlockingCall::EndOffsets | BlockingCall::Metadata => written.collect(),
+        BlockingCall::Delivery => written.chain(transactions).collect(),
+    }
+}
+
+/// Returns what can have delayed a call of an instance since an instant.
+fn delay_reason(
+    host: HostId,
+    call: BlockingCall,
+    since: Instant,
+    outages: &Outages,
+    model: &Model,
+) -> Option<String> {
+    let (logs, period) = (needed_logs(host, call, model), (since, model.now()));
+    let group = model.config().group_of(host)?;
+    let is_unstable = || model.offsets_log(group).is_some_and(|log| model.log(log).has_open_transaction());
+    let waited = model.now() - since;
+    let root = outages.root_cause(logs.iter().flatten().copied(), period, true);
+    let root = root.or_else(|| Some(outages.bootstrap_waits.longer_than(waited / 2, host, period)?.into()));
+    let text = match root {
+        Some(root) => return Some(root.to_string()),
+        None if logs.contains(&None) => "no coordinator",
+        None if matches!(call, BlockingCall::CommittedOffsets | BlockingCall::InitTransactions)
+            && is_unstable() =>
+        {
+            "a transaction that has not ended"
+        }
+        // A partition refuses the markers of a coordinator that has lost the producer's newest epoch.
+        None if call == BlockingCall::InitTransactions
+            && logs.iter().flatten().any(|log| !model.log(*log).forks.is_empty()) =>
+        {
+            "its coordinator had lost committed records"
+        }
+        None if model.client(host).injected.values().any(|(_, at)| *at >= since) => "injected errors",
+        None if model.client(host).throttled_until.is_some_and(|until| until >= since) => "a quota",
+        None if !model.is_fault_free_for(waited, &[host]) => "a fault that delayed its requests",
+        None => return None,
+    };
+    Some(text.to_owned())
+}

@@ -1,0 +1,301 @@
+//! Why a transaction of a producer that is in no group may be aborted.
+
+use std::ops::Range;
+
+use broker::collections::{VecMap, VecSet};
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use broker::wire::ApiKey;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, StopKind, WorldEvent};
+use plan::{HostId, Misconfiguration};
+use state::{ContributingEvent, Model, ProducerSpec};
+
+use crate::anomaly::Subject;
+use crate::causes::behaviour::{CauseDescription, plain, text};
+use crate::causes::blocked::BlockReason;
+use crate::causes::blocked::shared_ids::{Fencing, describe_fencing};
+use crate::causes::client_setting::ClientSetting;
+use crate::causes::deleted_by_request::{DeletionTarget, has_deleted_sequence};
+use crate::causes::send_failed::is_retriable;
+use crate::causes::taint::TaintId;
+use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
+
+#[derive(Debug)]
+struct Transaction {
+    /// The ids of the records that were sent in the transaction.
+    records: Range<i64>,
+    began: Instant,
+    is_checkpointed: bool,
+    /// The first recorded reason for the transaction to abort. It also covers records that are sent afterwards.
+    abort: Option<Taint>,
+}
+
+#[derive(Debug, Default)]
+pub struct Aborts {
+    /// The open or checkpointed transaction of each producer.
+    open: VecMap<HostId, Transaction>,
+    /// The recorded cause for the transaction that each stopped producer has left open.
+    left_open: VecMap<HostId, TaintId>,
+    /// The producers that were not running when their transaction timed out, and have not run since.
+    abandoned: VecSet<HostId>,
+}
+
+impl Detector for Aborts {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+        let (failure, shared_ids) = (context.failure.as_ref(), &context.shared_ids);
+        let Observed { event, model, .. } = observed;
+        for producer in model.config().producers.iter().filter(|producer| producer.transactions.is_some()) {
+            let has_id = |id: &str| producer.transactional_id.as_deref() == Some(id);
+            let fencing = || shared_ids.fencing(producer.host, model);
+            match &event.data {
+                // The timeout of a shared id concerns only the producer that has the newest epoch.
+                EventData::Node(Observation::TransactionTimedOut { transactional_id })
+                    if has_id(transactional_id) && fencing().is_none() =>
+                {
+                    self.follow(producer, observed, failure, taints)
+                }
+                EventData::Node(Observation::TransactionChanged { transactional_id, .. }) => {
+                    self.fence(producer, has_id(transactional_id).then(fencing).flatten(), taints)
+                }
+                _ if event.host == Some(producer.host) => {
+                    self.fence(producer, fencing(), taints);
+                    self.follow(producer, observed, failure, taints);
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+impl Aborts {
+    /// Returns whether a producer has been down since before its transaction timed out.
+    pub fn is_abandoned(&self, host: HostId) -> bool {
+        self.abandoned.contains(&host)
+    }
+
+    /// Records why the open transaction of a producer is aborted, if an InitProducerId request has fenced it.
+    fn fence(
+        &mut self,
+        producer: &ProducerSpec,
+        fencing: Option<(Fencing, ContributingEvent)>,
+        taints: &mut Taints,
+    ) {
+        let open = self.open.get_mut(&producer.host).filter(|open| open.abort.is_none());
+        let Some((open, (fencing, initialisation))) = open.zip(fencing) else { return };
+        let reason = AbortReason::Fenced { fencing, is_checkpointed: producer.has_checkpoints() };
+        let cause = Cause::ClientSetting(ClientSetting::Aborted(reason));
+        let taint =
+            Taint::caused_by(cause, Subject::Records(None).over(open.records.clone()), initialisation);
+        taints.add(open.abort.insert(taint).clone());
+    }
+
+    /// Processes an event of a producer, or the timeout of its transaction.
+    fn follow(
+        &mut self,
+        producer: &ProducerSpec,
+        observed: Observed<'_>,
+        failure: Option<&Cause>,
+        taints: &mut Taints,
+    ) {
+        let (Observed { event, model, .. }, host) = (observed, producer.host);
+        if model.is_running(host) {
+            self.abandoned.remove(&host);
+        } else if matches!(event.data, EventData::Node(_)) {
+            self.abandoned.insert(host);
+        }
+        // The transaction of a stopped producer ends with its timeout, or with the producer's restart.
+        if matches!(event.data, EventData::Node(_) | EventData::World(WorldEvent::Started { .. }))
+            && let Some(id) = self.left_open.remove(&host)
+            && !model.is_running(host)
+        {
+            let reason = AbortReason::LongDowntime { ms: producer.transaction_timeout.as_millis() };
+            taints.get_mut(id).cause = Cause::ClientSetting(ClientSetting::Aborted(reason));
+        }
+        match (&event.data, self.open.get_mut(&host)) {
+            // A checkpointed transaction takes no more records, so this one begins another.
+            (
+                EventData::Client(HistoryEvent::Sent { values, .. }),
+                None | Some(Transaction { is_checkpointed: true, .. }),
+            ) => {
+                let records = values.ids();
+                self.open.insert(
+                    host,
+                    Transaction { records, began: event.at, is_checkpointed: false, abort: None },
+                );
+            }
+            (EventData::Client(HistoryEvent::Sent { values, .. }), Some(open)) => {
+                open.records.end = values.ids().end;
+                if let Some(abort) = &open.abort {
+                    taints.add(abort.derive(Subject::Records(None).over(values.ids())));
+                }
+            }
+            (EventData::Client(HistoryEvent::TransactionCheckpointed), Some(open)) => {
+                open.is_checkpointed = true
+            }
+            (
+                EventData::Client(
+                    HistoryEvent::TransactionEnded { is_committed: Some(true) }
+                    | HistoryEvent::EpochReceived { .. },
+                ),
+                _,
+            ) => _ = self.open.remove(&host),
+            (data, Some(open)) => {
+                if open.abort.is_none()
+                    && let Some((reason, what)) = open.abort_reason(producer, observed, failure)
+                {
+                    let is_exit = reason == AbortReason::Exit;
+                    let cause = Cause::ClientSetting(ClientSetting::Aborted(reason));
+                    let what = format!("the transaction of {} {what}", model.name(host));
+                    let scope = Subject::Records(None).over(open.records.clone());
+                    let taint = Taint::caused_by(cause, scope, ContributingEvent::event(event, what));
+                    let id = taints.add(open.abort.insert(taint).clone());
+                    self.left_open.extend(id.filter(|_| is_exit).map(|id| (host, id)));
+                }
+                let ends = matches!(
+                    data,
+                    EventData::Client(HistoryEvent::TransactionEnded { .. })
+                        | EventData::World(WorldEvent::Stopped { .. })
+                );
+                if ends && !open.is_checkpointed {
+                    self.open.remove(&host);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Transaction {
+    /// Returns why this event lets the transaction be aborted, and what happens to it.
+    fn abort_reason(
+        &self,
+        producer: &ProducerSpec,
+        Observed { event, model, .. }: Observed<'_>,
+        failure: Option<&Cause>,
+    ) -> Option<(AbortReason, &'static str)> {
+        let Transaction { began, is_checkpointed, .. } = *self;
+        let max_error = model.nodes_clock_gain().saturating_add(model.config().max_clock_skew);
+        let clock_error = model.transaction_clock_error(producer.host, max_error);
+        let is_old = (event.at - began).saturating_add(clock_error) >= producer.transaction_timeout;
+        let deletion = |topic: &str| {
+            AbortReason::Error(Some(Box::new(Cause::DeletedByRequest(DeletionTarget::Topic(topic.into())))))
+        };
+        match &event.data {
+            // No timeout is long enough for a transaction that waits for a deleted topic.
+            EventData::Node(_) if is_old && model.is_topic_deleted(&producer.topic) => {
+                Some((deletion(&producer.topic), "times out"))
+            }
+            EventData::Node(_) if is_old => Some((
+                AbortReason::Timeout { ms: producer.transaction_timeout.as_millis(), is_checkpointed },
+                "times out",
+            )),
+            EventData::World(WorldEvent::ErrorInjected {
+                api: ApiKey::EndTxn,
+                error,
+                is_applied: false,
+                ..
+            }) if is_checkpointed && !is_retriable(error) => {
+                Some((AbortReason::CommitRefused(error.clone()), "cannot be committed"))
+            }
+            _ if is_checkpointed => None,
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
+                Some((AbortReason::Exit, "is left open"))
+            }
+            EventData::Client(HistoryEvent::OutOfSequence { partition, identity, .. })
+                if has_deleted_sequence(partition, identity.0, model) =>
+            {
+                Some((deletion(&partition.topic), "fails with OUT_OF_ORDER_SEQUENCE_NUMBER"))
+            }
+            EventData::Client(HistoryEvent::Failed { .. }) => {
+                Some((AbortReason::Error(Some(Box::new(failure?.clone()))), "fails"))
+            }
+            EventData::Client(HistoryEvent::TransactionEnded { .. })
+                if self.may_get_error(producer, model) =>
+            {
+                Some((AbortReason::Error(expired_id(producer.host, model).map(Box::new)), "fails"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns whether a fault can have affected a request of the transaction, or its id can have expired.
+    fn may_get_error(&self, producer: &ProducerSpec, model: &Model) -> bool {
+        let window = (model.now() - self.began).saturating_add(producer.limits.request_timeout);
+        may_be_delayed(producer, window, model) || model.transactional_id_expired(producer.host).is_some()
+    }
+}
+
+/// Returns whether a fault can have affected a request of a producer within the last `window`.
+pub fn may_be_delayed(producer: &ProducerSpec, window: Duration, model: &Model) -> bool {
+    let clients = [producer.host];
+    model.disturbed_for(window, &clients).is_some() || !model.is_fault_free_for(window, &clients)
+}
+
+/// Returns the cause to record if the coordinator may have removed the `transactional.id` of an idle producer.
+/// Its next transaction gets `INVALID_PRODUCER_ID_MAPPING`, which is fatal in Java (KAFKA-18019).
+pub fn expired_id(host: HostId, model: &Model) -> Option<Cause> {
+    let ms = model.transactional_id_expired(host)?.as_millis();
+    Some(Cause::Blocked(BlockReason::Setting(Misconfiguration::with_suggestion(
+        format!("the producer had been idle for transactional.id.expiration.ms={ms}"),
+        "a higher transactional.id.expiration.ms, or a new producer after an idle period",
+    ))))
+}
+
+/// Why a transaction was aborted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AbortReason {
+    /// The process ended, and had not stored the transaction in a checkpoint.
+    Exit,
+    /// As `Exit`, and the process was still down when `transaction.timeout.ms` had passed.
+    LongDowntime { ms: u128 },
+    /// `transaction.timeout.ms` passed.
+    Timeout { ms: u128, is_checkpointed: bool },
+    /// The application got an error; with its cause if it was a failed send.
+    Error(Option<Box<Cause>>),
+    /// A fault answered the commit of a checkpointed transaction with this error.
+    CommitRefused(String),
+    /// An InitProducerId request ended the producer's epoch.
+    Fenced { fencing: Fencing, is_checkpointed: bool },
+}
+
+/// Describes why a transaction was aborted.
+pub fn describe_abort(reason: &AbortReason) -> CauseDescription {
+    match reason {
+        AbortReason::Exit => plain(
+            "the producer stopped before its commit, so its transaction was aborted (with `checkpoints = true` \
+             it commits after the restart, as Flink does, unless transaction.timeout.ms has passed)",
+        ),
+        AbortReason::LongDowntime { ms } => text(
+            format!(
+                "the producer was down until transaction.timeout.ms={ms} had aborted its open transaction"
+            ),
+            "sending the records again; or, if the application commits after its restart as Flink does \
+             (`checkpoints = true`), a timeout above the downtime",
+        ),
+        AbortReason::Timeout { ms, is_checkpointed } => {
+            let which = if *is_checkpointed { "a checkpointed" } else { "an open" };
+            text(
+                format!("{which} transaction was aborted after transaction.timeout.ms={ms}"),
+                "a longer transaction.timeout.ms",
+            )
+        }
+        AbortReason::CommitRefused(error) => plain(format!(
+            "the commit of a checkpointed transaction failed with {error} (injected by a fault)"
+        )),
+        AbortReason::Fenced { fencing, is_checkpointed } => {
+            let which = if *is_checkpointed { "checkpointed" } else { "open" };
+            let mut text = describe_fencing(fencing);
+            text.reason += &format!(", which aborted the {which} transaction of {}", fencing.fenced);
+            text
+        }
+        AbortReason::Error(None) => plain("the producer got an error, and its transaction was aborted"),
+        AbortReason::Error(Some(cause)) => {
+            let failed = cause.text();
+            CauseDescription {
+                reason: format!("a transaction was aborted after {}", failed.reason),
+                ..failed
+            }
+        }
+    }
+}

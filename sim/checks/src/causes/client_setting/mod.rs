@@ -1,0 +1,256 @@
+//! `client-setting`: a client's configuration waives a guarantee.
+
+use plan::KeyHash;
+use reports::model::CauseKind;
+use state::NotIdempotent;
+
+use crate::anomaly::AnomalyKind;
+use crate::causes::behaviour::{
+    ABORTED, CauseDescription, DUPLICATED, Explains, FAILED, LOST, REORDERED, UNREAD, plain, same_variant,
+    text,
+};
+use crate::causes::client_setting::aborts::{AbortReason, describe_abort};
+use crate::causes::weak_ack::acks_value;
+use crate::causes::{Behaviour, CauseRow};
+
+pub mod aborts;
+pub mod early_commits;
+pub mod planned;
+pub mod resets;
+pub mod retries;
+pub mod workers;
+
+/// A client setting that waives a guarantee.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ClientSetting {
+    /// The producer is not idempotent. Only a retry duplicates a batch, and with one request in flight it
+    /// reorders none.
+    NotIdempotent { reason: NotIdempotent, may_duplicate: bool, may_reorder: bool },
+    /// The application sends failed records again.
+    Resend,
+    /// `auto.offset.reset` skips records. `setting` is the config with its value.
+    OffsetReset { setting: String, occasion: ResetOccasion },
+    /// Automatic commits cover records that are still being processed.
+    EarlyCommit,
+    /// A concurrent worker commits its offsets while earlier records are still being processed.
+    OutOfOrderCommit,
+    /// `isolation.level=read_uncommitted`.
+    ReadUncommitted,
+    /// `processing.guarantee=at_least_once`, and input was processed again.
+    AtLeastOnce,
+    /// `processing.guarantee=at_least_once`, and a zombie instance may have written after its successor.
+    /// `is_in_changelog` is set if it wrote to a changelog.
+    ZombieWrite { is_in_changelog: bool },
+    /// Two producers of one topic hash keys differently: the name and the hash of each.
+    Partitioners([(String, KeyHash); 2]),
+    /// A transaction was aborted, and its application does not send the records again.
+    Aborted(AbortReason),
+    /// `auto.offset.reset` moved a group back after an injected `OFFSET_OUT_OF_RANGE`.
+    Rewound,
+    /// The position of an external group moved forward other than by reading.
+    PositionMoved,
+}
+
+/// Why `auto.offset.reset` applied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ResetOccasion {
+    /// The group had no committed offset.
+    NoCommit,
+    /// The same, in a partition that was added to the topic.
+    AddedPartition,
+    /// The group's position was out of range.
+    OutOfRange,
+    /// The group's offsets had expired after this `offsets.retention.minutes`.
+    Expiry { minutes: u64 },
+}
+
+impl Behaviour for ClientSetting {
+    const SITUATIONS: &[CauseRow] = &[
+        CauseRow {
+            kind: CauseKind::ClientSetting,
+            recorded_when: "A producer without idempotence retries a batch, gives one up with an unknown \
+                outcome, or has records in flight when the leader changes.",
+            scope: "Those records. With `acks=0`, any record may be reordered.",
+            closes: "Never.",
+            explains: "Reordering; after a retry also duplicates. With `acks=all` and one request in \
+                flight, a retry explains only duplicates",
+            source: "KIP-98",
+        },
+        CauseRow {
+            kind: CauseKind::ClientSetting,
+            recorded_when: "An external client of a group fetches from beyond the committed offset, or a client \
+                outside the group commits a higher one.",
+            scope: "The offsets in between, for that group.",
+            closes: "Never.",
+            explains: "Records that the group never fetched, but not those that it fetched and never processed",
+            source: "",
+        },
+        CauseRow {
+            kind: CauseKind::ClientSetting,
+            recorded_when: "An application resends failed records.",
+            scope: "That producer's records.",
+            closes: "Never.",
+            explains: "Duplicates",
+            source: "",
+        },
+        CauseRow {
+            kind: CauseKind::ClientSetting,
+            recorded_when: "`auto.offset.reset` moves a group forward. Or auto-commit has committed offsets of \
+                unprocessed records, and the member then stops, or loses the partition during a retry.",
+            scope: "After an offset reset: the offsets from the last commit to the new position, but not \
+                beyond an open transaction (`read_committed`) or the first batch younger than `by_duration`. \
+                After an auto-commit: the unprocessed records.",
+            closes: "Never.",
+            explains: "Unread records",
+            source: "`auto.offset.reset`, `enable.auto.commit`",
+        },
+        CauseRow {
+            kind: CauseKind::ClientSetting,
+            recorded_when: "`auto.offset.reset` moves a group back after an injected `OFFSET_OUT_OF_RANGE`.",
+            scope: "The input that the group had read, from the new position on.",
+            closes: "Never.",
+            explains: "Duplicate output and results that depend on order",
+            source: "`auto.offset.reset`",
+        },
+        CauseRow {
+            kind: CauseKind::ClientSetting,
+            recorded_when: "A consumer or MirrorMaker has `isolation.level=read_uncommitted`, or a share group the same `share.isolation.level`.",
+            scope: "That client or group.",
+            closes: "Never.",
+            explains: "Aborted reads",
+            source: "KIP-98",
+        },
+        CauseRow {
+            kind: CauseKind::ClientSetting,
+            recorded_when: "An `at_least_once` stream application reads input again.",
+            scope: "The results that were being computed then.",
+            closes: "Never.",
+            explains: "Duplicates and results that depend on order. Stale or missing updates only if a task's \
+                previous owner may have written after its new owner",
+            source: "`processing.guarantee`",
+        },
+        CauseRow {
+            kind: CauseKind::ClientSetting,
+            recorded_when: "Two producers of a topic hash keys differently.",
+            scope: "That pair of producers.",
+            closes: "Never.",
+            explains: "A key that two producers send to different partitions",
+            source: "librdkafka's `partitioner`",
+        },
+        CauseRow {
+            kind: CauseKind::ClientSetting,
+            recorded_when: "A transaction of a `[[producer]]` times out, another producer initialises the same \
+                `transactional.id`, or its commit fails with an injected \
+                non-retriable error. For a producer that does not replay from a checkpoint, also when the \
+                producer stops, a send fails for a permitted reason, or the producer gets an error during a \
+                fault.",
+            scope: "The records of that transaction.",
+            closes: "Never.",
+            explains: "Records that are never committed",
+            source: "KIP-98, KIP-939",
+        },
+    ];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::ClientSetting
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        match self {
+            ClientSetting::NotIdempotent { may_duplicate: false, .. } => &[&[(Reordered, REORDERED)]],
+            ClientSetting::NotIdempotent { may_reorder: false, .. } => &[&[(Duplicate, DUPLICATED)]],
+            ClientSetting::NotIdempotent { .. } => &[&[(Duplicate, DUPLICATED), (Reordered, REORDERED)]],
+            ClientSetting::Partitioners(_) => &[&[(Reordered, REORDERED)]],
+            ClientSetting::Aborted(AbortReason::Error(_)) => &[&[(Uncommitted, FAILED)]],
+            ClientSetting::Aborted(_) => &[&[(Uncommitted, LOST)]],
+            ClientSetting::Resend => &[&[(Resent, DUPLICATED)]],
+            ClientSetting::OffsetReset { .. }
+            | ClientSetting::EarlyCommit
+            | ClientSetting::OutOfOrderCommit => &[&[(Unread, UNREAD), (OutputNotProduced, None)]],
+            ClientSetting::PositionMoved => &[&[(Unread, UNREAD)]],
+            ClientSetting::ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
+            ClientSetting::AtLeastOnce | ClientSetting::Rewound => {
+                &[&[(Duplicate, DUPLICATED), (ChangedResult, LOST)]]
+            }
+            ClientSetting::ZombieWrite { is_in_changelog: false } => &[&[(StaleResult, LOST)]],
+            ClientSetting::ZombieWrite { is_in_changelog: true } => {
+                &[&[(StaleResult, LOST), (MissingResult, LOST)]]
+            }
+        }
+    }
+
+    fn text(&self) -> CauseDescription {
+        match self {
+            ClientSetting::NotIdempotent { reason, .. } => not_idempotent(*reason),
+            ClientSetting::Partitioners([(one, hash), (other, other_hash)]) => plain(format!(
+                "{one} partitions keys by {} and {other} by {}, so the order of a key is not kept",
+                hash.name(),
+                other_hash.name()
+            )),
+            ClientSetting::Aborted(reason) => describe_abort(reason),
+            ClientSetting::Resend => text(
+                "the application resent records whose send had failed, although they had been written",
+                "leaving retries to an idempotent producer, with a delivery.timeout.ms that outlasts the outage",
+            ),
+            ClientSetting::OffsetReset { setting, occasion } => plain(match occasion {
+                ResetOccasion::NoCommit => format!("the group had no committed offset, and {setting}"),
+                ResetOccasion::AddedPartition => {
+                    format!(
+                        "they were written to an added partition before the group noticed it, and {setting}"
+                    )
+                }
+                ResetOccasion::OutOfRange => format!("OFFSET_OUT_OF_RANGE, then {setting}"),
+                ResetOccasion::Expiry { minutes } => {
+                    format!("offsets.retention.minutes={minutes} and {setting}")
+                }
+            }),
+            ClientSetting::EarlyCommit => {
+                plain("enable.auto.commit=true committed records that were polled but not yet processed")
+            }
+            ClientSetting::OutOfOrderCommit => plain(
+                "a worker committed a later offset while earlier records were unfinished, and then the member \
+             stopped",
+            ),
+            ClientSetting::Rewound => text(
+                "auto.offset.reset moved the group back after OFFSET_OUT_OF_RANGE (injected by a fault)",
+                "auto.offset.reset=none, which leaves the decision to the application",
+            ),
+            ClientSetting::PositionMoved => text(
+                "a seek, auto.offset.reset or an offset reset moved the group past them",
+                "auto.offset.reset=earliest, unless the application skips them on purpose",
+            ),
+            ClientSetting::ReadUncommitted => plain("isolation.level=read_uncommitted"),
+            ClientSetting::AtLeastOnce | ClientSetting::ZombieWrite { .. } => {
+                plain("processing.guarantee=at_least_once")
+            }
+        }
+    }
+
+    fn is_similar_to(&self, other: &Self) -> bool {
+        use ClientSetting::{Aborted, AtLeastOnce, NotIdempotent, OffsetReset, ZombieWrite};
+        match (self, other) {
+            (NotIdempotent { reason: a, .. }, NotIdempotent { reason: b, .. }) => same_variant(a, b),
+            (OffsetReset { occasion: a, setting }, OffsetReset { occasion: b, setting: other }) => {
+                let is_expiry = |occasion: &ResetOccasion| matches!(occasion, ResetOccasion::Expiry { .. });
+                setting == other && is_expiry(a) == is_expiry(b)
+            }
+            (Aborted(AbortReason::Error(Some(a))), Aborted(AbortReason::Error(Some(b)))) => {
+                a.is_similar_to(b)
+            }
+            (Aborted(a), Aborted(b)) => same_variant(a, b),
+            (AtLeastOnce | ZombieWrite { .. }, AtLeastOnce | ZombieWrite { .. }) => true,
+            _ => same_variant(self, other),
+        }
+    }
+}
+
+fn not_idempotent(reason: NotIdempotent) -> CauseDescription {
+    let setting = match reason {
+        NotIdempotent::Disabled => return plain("enable.idempotence=false"),
+        NotIdempotent::Acks(acks) => format!("acks={}", acks_value(acks)),
+        NotIdempotent::NoRetries => "retries=0".to_owned(),
+        NotIdempotent::InFlight(count) => format!("max.in.flight.requests.per.connection={count}"),
+    };
+    plain(format!("{setting} disables idempotence"))
+}

@@ -1,0 +1,49 @@
+//! Records that a producer without idempotence may duplicate or reorder: those whose request did not simply
+//! succeed.
+
+use broker::ids::TopicPartition;
+use plan::history::{HistoryEvent, Value};
+use plan::trace::EventData;
+
+use crate::anomaly::Subject;
+use crate::causes::client_setting::ClientSetting;
+use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
+
+/// Records the batches that may be appended twice or late.
+#[derive(Debug, Default)]
+pub struct Retries;
+
+impl Detector for Retries {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+        let Observed { event, step, model } = observed;
+        let mut add = |partition: &TopicPartition, (first, last): (Value, Value), is_retry| {
+            let Some(writer) = model.config().producer_of(first) else { return };
+            let Some(reason) = writer.not_idempotent else { return };
+            let (may_duplicate, may_reorder) = (is_retry, !(is_retry && writer.retries_in_order));
+            let cause =
+                Cause::ClientSetting(ClientSetting::NotIdempotent { reason, may_duplicate, may_reorder });
+            let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
+            taints.add(Taint::new(cause, scope, event.event));
+        };
+        match &event.data {
+            EventData::Client(HistoryEvent::Retried { partition, records, .. }) => {
+                add(partition, *records, true)
+            }
+            // The request may still be in flight, and arrive after later ones.
+            EventData::Client(HistoryEvent::Failed { partition, values, is_definite: false, .. }) => values
+                .first()
+                .zip(values.last())
+                .into_iter()
+                .for_each(|(first, last)| add(partition, (*first, *last), false)),
+            _ => {}
+        }
+        // Requests to two brokers are not ordered.
+        if let Some(partition) =
+            step.log.filter(|_| step.takeover.is_some()).map(|log| &model.log(log).id.partition)
+        {
+            let pending =
+                model.config().producers.iter().filter_map(|one| model.client(one.host).pending(partition));
+            pending.for_each(|[(oldest, _), (newest, _)]| add(partition, (oldest, newest), false));
+        }
+    }
+}

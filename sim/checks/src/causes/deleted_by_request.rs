@@ -1,0 +1,246 @@
+//! `deleted-by-request`: an operator deleted records (KIP-107) or a topic.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, ProducerId, TopicPartition};
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, WorldEvent};
+use reports::model::CauseKind;
+use state::{ContributingEvent, LogModel, LogStartAdvance, Model, RecordsDeletion, TopicDeletion};
+
+use crate::anomaly::{AnomalyKind, Subject};
+use crate::causes::behaviour::{CauseDescription, Explains, LOST, plain, same_variant};
+use crate::causes::client_setting::resets::RECOVERY_TIME;
+use crate::causes::retention::record_retention;
+use crate::causes::shares::ShareCause;
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+
+/// One `DeleteRecords` of an operator.
+#[derive(Debug)]
+struct DeleteRecordsCall {
+    /// The fault's id and the number of its firing.
+    firing: (String, u32),
+    deletion: RecordsDeletion,
+    responsible: ContributingEvent,
+    /// By log, the high watermark when the operator got the response; `None` before that.
+    high_watermarks_at_response: Option<VecMap<usize, Offset>>,
+}
+
+impl DeleteRecordsCall {
+    /// Returns the offset up to which this request lets a log be deleted.
+    fn limit(&self, index: usize, log: &LogModel) -> Offset {
+        let RecordsDeletion { topic, partition, before } = &self.deletion;
+        let is_targeted = **topic == *log.id.partition.topic
+            && partition.is_none_or(|one| one == log.id.partition.partition);
+        let committed = self
+            .high_watermarks_at_response
+            .as_ref()
+            .map_or(log.max_high_watermark, |ends| ends.get(&index).copied().unwrap_or(0));
+        if is_targeted { before.map_or(committed, |before| before.min(committed)) } else { 0 }
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Deletions {
+    requests: Vec<DeleteRecordsCall>,
+}
+
+impl Detector for Deletions {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+        let Observed { event, step, model } = observed;
+        match &event.data {
+            EventData::World(WorldEvent::FaultFired { id, n, what: description, .. }) => {
+                let responsible = || ContributingEvent::fault(event, id, *n, description);
+                if let Some(deletion) = model.config().records_deletions.get(id).cloned() {
+                    let firing = (id.clone(), *n);
+                    self.requests.push(DeleteRecordsCall {
+                        firing,
+                        deletion,
+                        responsible: responsible(),
+                        high_watermarks_at_response: None,
+                    });
+                }
+            }
+            EventData::Client(HistoryEvent::Operated { fault, n, .. }) => {
+                for request in
+                    self.requests.iter_mut().filter(|one| (&one.firing.0, one.firing.1) == (fault, *n))
+                {
+                    request.high_watermarks_at_response =
+                        Some(model.logs().map(|(index, log)| (index, log.max_high_watermark)).collect());
+                }
+            }
+            EventData::Node(Observation::OffsetForgotten { group, partition })
+                if model.config().has_groups() =>
+            {
+                let Some(deletion) = context.deleted_topics.get(&*partition.topic) else { return };
+                if !deletion.is_applied(model) {
+                    let scope =
+                        Subject::Commits(group.clone(), Some(partition.clone())).over(0..event.event as i64);
+                    let cause = Cause::DeletedByRequest(DeletionTarget::Topic(partition.topic.clone()));
+                    taints.add(Taint::caused_by(cause, scope, deletion.request.clone()));
+                }
+            }
+            EventData::Node(_) => {
+                if let (Some(log), Some(deletion)) = (step.log, &step.deletion) {
+                    self.advance_start(log, deletion, observed, taints);
+                }
+            }
+            _ => {}
+        }
+        step.topic_deletion.iter().for_each(|topic_deletion| delete_topic(topic_deletion, observed, taints));
+    }
+}
+
+impl Deletions {
+    /// Records the part of a deletion that a request covers, and the part of the rest that retention covers.
+    fn advance_start(
+        &self,
+        index: usize,
+        &LogStartAdvance { from, to, .. }: &LogStartAdvance,
+        observed: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let Observed { event, model, .. } = observed;
+        let log = model.log(index);
+        let taint = |cause, from, to| Taint::new(cause, Subject::Log(index).over(from..to), event.event);
+        if *log.id.partition.topic == *broker::share::SHARE_STATE_TOPIC {
+            // The checks of share groups notice if a needed record is among them.
+            taints.add(taint(Cause::ShareGroup(ShareCause::StatePruned), from, to));
+            return;
+        }
+        if model.config().has_external_clients {
+            taints.add(taint(Cause::DeletedByRequest(DeletionTarget::External), from, to));
+            return;
+        }
+        let mut next = from;
+        if let Some(request) = self.requests.iter().max_by_key(|request| request.limit(index, log)) {
+            next = request.limit(index, log).clamp(from, to);
+            taints.add(
+                taint(Cause::DeletedByRequest(DeletionTarget::Records), from, next)
+                    .with_responsible([request.responsible.clone()]),
+            );
+        }
+        record_retention(index, (from, to), next, observed, taints);
+    }
+}
+
+fn delete_topic(
+    topic_deletion: &TopicDeletion,
+    Observed { event, model, .. }: Observed<'_>,
+    taints: &mut Taints,
+) {
+    let Some(request) = &topic_deletion.request else { return };
+    let cause = Cause::DeletedByRequest(DeletionTarget::Topic(topic_deletion.topic.as_str().into()));
+    for log in model.logs_of(&topic_deletion.topic).filter_map(|log| model.index_of(&log.id)) {
+        taints.add(
+            Taint::new(cause.clone(), Subject::Log(log).whole(), event.event)
+                .with_responsible([request.clone()]),
+        );
+    }
+}
+
+/// Returns whether a producer has written to a partition only before its topic was deleted. The new leader
+/// then rejects its next sequence number.
+pub fn has_deleted_sequence(partition: &TopicPartition, producer: ProducerId, model: &Model) -> bool {
+    let has_batch = |log: &LogModel| {
+        log.appends_by_epoch
+            .values()
+            .flat_map(|line| &line.batches)
+            .any(|batch| batch.producer_id == producer)
+    };
+    model.deleted_logs(partition).any(has_batch)
+        && model.log_of(partition).is_some_and(|log| !has_batch(model.log(log)))
+}
+
+/// The longest that a coordinator takes to learn of a topic's deletion in a fault-free cluster. Source: ours.
+const PROPAGATION_TIME: Duration = Duration::from_secs(30);
+
+/// The last deletion of a topic that an operator has requested.
+#[derive(Debug)]
+pub struct DeletedTopic {
+    pub request: ContributingEvent,
+    /// The trace event at which the deletion was committed.
+    pub event: u64,
+    pub at: Instant,
+}
+
+impl DeletedTopic {
+    /// Returns whether every coordinator must already have applied the deletion.
+    fn is_applied(&self, model: &Model) -> bool {
+        let age = model.now() - self.at;
+        age > PROPAGATION_TIME && model.is_fault_free_for(age + RECOVERY_TIME, &[])
+    }
+}
+
+/// What was deleted on request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DeletionTarget {
+    /// The remote segments of a topic, by turning tiered storage off (KIP-950).
+    RemoteSegments,
+    /// `DeleteRecords` (KIP-107).
+    Records,
+    /// Records that an external client of `serve` deleted.
+    External,
+    /// The topic with this name.
+    Topic(Arc<str>),
+}
+
+impl Behaviour for DeletionTarget {
+    const SITUATIONS: &[CauseRow] = &[
+        CauseRow {
+            kind: CauseKind::DeletedByRequest,
+            recorded_when: "The log start offset advances after `DeleteRecords`, or an operator deletes a topic.",
+            scope: "The offsets below both the requested offset and the high watermark; or the deleted \
+                topic and the earlier commits for it.",
+            closes: "Never.",
+            explains: "The removal; records that are lost, unread, skipped or not copied; missing commits",
+            source: "KIP-107",
+        },
+        CauseRow {
+            kind: CauseKind::DeletedByRequest,
+            recorded_when: "An operator turns tiered storage off.",
+            scope: "The remote segments, and the offsets that a replica had only there.",
+            closes: "Never.",
+            explains: "The removal; records that are lost or unread",
+            source: "KIP-950",
+        },
+    ];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::DeletedByRequest
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        &[
+            &[
+                (Removed, None),
+                (Lost, LOST),
+                (LostAfterRead, LOST),
+                (OffsetMissing, None),
+                (OlderOffsetMissing, None),
+                (Exited, None),
+            ],
+            &[(Skipped, None), (OutputNotDelivered, None), (Unread, None), (OutputNotProduced, None)],
+            &[(NotUploaded, None), (InNoTier, None)],
+        ]
+    }
+
+    fn text(&self) -> CauseDescription {
+        match self {
+            DeletionTarget::Records => plain("deletion of records by a DeleteRecords request"),
+            DeletionTarget::External => plain("deletion of records by an external client"),
+            DeletionTarget::Topic(topic) => plain(format!("deletion of {topic} by request")),
+            DeletionTarget::RemoteSegments => {
+                plain("an operator turned tiered storage off with remote.log.delete.on.disable=true")
+            }
+        }
+    }
+
+    fn is_similar_to(&self, other: &Self) -> bool {
+        same_variant(self, other)
+    }
+}

@@ -1,0 +1,88 @@
+//! `query-semantics`: by design, the results of Kafka Streams differ from the reference evaluation of a query.
+
+use reports::model::CauseKind;
+use state::CheckerConfig;
+use streams::reference::DifferenceCause;
+
+use crate::anomaly::{AnomalyKind, QueryRule, Subject};
+use crate::causes::behaviour::{CauseDescription, Explains, UNREAD, WRONG_RESULTS, plain, text};
+use crate::causes::{Behaviour, Cause, CauseRow, Detector, Taint, Taints};
+
+impl Behaviour for QueryRule {
+    const SITUATIONS: &[CauseRow] = &[CauseRow {
+        kind: CauseKind::QuerySemantics,
+        recorded_when: "The scenario has a `[[stream]]`.",
+        scope: "The rows that the reference evaluation attributes to a late record, a reopened \
+                or expired window, a foreign-key join or a key in several partitions; records that do not fit \
+                the declared columns.",
+        closes: "Never.",
+        explains: "Differences in those rows; the skipped records",
+        source: "KAFKA-9368",
+    }];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::QuerySemantics
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        match self {
+            QueryRule::Row(_) => &[WRONG_RESULTS],
+            QueryRule::Malformed(_) => &[&[(Unread, UNREAD)]],
+        }
+    }
+
+    fn text(&self) -> CauseDescription {
+        const GRACE: &str = "a longer GRACE PERIOD";
+        match self {
+            QueryRule::Row(DifferenceCause::Late) => {
+                text("the records arrived after their windows had closed", GRACE)
+            }
+            QueryRule::Row(DifferenceCause::Reopened) => {
+                text("a restarted task reopens closed windows (KAFKA-9368)", GRACE)
+            }
+            QueryRule::Row(DifferenceCause::Overtaken) => text(
+                "a foreign-key inner join misses a deletion when the row changes concurrently",
+                "LEFT JOIN",
+            ),
+            QueryRule::Row(DifferenceCause::Expired) => text(
+                "without a record cache, EMIT FINAL loses a window that has left its retention when it closes",
+                "a RETENTION that is longer than any pause of the input",
+            ),
+            QueryRule::Row(DifferenceCause::Scattered) => {
+                plain("the records of a key are in several partitions")
+            }
+            QueryRule::Malformed(relation) => text(
+                format!("the records do not match the columns of {relation} and are skipped"),
+                "producer `values` and a `key_format` that match the declared column types",
+            ),
+        }
+    }
+}
+
+/// Records the rules of each stream application.
+#[derive(Debug, Default)]
+pub struct QueryRules;
+
+impl Detector for QueryRules {
+    fn start(config: &CheckerConfig, taints: &mut Taints) {
+        for rule in query_rules(config) {
+            taints.add(Taint::new(Cause::QuerySemantics(rule.clone()), Subject::Rows(rule).whole(), 0));
+        }
+    }
+}
+
+fn query_rules(config: &CheckerConfig) -> impl Iterator<Item = QueryRule> {
+    config.streams.values().flat_map(|stream| {
+        let relations = stream.topology.script.relations.iter();
+        let rows = [
+            DifferenceCause::Late,
+            DifferenceCause::Reopened,
+            DifferenceCause::Overtaken,
+            DifferenceCause::Expired,
+            DifferenceCause::Scattered,
+        ]
+        .map(QueryRule::Row);
+        relations.map(|relation| QueryRule::Malformed(relation.name.as_str().into())).chain(rows)
+    })
+}

@@ -1,0 +1,84 @@
+//! `repartitioned`: added partitions move keys (KIP-195).
+
+use std::sync::Arc;
+
+use plan::history::{HistoryEvent, MirrorEvent};
+use plan::trace::{EventData, WorldEvent};
+use reports::model::CauseKind;
+use state::{ContributingEvent, Model};
+
+use crate::anomaly::{AnomalyKind, Subject};
+use crate::causes::behaviour::{CauseDescription, Explains, NO_PROGRESS, REORDERED, plain};
+use crate::causes::scopes::records_of;
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+
+/// Partitions were added to this topic.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GrownTopic(pub Arc<str>);
+
+impl Behaviour for GrownTopic {
+    const SITUATIONS: &[CauseRow] = &[CauseRow {
+        kind: CauseKind::Repartitioned,
+        recorded_when: "An operator or MirrorMaker adds partitions.",
+        scope: "The records that producers send to that topic afterwards.",
+        closes: "Never.",
+        explains: "Records of one key in several partitions, and so out of order",
+        source: "KIP-195",
+    }];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::Repartitioned
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+
+        &[&[(Reordered, REORDERED), (Conflict, None), (Exited, None)], NO_PROGRESS]
+    }
+
+    fn text(&self) -> CauseDescription {
+        plain(format!("partitions were added to {}", self.0))
+    }
+
+    fn is_similar_to(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+/// Records the requests for more partitions.
+#[derive(Debug, Default)]
+pub struct AddedPartitions;
+
+impl Detector for AddedPartitions {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+        let Observed { event, model, .. } = observed;
+        match &event.data {
+            EventData::World(WorldEvent::FaultFired { id, n, what, .. }) => {
+                let Some(topic) = model.config().partition_additions.get(id) else { return };
+                let cause = Cause::Repartitioned(GrownTopic(topic.as_str().into()));
+                repartition(topic, &cause, &ContributingEvent::fault(event, id, *n, what), model, taints);
+            }
+            EventData::Client(HistoryEvent::Mirror(data @ MirrorEvent::PartitionsRequested { copy, .. })) => {
+                let request = ContributingEvent::event(event, format!("MirrorMaker {data}"));
+                repartition(copy, &Cause::Repartitioned(GrownTopic(copy.clone())), &request, model, taints);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Records that the keys of records which are sent from now on may move to other partitions.
+pub fn repartition(
+    topic: &str,
+    cause: &Cause,
+    request: &ContributingEvent,
+    model: &Model,
+    taints: &mut Taints,
+) {
+    for producer in model.config().producers.iter().filter(|producer| producer.topic == topic) {
+        let all = records_of(producer);
+        let next = model.client(producer.host).newest.map_or(all.start, |newest| newest.0 as i64 + 1);
+        let scope = Subject::Keys(topic.into()).over(next..all.end);
+        taints.add(Taint::caused_by(cause.clone(), scope, request.clone()));
+    }
+}

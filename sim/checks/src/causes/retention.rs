@@ -1,0 +1,145 @@
+//! `retention`: `retention.ms` or `retention.bytes` deleted segments.
+//!
+//! Retention is evaluated on the sizes and timestamps that the checker saw when the batches were appended, and on the
+//! settings of the plan. What a broker reports about its segments is not consulted.
+
+use broker::ids::Offset;
+use plan::HostId;
+use reports::model::CauseKind;
+use state::{ContributingEvent, LogModel, Model};
+
+use crate::anomaly::{AnomalyKind, Subject};
+use crate::causes::behaviour::{CauseDescription, Explains, LOST, plain, same_variant};
+use crate::causes::{Behaviour, Cause, CauseRow, Observed, Taint, Taints};
+
+/// The retention rule that deleted segments.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RetentionRule {
+    /// `retention.bytes`.
+    Bytes(i64),
+    /// `retention.ms`. `is_backdated`: the run is shorter than that, and only the timestamps are old.
+    Age { ms: i64, is_backdated: bool },
+}
+
+impl Behaviour for RetentionRule {
+    const SITUATIONS: &[CauseRow] = &[CauseRow {
+        kind: CauseKind::Retention,
+        recorded_when: "The log start offset advances.",
+        scope: "The removed batches that are older than `retention.ms`, or without which the replica \
+                still holds `retention.bytes`.",
+        closes: "Never.",
+        explains: "The removal; records that are lost, unread, skipped or not copied",
+        source: "`UnifiedLog.deleteOldSegments`",
+    }];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::Retention
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        &[&[
+            (Removed, None),
+            (Lost, LOST),
+            (LostAfterRead, None),
+            (Unread, LOST),
+            (Skipped, None),
+            (OutputNotProduced, None),
+            (OutputNotDelivered, None),
+        ]]
+    }
+
+    fn text(&self) -> CauseDescription {
+        match *self {
+            RetentionRule::Bytes(bytes) => plain(format!("retention.bytes={bytes}")),
+            RetentionRule::Age { ms, is_backdated } => {
+                let backdated = if is_backdated {
+                    " and record timestamps backdated beyond the retention time"
+                } else {
+                    ""
+                };
+                plain(format!("retention.ms={ms}{backdated}"))
+            }
+        }
+    }
+
+    fn is_similar_to(&self, other: &Self) -> bool {
+        match (self, other) {
+            (RetentionRule::Age { is_backdated: a, .. }, RetentionRule::Age { is_backdated: b, .. }) => {
+                a == b
+            }
+            _ => same_variant(self, other),
+        }
+    }
+}
+
+/// Records how much of the deletion of `from..to` retention covers, from offset `next` on.
+pub fn record_retention(
+    index: usize,
+    (from, to): (Offset, Offset),
+    mut next: Offset,
+    Observed { event, model, .. }: Observed<'_>,
+    taints: &mut Taints,
+) {
+    let (log, Some(host)) = (model.log(index), event.host) else { return };
+    for rule in [size_retention_limit, time_retention_limit] {
+        let Some((rule, end)) = rule(log, host, next, model) else { continue };
+        let description = format!("{} deletes offsets {from}..{to} of {}", model.name(host), log.id);
+        let scope = Subject::Log(index).over(next..end.min(to));
+        taints.add(Taint::caused_by(
+            Cause::Retention(rule),
+            scope,
+            ContributingEvent::event(event, description),
+        ));
+        next = next.max(end);
+    }
+}
+
+/// Returns the smallest value of a retention setting that may be in force; `None` if it is off.
+fn retention(log: &LogModel, model: &Model, value: fn(&broker::config::TopicConfig) -> i64) -> Option<i64> {
+    let configs = model.topic_configs(&log.id.partition.topic);
+    let deletes = configs.iter().any(|config| config.cleanup_policy.deletes);
+    configs.iter().map(value).filter(|value| deletes && *value >= 0).min()
+}
+
+/// Returns the offset up to which a replica can be deleted from `from` on and still hold `retention.bytes`.
+fn size_retention_limit(
+    log: &LogModel,
+    host: HostId,
+    from: Offset,
+    model: &Model,
+) -> Option<(RetentionRule, Offset)> {
+    let chain = &log.replica(host)?.chain;
+    let retention_bytes = retention(log, model, |config| config.retention_bytes)?;
+    let batches = || log.batches(chain, from..chain.end());
+    let mut left: i64 = batches().map(|batch| i64::from(batch.bytes)).sum();
+    let surplus = batches().take_while(|batch| {
+        left -= i64::from(batch.bytes);
+        left >= retention_bytes
+    });
+    Some((RetentionRule::Bytes(retention_bytes), surplus.last()?.end()))
+}
+
+/// Returns the offset up to which every batch from `from` on is older than `retention.ms`, or was compacted
+/// away.
+fn time_retention_limit(
+    log: &LogModel,
+    host: HostId,
+    from: Offset,
+    model: &Model,
+) -> Option<(RetentionRule, Offset)> {
+    let chain = &log.replica(host)?.chain;
+    let ms = retention(log, model, |config| config.retention_ms)?;
+    let writers = model.config().producers.iter().filter(|one| one.topic == *log.id.partition.topic);
+    let spread = writers.map(|one| one.limits.timestamp_spread_ms()).max().unwrap_or(0);
+    let old = log.batches(chain, from..chain.end()).take_while(|batch| {
+        let kept: i64 =
+            log.compacted.retained_ranges(batch.base, batch.end()).map(|(from, to)| to - from).sum();
+        // The cleaner may have removed the newest records of the batch.
+        let slack = if kept < i64::from(batch.records) { spread } else { 0 };
+        kept == 0
+            || model.max_wall_clock_ms(host).saturating_sub(batch.max_timestamp).saturating_add(slack) > ms
+    });
+    let is_backdated = ms as u64 > model.now().as_micros() / 1_000;
+    Some((RetentionRule::Age { ms, is_backdated }, old.last()?.end()))
+}

@@ -1,0 +1,437 @@
+//! Failed sends. The checker finds the limit that was reached from the plan and its own clock; which setting
+//! the producer blames is not consulted.
+
+use broker::collections::{VecMap, VecSet};
+use broker::config::TopicConfig;
+use broker::ids::TopicPartition;
+use broker::time::{Duration, Instant};
+use broker::wire::ErrorCode;
+use plan::HostId;
+use plan::history::{Acks, HistoryEvent, QUEUE_FULL, Value, error_name, full_queue};
+use plan::trace::EventData;
+use reports::model::CauseKind;
+use state::{Model, ProducerSpec, Rejection, SendLimits};
+
+use crate::anomaly::{AnomalyKind, Subject};
+use crate::causes::behaviour::{CauseDescription, Explains, FAILED, NO_PROGRESS, plain, same_variant, text};
+use crate::causes::blocked::quotas::{PRODUCER_RATE, Quotas};
+use crate::causes::outages::{Outages, RootCause, idle_connection};
+use crate::causes::{Behaviour, Cause, CauseRow, Observed, Taint, Taints};
+
+/// Finds and records the cause of each failed send.
+#[derive(Debug, Default)]
+pub struct Sends {
+    /// By producer number and log: the send time and the failure time of the first batch that failed since
+    /// the log's last commit.
+    failing: VecMap<(u32, usize), (Instant, Instant)>,
+    /// The clients whose timestamps a broker has legitimately rejected since their last committed transaction.
+    pub invalid_timestamps: VecSet<HostId>,
+}
+
+impl Sends {
+    /// Records the cause of the failure that this event reports, and returns it. Returns `None` if no limit
+    /// was reached, or if nothing kept the producer from succeeding.
+    pub fn observe(
+        &mut self,
+        observed: Observed<'_>,
+        quotas: &Quotas,
+        outages: &Outages,
+        taints: &mut Taints,
+    ) -> Option<Cause> {
+        let Observed { event, model, .. } = observed;
+        let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return None };
+        let (error, limit) = match data {
+            HistoryEvent::Failed { partition, error, values, .. } => {
+                let first = *values.first()?;
+                let producer = model.config().producer_of(first)?;
+                let limits = &producer.limits;
+                let limit = match Rejection::of(error) {
+                    _ if !is_retriable(error)
+                        && observed
+                            .step
+                            .sent_at
+                            .is_some_and(|at| model.client(host).was_injected(error, at)) =>
+                    {
+                        Some(Limit::Injected)
+                    }
+                    Some(rejection) => {
+                        topic_limit(rejection, limits, model.past_topic_configs(&partition.topic))
+                    }
+                    None if limits.is_librdkafka
+                        && error == "UNKNOWN_TOPIC_OR_PARTITION"
+                        && model.deleted_logs(partition).next().is_some() =>
+                    {
+                        Some(Limit::DeletedPartition)
+                    }
+                    None if self
+                        .stalled_for(first, partition, observed)
+                        .is_some_and(|time| time > limits.max_recovery_time)
+                        && !was_overtaken(first, (host, partition), model, taints) =>
+                    {
+                        None
+                    }
+                    None => {
+                        let delay = delay(
+                            producer,
+                            Some(partition),
+                            observed.step.sent_at?,
+                            (quotas, outages),
+                            model,
+                        );
+                        exhausted_limit((host, partition), error, limits, delay, observed)
+                    }
+                };
+                (error, limit?)
+            }
+            HistoryEvent::Refused { value, error, bytes, .. } => {
+                let (producer, since) =
+                    (model.config().producer_of(*value)?, model.client(host).last_sent_at);
+                let delay = delay(producer, None, since, (quotas, outages), model);
+                (error, client_side_limit(host, (*value, *bytes), error, delay, model)?)
+            }
+            HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
+                self.invalid_timestamps.remove(&host);
+                return None;
+            }
+            _ => return None,
+        };
+        self.invalid_timestamps.extend(matches!(limit, Limit::Timestamp).then_some(host));
+        let cause = Cause::SendFailed(SendFailure { error: error.clone(), limit });
+        taints.add_for_current_event(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
+        Some(cause)
+    }
+
+    /// Returns how long a partition has committed nothing although it was writable, no fault was active, and
+    /// this producer had records for it and could connect. Transactional producers are skipped, because they also depend on
+    /// their coordinator.
+    fn stalled_for(
+        &mut self,
+        record: Value,
+        partition: &TopicPartition,
+        Observed { event, step, model }: Observed<'_>,
+    ) -> Option<Duration> {
+        let (index, sent_at, config) = (model.log_of(partition)?, step.sent_at?, model.config());
+        let log = model.log(index);
+        let first = self.failing.entry((record.producer(), index)).or_insert((sent_at, event.at));
+        if first.1 < log.committed_at {
+            *first = (sent_at, event.at);
+        }
+        let is_possible = model.is_writable(log)
+            && !log.is_deleted
+            && model.deleted_logs(partition).next().is_none()
+            && model.cluster().controller().is_some()
+            && model.unusable_list(event.host?, |_| false).is_none()
+            && config.quotas_of(event.host?).next().is_none()
+            && config.producer_of(record)?.transactional_id.is_none();
+        let since = model
+            .fault_free_since(event.host.as_slice())?
+            .max(first.0)
+            .max(log.committed_at)
+            .max(log.changed_at);
+        is_possible.then(|| (event.at - since).saturating_sub(config.max_clock_loss))
+    }
+}
+
+/// Returns whether a later record was acknowledged before this one because the leader did not know the producer's
+/// sequence numbers. The leader then rejects this record until it expires.
+fn was_overtaken(
+    record: Value,
+    (host, partition): (HostId, &TopicPartition),
+    model: &Model,
+    taints: &Taints,
+) -> bool {
+    let taint = taints.at(&Subject::Records(Some(partition.clone())), record.0 as i64);
+    taint.is_some_and(|taint| matches!(taint.cause, Cause::SequenceReset(_)))
+        && model.client(host).acked.get(partition).is_some_and(|acked| acked.value > record)
+}
+
+/// Returns whether a record of this producer can exceed a limit of its topic.
+pub fn can_be_rejected(producer: &ProducerSpec, model: &Model) -> bool {
+    // Without a response, a batch that is too large is never split.
+    let limits = SendLimits { splits_batches: false, ..producer.limits };
+    Rejection::ALL.iter().any(|rejection| {
+        topic_limit(*rejection, &limits, model.past_topic_configs(&producer.topic)).is_some()
+    })
+}
+
+/// Returns the limit of the topic that this producer's records can exceed.
+fn topic_limit(rejection: Rejection, own: &SendLimits, configs: &[TopicConfig]) -> Option<Limit> {
+    let exceeds = |bytes: u64, limit: i32| bytes > u64::try_from(limit).unwrap_or(0);
+    let is_beyond = |time: Duration, limit: i64| time.as_millis() >= u128::try_from(limit).unwrap_or(0);
+    configs.iter().find_map(|topic| match rejection {
+        Rejection::MessageTooLarge if exceeds(own.max_record_bytes, topic.max_message_bytes) => {
+            Some(Limit::MessageSize { is_per_batch: !own.splits_batches })
+        }
+        Rejection::MessageTooLarge => (!own.splits_batches
+            && exceeds(own.batch_size, topic.max_message_bytes))
+        .then_some(Limit::MessageSize { is_per_batch: true }),
+        Rejection::RecordListTooLarge => {
+            exceeds(own.max_record_bytes.max(own.batch_size), topic.segment_bytes)
+                .then_some(Limit::SegmentSize)
+        }
+        Rejection::InvalidTimestamp => {
+            let is_old = is_beyond(
+                own.timestamps_behind.saturating_add(own.delivery_timeout),
+                topic.timestamp_before_max_ms,
+            );
+            let is_off = is_old || is_beyond(own.timestamps_ahead, topic.timestamp_after_max_ms);
+            (is_off && !topic.log_append_time).then_some(Limit::Timestamp)
+        }
+        Rejection::InvalidRecord => {
+            (topic.cleanup_policy.compacts && !own.has_keys).then_some(Limit::MissingKey)
+        }
+    })
+}
+
+/// Returns the limit on time or attempts that a batch has reached.
+fn exhausted_limit(
+    (host, partition): (HostId, &TopicPartition),
+    error: &str,
+    own: &SendLimits,
+    delay: Option<Delay>,
+    Observed { step, model, .. }: Observed<'_>,
+) -> Option<Limit> {
+    let age = model.elapsed_on(host, step.sent_at?);
+    // The parts of a batch that was split expire together, whenever their own records were sent.
+    let mut limits = model.past_topic_configs(&partition.topic).iter().map(|config| config.max_message_bytes);
+    let may_be_split = limits.any(|limit| u64::try_from(limit).is_ok_and(|limit| limit < own.batch_size));
+    let oldest = if may_be_split { model.elapsed_on(host, Instant::ZERO) } else { age };
+    if oldest >= own.delivery_timeout {
+        return Some(Limit::DeliveryTimeout { ms: own.delivery_timeout.as_millis(), delay });
+    }
+    // Only some producers retry these (KIP-360).
+    let is_sequence_error = matches!(error, "OUT_OF_ORDER_SEQUENCE_NUMBER" | "UNKNOWN_PRODUCER_ID");
+    (step.retries >= own.retries && (is_retriable(error) || is_sequence_error))
+        .then_some(Limit::Retries { retries: own.retries, delay })
+}
+
+/// Returns whether every producer with retries left repeats a request after this error.
+pub fn is_retriable(error: &str) -> bool {
+    let mut codes = (1..=i16::from(u8::MAX)).filter_map(ErrorCode::try_from_code);
+    codes
+        .find(|code| error_name(*code) == error)
+        .is_some_and(|code| code.is_retriable() || code == ErrorCode::ConcurrentTransactions)
+}
+
+/// Returns what has kept a producer from writing since an instant: to one partition, or else to its topic.
+fn delay(
+    producer: &ProducerSpec,
+    partition: Option<&TopicPartition>,
+    since: Instant,
+    (quotas, outages): (&Quotas, &Outages),
+    model: &Model,
+) -> Option<Delay> {
+    let topic = partition.map_or(&*producer.topic, |partition| &*partition.topic);
+    let logs: Vec<usize> = match partition {
+        Some(partition) => model.log_of(partition).into_iter().collect(),
+        None => model.logs_of(topic).filter_map(|log| model.index_of(&log.id)).collect(),
+    };
+    if !logs.is_empty() && logs.iter().all(|log| model.log(*log).is_deleted) {
+        return Some(Delay::TopicDeleted);
+    }
+    let (period, needs_isr) = ((since, model.now()), producer.acks == Acks::All);
+    let half = (model.now() - since) / 2;
+    // Another broker in the list helps only if the partitions accept writes.
+    let is_served =
+        |log: &usize| outages.durations([*log], period, needs_isr).values().copied().sum::<Duration>() < half;
+    if let Some(list) = outages.bootstrap_waits.longer_than(half, producer.host, period)
+        && logs.iter().all(is_served)
+    {
+        return Some(Delay::Outage(RootCause::from(list)));
+    }
+    let throttled = || {
+        let (rate, _) = quotas.throttling(producer.host, PRODUCER_RATE, model)?;
+        Some(RootCause::Throttled(*rate, model.config().producers_sharing_quota(producer.host).len()))
+    };
+    outages
+        .root_cause(logs, period, needs_isr)
+        .or_else(|| idle_connection(producer.host, period, (model.now() - since) / 2, model))
+        .or_else(throttled)
+        .map(Delay::Outage)
+}
+
+/// Returns the limit for which the producer itself may refuse a record.
+fn client_side_limit(
+    host: HostId,
+    (value, bytes): (Value, Option<u64>),
+    error: &str,
+    delay: Option<Delay>,
+    model: &Model,
+) -> Option<Limit> {
+    let own = &model.config().producer_of(value)?.limits;
+    if error == RECORD_TOO_LARGE {
+        return exceeded_size_limit(own, bytes.unwrap_or(own.max_record_bytes));
+    }
+    if error == QUEUE_FULL {
+        let records = model.client(host).in_flight;
+        let queued = (records, records.saturating_mul(own.max_record_bytes));
+        let (name, value) = full_queue(queued, (own.queue_max_messages, own.buffer_memory))?;
+        return Some(Limit::Queue { name, value, delay });
+    }
+    // At worst, every record in flight has a batch of its own.
+    let most_used =
+        (model.client(host).in_flight + 1).saturating_mul(own.batch_size.max(own.max_record_bytes));
+    if error == BUFFER_EXHAUSTED && most_used <= own.buffer_memory {
+        return None;
+    }
+    let waited = model.elapsed_on(host, model.client(host).last_sent_at);
+    (waited >= own.max_block).then_some(Limit::MaxBlock { ms: own.max_block.as_millis(), delay })
+}
+
+/// The exception with which a producer refuses a record that fits into no request.
+pub const RECORD_TOO_LARGE: &str = "RecordTooLargeException";
+
+/// The exception with which a producer refuses a record while `buffer.memory` is used up.
+const BUFFER_EXHAUSTED: &str = "BufferExhaustedException";
+
+/// Returns the limit of the producer that a record of this size exceeds.
+pub fn exceeded_size_limit(own: &SendLimits, bytes: u64) -> Option<Limit> {
+    match own.buffer_memory < own.max_request_size {
+        true => (bytes > own.buffer_memory).then_some(Limit::BufferMemory(own.buffer_memory)),
+        false => (bytes > own.max_request_size).then_some(Limit::RequestSize(own.max_request_size)),
+    }
+}
+
+/// A failed send: the error that the application got, and the limit that the checker found to be reached.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SendFailure {
+    pub error: String,
+    pub limit: Limit,
+}
+
+/// A limit that makes a send fail.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Limit {
+    DeliveryTimeout {
+        ms: u128,
+        delay: Option<Delay>,
+    },
+    MaxBlock {
+        ms: u128,
+        delay: Option<Delay>,
+    },
+    Retries {
+        retries: u32,
+        delay: Option<Delay>,
+    },
+    /// A limit of librdkafka's queue, by its config name.
+    Queue {
+        name: &'static str,
+        value: u64,
+        delay: Option<Delay>,
+    },
+    RequestSize(u64),
+    BufferMemory(u64),
+    MessageSize {
+        is_per_batch: bool,
+    },
+    SegmentSize,
+    Timestamp,
+    MissingKey,
+    /// librdkafka fails the records of a partition that brokers no longer know.
+    DeletedPartition,
+    /// No limit: an `error` fault rejected the batch.
+    Injected,
+}
+
+impl Limit {
+    /// Returns the name and the value of the producer config that sets this limit, if there is one.
+    pub fn producer_config(&self) -> Option<(&'static str, u128)> {
+        Some(match *self {
+            Limit::DeliveryTimeout { ms, .. } => ("delivery.timeout.ms", ms),
+            Limit::MaxBlock { ms, .. } => ("max.block.ms", ms),
+            Limit::Retries { retries, .. } => ("retries", retries.into()),
+            Limit::Queue { name, value, .. } => (name, value.into()),
+            Limit::RequestSize(bytes) => ("max.request.size", bytes.into()),
+            Limit::BufferMemory(bytes) => ("buffer.memory", bytes.into()),
+            Limit::MessageSize { .. }
+            | Limit::SegmentSize
+            | Limit::Timestamp
+            | Limit::MissingKey
+            | Limit::DeletedPartition
+            | Limit::Injected => return None,
+        })
+    }
+
+    /// Returns what kept brokers from accepting records until this limit was reached, if that is known.
+    pub fn delay(&self) -> Option<Delay> {
+        match self {
+            Limit::DeliveryTimeout { delay, .. }
+            | Limit::Queue { delay, .. }
+            | Limit::MaxBlock { delay, .. }
+            | Limit::Retries { delay, .. } => *delay,
+            _ => None,
+        }
+    }
+}
+
+/// What kept brokers from accepting records until a limit was reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Delay {
+    Outage(RootCause),
+    /// The topic was deleted, and does not exist again or lacks the partition.
+    TopicDeleted,
+}
+
+impl Behaviour for SendFailure {
+    const SITUATIONS: &[CauseRow] = &[CauseRow {
+        kind: CauseKind::SendFailed,
+        recorded_when: "A send fails, and a configured limit was reached: `delivery.timeout.ms`, \
+                `max.block.ms`, `retries`, a size or timestamp limit, or a missing key in a \
+                compacted topic. Not if the partition was available and committed nothing for longer \
+                than the producer needs to recover. Also when librdkafka fails records of a partition that \
+                was deleted with `UNKNOWN_TOPIC_OR_PARTITION`.",
+        scope: "The failed send, and the application if it exits with the send's error.",
+        closes: "Same event. Exit: when the application restarts.",
+        explains: "The failed send; the exit and the input that stays unread",
+        source: "KIP-91",
+    }];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::SendFailed
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        &[&[(Failed, FAILED), (Rejected, None), (Exited, None)], NO_PROGRESS]
+    }
+
+    fn text(&self) -> CauseDescription {
+        let SendFailure { error, limit } = self;
+        let setting = match limit {
+            Limit::MessageSize { is_per_batch: false } => "max.message.bytes".to_owned(),
+            Limit::MessageSize { is_per_batch: true } => {
+                "max.message.bytes; librdkafka fails the whole batch, small records included".to_owned()
+            }
+            Limit::SegmentSize => "segment.bytes".to_owned(),
+            Limit::Timestamp => "message.timestamp.after.max.ms or .before.max.ms".to_owned(),
+            Limit::MissingKey => {
+                return text(format!("{error} (cleanup.policy=compact, no key)"), "a key in every record");
+            }
+            Limit::DeletedPartition => {
+                let reason = format!(
+                    "the partition was deleted, so librdkafka failed its queued records with {error}"
+                );
+                return text(reason, "stopping the producers before the deletion");
+            }
+            Limit::Injected => "injected by a fault".to_owned(),
+            Limit::Queue { name, value, .. } => format!("{name}={value}, which all partitions share"),
+            _ => limit.producer_config().map(|(name, value)| format!("{name}={value}")).unwrap_or_default(),
+        };
+        match limit.delay() {
+            Some(Delay::TopicDeleted) => {
+                plain(format!("the partition was deleted, then {error} ({setting})"))
+            }
+            Some(Delay::Outage(root)) => plain(format!("{root}, then {error} ({setting})")),
+            None => plain(format!("{error} ({setting})")),
+        }
+    }
+
+    fn is_similar_to(&self, other: &Self) -> bool {
+        let has_same_delay = match (self.limit.delay(), other.limit.delay()) {
+            (Some(Delay::Outage(a)), Some(Delay::Outage(b))) => same_variant(&a, &b),
+            (a, b) => a == b,
+        };
+        self.error == other.error && same_variant(&self.limit, &other.limit) && has_same_delay
+    }
+}

@@ -1,0 +1,427 @@
+//! Records that idempotence does not protect: a producer sends them again under new sequence numbers
+//! (KIP-360), or the leader has no state by which to recognise a retry. The scope is always what the producer
+//! had in flight to one partition.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
+use broker::time::Instant;
+use broker::trace::{AppendRole, BatchSummary, Observation};
+use plan::HostId;
+use plan::history::{HistoryEvent, Value};
+use plan::trace::{EventData, WorldEvent};
+use reports::model::CauseKind;
+use state::Model;
+
+use crate::anomaly::Subject;
+use crate::causes::behaviour::{CauseDescription, Explains, RETRY_APPENDED, plain, same_variant, text};
+use crate::causes::send_failed::{Limit, SendFailure};
+use crate::causes::state_expired::Expiry;
+use crate::causes::taint::TaintId;
+use crate::causes::topic_replaced::{Carryover, ReplacedTopic};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+
+/// A broker recognises a retry of this many of a producer's last batches. Source:
+/// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
+const NUM_BATCHES_TO_RETAIN: usize = 5;
+/// An upper bound on the batches in flight: five for each of several leaders. Source: ours.
+const RECENT_BATCHES: usize = 32;
+
+/// Producer id, producer epoch and first sequence number of a batch.
+type BatchIdentity = (ProducerId, ProducerEpoch, i32);
+
+/// A batch that a leader appended.
+#[derive(Debug, Clone, Copy)]
+struct Appended {
+    identity: BatchIdentity,
+    offset: Offset,
+    epoch: LeaderEpoch,
+    max_timestamp: i64,
+    event: u64,
+}
+
+impl Appended {
+    /// Returns whether a replica may have expired the producer whose last batch this is. Brokers expire
+    /// producers every `producer.id.expiration.check.interval.ms`, and when they rebuild a log's state.
+    fn may_have_expired(&self, log: usize, host: HostId, model: &Model) -> bool {
+        let mut intervals =
+            model.config().settings.nodes.iter().map(|node| node.producer_id_expiration_check);
+        let is_check_due = intervals.any(|interval| interval <= model.elapsed_on(host, Instant::ZERO));
+        model.may_have_expired(host, self.max_timestamp)
+            && model.log(log).replica(host).is_some_and(|replica| {
+                is_check_due && replica.expired_event > self.event || replica.rebuilt_event > self.event
+            })
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Sequences {
+    /// The last batches of each producer in each log, oldest first.
+    recent: BTreeMap<(usize, ProducerId), VecDeque<Appended>>,
+    /// The producers that had batches on a discarded branch: their newest epoch there, and the taint of the
+    /// branch.
+    lost: VecMap<(usize, ProducerId), (ProducerEpoch, TaintId)>,
+    /// The re-created topics for whose deleted predecessor a client has stale metadata.
+    stale_metadata: Vec<(HostId, String)>,
+    /// The first and last record in flight when a fault held a Produce request. It can arrive after its retry.
+    held: BTreeSet<(TopicPartition, Value, Value)>,
+}
+
+/// Records that `cause` may duplicate or reorder the records that the idempotent producer on `host` has in
+/// flight to a partition, starting at `refused` if that is earlier.
+fn taint_in_flight(
+    cause: Cause,
+    (host, partition): (HostId, &TopicPartition),
+    refused: Option<Value>,
+    observed: Observed<'_>,
+    taints: &mut Taints,
+) {
+    let pending = observed.model.client(host).pending(partition);
+    let is_idempotent =
+        |value: Value| observed.model.config().producer_of(value).is_some_and(|one| one.is_idempotent());
+    let Some([(oldest, _), (newest, _)]) = pending.filter(|[(oldest, _), _]| is_idempotent(*oldest)) else {
+        return;
+    };
+    let first = refused.map_or(oldest, |refused| oldest.min(refused)).0;
+    let scope = Subject::Records(Some(partition.clone())).over(first as i64..newest.0 as i64 + 1);
+    taints.add(Taint::new(cause, scope, observed.event.event));
+}
+
+/// Returns the hosts that write to a topic and have records in flight.
+fn active_writers<'a>(topic: &'a str, model: &'a Model) -> impl Iterator<Item = HostId> {
+    let writers = model.config().producers.iter().filter(move |producer| producer.topic == topic);
+    writers.map(|producer| producer.host).filter(|host| model.client(*host).in_flight > 0)
+}
+
+fn producer_expired(model: &Model) -> Cause {
+    Cause::StateExpired(Expiry::Producer { ms: model.config().producer_id_expiration.as_millis() })
+}
+
+fn reset_after(cause: &Cause) -> Cause {
+    Cause::SequenceReset(ResetTrigger::After(Box::new(cause.clone())))
+}
+
+/// Taints the records of producers that have no acknowledgement from a partition yet, if records were deleted from
+/// it. Its leader then accepts any first sequence number of an unknown producer, so a later batch can overtake the
+/// first one (KAFKA-14312).
+fn on_first_batch_overtaken(log: usize, leader: HostId, observed: Observed<'_>, taints: &mut Taints) {
+    let model = observed.model;
+    let start = model.log(log).replica(leader).map_or(0, |replica| replica.start);
+    let Some(deletion) = taints.at(&Subject::Log(log), start - 1).filter(|_| start > 0) else { return };
+    let (cause, partition) = (reset_after(&deletion.cause), &model.log(log).id.partition);
+    for host in active_writers(&partition.topic, model) {
+        if !model.client(host).acked.contains_key(partition) {
+            taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
+        }
+    }
+}
+
+impl Detector for Sequences {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+        let (branch, failure) = (context.branch, context.failure.as_ref());
+        let Observed { event, step, model } = observed;
+        if let (Some(branch), Some(log), Some(fork)) = (branch, step.log, &step.fork) {
+            let batches = model.log(log).discarded_batches(fork).filter(|batch| batch.producer_id >= 0);
+            batches.for_each(|batch| {
+                _ = self.lost.insert((log, batch.producer_id), (batch.producer_epoch, branch))
+            });
+        }
+        let Some(host) = event.host else { return };
+        match (&event.data, step.log) {
+            (
+                EventData::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. }),
+                Some(log),
+            ) => {
+                self.on_append(log, host, batch, observed, taints);
+            }
+            (EventData::Node(_), Some(log)) => on_records_removed(log, observed, taints),
+            (EventData::Client(HistoryEvent::OutOfSequence { partition, first, identity, by }), _) => {
+                if let Some(cause) = self.reset_cause(partition, (*first, *identity), *by, observed, taints) {
+                    taint_in_flight(cause, (host, partition), Some(*first), observed, taints);
+                }
+            }
+            // A batch that expires leaves the later sequences alone; one that fails with a broker's error
+            // does not (KAFKA-14397).
+            (EventData::Client(HistoryEvent::Failed { partition, error, values, .. }), _)
+                if error != "TimeoutException" =>
+            {
+                let Some(failure) = failure else { return };
+                taint_in_flight(
+                    reset_after(failure),
+                    (host, partition),
+                    values.first().copied(),
+                    observed,
+                    taints,
+                );
+            }
+            (EventData::World(WorldEvent::MessageHeld { from, message, .. }), _)
+                if message == "Produce request" =>
+            {
+                for partition in model.logs().map(|(_, log)| &log.id.partition) {
+                    let pending = model.client(*from).pending(partition);
+                    self.held.extend(pending.map(|[(first, _), (last, _)]| (partition.clone(), first, last)));
+                }
+            }
+            (EventData::Client(HistoryEvent::TopicReplaced { topic, topic_id }), _) => {
+                self.on_topic_replaced(host, topic, *topic_id, observed, taints)
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Sequences {
+    fn on_append(
+        &mut self,
+        log: usize,
+        host: HostId,
+        batch: &BatchSummary,
+        observed: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        if batch.base_sequence < 0 {
+            return;
+        }
+        let (model, identity) =
+            (observed.model, (batch.producer_id, batch.producer_epoch, batch.base_sequence));
+        let recent = self.recent.entry((log, batch.producer_id)).or_default();
+        if recent.is_empty() && batch.base_sequence > 0 {
+            on_first_batch_overtaken(log, host, observed, taints);
+        }
+        let is_in_log = |one: &&Appended| {
+            let epoch = model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(one.offset));
+            one.offset < batch.base_offset && epoch == Some(one.epoch)
+        };
+        let has_old = recent.iter().any(|one| model.may_have_expired(host, one.max_timestamp));
+        if has_old
+            && recent.iter().rev().find(is_in_log).is_none_or(|last| last.may_have_expired(log, host, model))
+        {
+            on_producer_expired(log, host, batch, observed, taints);
+            let partition = &model.log(log).id.partition;
+            let is_late = recent.back().is_some_and(|last| last.identity >= identity);
+            for (_, first, last) in self.held.iter().filter(|(own, ..)| is_late && own == partition) {
+                let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
+                taints.add(Taint::new(producer_expired(model), scope, observed.event.event));
+            }
+        }
+        // A leader that does not continue a sequence does not have it.
+        while recent.back().is_some_and(|last| last.identity >= identity) {
+            recent.pop_back();
+        }
+        let (offset, epoch, max_timestamp) = (batch.base_offset, batch.leader_epoch, batch.max_timestamp);
+        recent.push_back(Appended { identity, offset, epoch, max_timestamp, event: observed.event.event });
+        if recent.len() > RECENT_BATCHES {
+            recent.pop_front();
+        }
+    }
+
+    /// Returns the cause for which a broker could legitimately reject a batch with
+    /// `OUT_OF_ORDER_SEQUENCE_NUMBER` although the batch may be in the log. A transactional producer aborts
+    /// instead of renumbering. Source: `TransactionManager.canRetry`.
+    fn reset_cause(
+        &self,
+        partition: &TopicPartition,
+        (first, identity): (Value, BatchIdentity),
+        by: NodeId,
+        observed: Observed<'_>,
+        taints: &Taints,
+    ) -> Option<Cause> {
+        let Observed { event, model, .. } = observed;
+        let writer = model.config().producer_of(first).filter(|writer| writer.transactional_id.is_none())?;
+        let log = model.log_of(partition)?;
+        let earlier = taints.at(&Subject::Records(Some(partition.clone())), first.0 as i64);
+        let lost = self.lost.get(&(log, identity.0)).filter(|(epoch, _)| identity.1 <= *epoch);
+        if self.stale_metadata.iter().any(|(host, topic)| Some(*host) == event.host && *topic == writer.topic)
+        {
+            Some(reset_after(&Cause::TopicReplaced(ReplacedTopic(
+                partition.topic.clone(),
+                Carryover::Offset,
+            ))))
+        } else if let Some((_, branch)) = lost {
+            Some(reset_after(&taints.get(*branch).cause))
+        } else if let Some(earlier) = earlier {
+            Some(earlier.cause.clone())
+        } else if model.leader_of(model.log(log)) != model.host_of(by) {
+            Some(Cause::SequenceReset(ResetTrigger::StaleLeader))
+        } else if self.has_expired(log, identity, model.host_of(by)?, model) {
+            Some(producer_expired(model))
+        } else {
+            self.is_evicted(log, identity).then_some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
+        }
+    }
+
+    /// Returns whether a broker may have expired the producer after this batch, possibly while it was a follower.
+    fn has_expired(&self, log: usize, identity: BatchIdentity, broker: HostId, model: &Model) -> bool {
+        let mut recent = self.recent.get(&(log, identity.0)).into_iter().flatten();
+        recent.any(|one| one.identity == identity && one.may_have_expired(log, broker, model))
+    }
+
+    /// Returns whether a batch was appended and followed by as many as a broker remembers, the last of them
+    /// by a later leader. `max.in.flight.requests.per.connection` counts separately for each leader. Seen
+    /// with 4.4.0: `findings/six-batches-double.sh`.
+    fn is_evicted(&self, log: usize, identity: BatchIdentity) -> bool {
+        let recent = self.recent.get(&(log, identity.0)).into_iter().flatten();
+        let epochs: Vec<LeaderEpoch> =
+            recent.skip_while(|one| one.identity != identity).map(|one| one.epoch).collect();
+        epochs.len() > NUM_BATCHES_TO_RETAIN && epochs.first() < epochs.last()
+    }
+
+    /// Taints a client's in-flight records if stale metadata gives it the id of a deleted topic, which
+    /// rejects the client's sequence numbers.
+    fn on_topic_replaced(
+        &mut self,
+        host: HostId,
+        topic: &str,
+        topic_id: TopicId,
+        observed: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        self.stale_metadata.retain(|(client, name)| (*client, name.as_str()) != (host, topic));
+        let logs = || observed.model.logs_of(topic);
+        if logs().any(|log| !log.is_deleted && log.id.topic_id != topic_id) {
+            self.stale_metadata.push((host, topic.to_owned()));
+            let cause = reset_after(&Cause::TopicReplaced(ReplacedTopic(topic.into(), Carryover::Offset)));
+            logs().for_each(|log| {
+                taint_in_flight(cause.clone(), (host, &log.id.partition), None, observed, taints)
+            });
+        }
+    }
+}
+
+/// Records that the leader may have expired this batch's producer, after which it accepts any sequence number
+/// (`ProducerStateManager.isProducerExpired`).
+fn on_producer_expired(
+    log: usize,
+    leader: HostId,
+    batch: &BatchSummary,
+    observed: Observed<'_>,
+    taints: &mut Taints,
+) {
+    let model = observed.model;
+    let cause = producer_expired(model);
+    taints.add_for_current_event(Taint::new(
+        cause.clone(),
+        Subject::Sequences(log).at(batch.base_offset),
+        observed.event.event,
+    ));
+    let partition = &model.log(log).id.partition;
+    let is_other = |host: &HostId| {
+        let (log, acked) = (model.log(log), model.client(*host).acked.get(partition));
+        let last = acked.and_then(|acked| log.batch_at(&log.committed, acked.offset));
+        last.filter(|last| last.producer_id >= 0).is_some_and(|last| {
+            last.producer_id != batch.producer_id && !model.may_have_expired(leader, last.max_timestamp)
+        })
+    };
+    for host in active_writers(&partition.topic, model).filter(|host| !is_other(host)) {
+        if let Some((first, last)) = model.client(host).indeterminate.get(partition) {
+            let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
+            taints.add(Taint::new(cause.clone(), scope, observed.event.event));
+        }
+        taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
+    }
+}
+
+/// Taints the in-flight records of producers whose batches may have been deleted or compacted away. A replica
+/// that starts after them cannot detect the retry of a batch among them whose response was lost. Source:
+/// `truncateFullyAndStartAt`, `ProducerAppendInfo.checkSequence`.
+fn on_records_removed(log: usize, observed: Observed<'_>, taints: &mut Taints) {
+    let Observed { step, model, .. } = observed;
+    let (to, cause) = match (&step.deletion, step.removed.last()) {
+        (Some(deletion), _) => {
+            let Some(taint) = taints.at(&Subject::Log(log), deletion.to - 1) else { return };
+            (deletion.to, reset_after(&taint.cause))
+        }
+        (None, Some((last, _))) => (last.offset + 1, Cause::SequenceReset(ResetTrigger::Compaction)),
+        (None, None) => return,
+    };
+    let partition = &model.log(log).id.partition;
+    for host in active_writers(&partition.topic, model) {
+        let acked = model.client(host).acked.get(partition);
+        if acked.is_none_or(|acked| acked.log != Some(log) || acked.offset + 1 < to) {
+            taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
+        }
+    }
+}
+
+/// Why a producer renumbered its batches, or a broker no longer recognised them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ResetTrigger {
+    /// A stale leader rejected a sequence number.
+    StaleLeader,
+    /// More batches were in flight to two leaders than a broker remembers.
+    TooManyInFlight,
+    /// Compaction removed the producer's batches, so a broker no longer knew its sequence numbers.
+    Compaction,
+    /// Another cause removed or failed an earlier batch.
+    After(Box<Cause>),
+    /// An external client sent failed records again under other sequence numbers. Its frames do not show why.
+    External,
+}
+
+impl Behaviour for ResetTrigger {
+    const SITUATIONS: &[CauseRow] = &[CauseRow {
+        kind: CauseKind::SequenceReset,
+        recorded_when: "An idempotent producer has to renumber batches, or a leader cannot recognise a \
+                retry: after a rejection by a stale leader, more than five batches in flight to two \
+                leaders, or an earlier batch that failed, was lost, deleted or compacted. Also when a \
+                producer's first batch is overtaken in a partition from which records were deleted.",
+        scope: "The records that the producer had in flight to that partition.",
+        closes: "Never.",
+        explains: "Duplicates, reordering, conflicting offsets; wrong results of a stream application \
+                that wrote them",
+        source: "KIP-360, KAFKA-14397, KAFKA-14312",
+    }];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::SequenceReset
+    }
+
+    fn explains(&self) -> Explains {
+        &[RETRY_APPENDED]
+    }
+
+    fn text(&self) -> CauseDescription {
+        match self {
+            ResetTrigger::StaleLeader => {
+                plain("a stale leader rejected a sequence number, and the producer reset its sequences")
+            }
+            ResetTrigger::TooManyInFlight => plain(
+                "more than five batches were in flight to an old and a new leader, and the producer reset its sequences",
+            ),
+            ResetTrigger::Compaction => plain("cleanup.policy=compact"),
+            ResetTrigger::External => text(
+                "an idempotent producer sent failed records again under new sequence numbers",
+                "a delivery.timeout.ms that outlasts the outage, and leaving retries to the producer",
+            ),
+            ResetTrigger::After(cause) => match &**cause {
+                Cause::SendFailed(SendFailure { limit: Limit::DeliveryTimeout { ms, .. }, .. }) => {
+                    plain(format!("delivery.timeout.ms={ms}"))
+                }
+                Cause::SendFailed(failure) => {
+                    let failed = failure.text();
+                    CauseDescription {
+                        reason: format!("a sequence number reset after {}", failed.reason),
+                        ..failed
+                    }
+                }
+                other => other.text(),
+            },
+        }
+    }
+
+    fn is_similar_to(&self, other: &Self) -> bool {
+        match (self, other) {
+            (ResetTrigger::After(a), ResetTrigger::After(b)) => similar_triggers(a, b),
+            _ => self == other,
+        }
+    }
+}
+
+/// A failed send resets the sequence numbers, whatever has delayed it.
+fn similar_triggers(a: &Cause, b: &Cause) -> bool {
+    match (a, b) {
+        (Cause::SendFailed(a), Cause::SendFailed(b)) => same_variant(&a.limit, &b.limit),
+        _ => a.is_similar_to(b),
+    }
+}

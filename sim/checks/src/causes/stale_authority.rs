@@ -1,0 +1,210 @@
+//! `stale-authority`: a leader or coordinator responded after another had taken over its role.
+
+use std::sync::Arc;
+
+use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::time::Instant;
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::EventData;
+use reports::model::CauseKind;
+use state::{ContributingEvent, LogModel};
+
+use crate::anomaly::{AnomalyKind, Subject};
+use crate::causes::behaviour::{
+    CauseDescription, DUPLICATED, Explains, LOST, NO_PROGRESS, WRONG_RESULTS, plain,
+};
+use crate::causes::scopes::input_from;
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+
+/// The role in which a replaced node responded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StaleRole {
+    /// A stale leader returned an old end offset to a client that had just started (KIP-320).
+    Leader,
+    /// A stale leader returned an old changelog end offset to a restoring task (`StoreChangelogReader`).
+    ChangelogLeader,
+    /// A group coordinator returned old offsets.
+    Coordinator,
+    /// A group coordinator admitted a static member without persisting it (KIP-345).
+    UnpersistedMember,
+    /// A delayed JoinGroup of a static member's previous process replaced the running one (KIP-345).
+    LateJoin,
+}
+
+impl Behaviour for StaleRole {
+    const SITUATIONS: &[CauseRow] = &[CauseRow {
+        kind: CauseKind::StaleAuthority,
+        recorded_when: "A replaced leader returns an end offset to a new client or a restoring task; a \
+                replaced or lagging coordinator returns offsets; a coordinator fails before it has \
+                persisted a static member, or gets a delayed JoinGroup from that member's previous \
+                process.",
+        scope: "That response, and the input that is processed again; the results of the restoring \
+                application; the fenced member.",
+        closes: "Response: same event. Member: when it restarts. Otherwise never.",
+        explains: "Old end offsets and committed offsets, duplicates, wrong stream results, a fenced \
+                member and its unread records",
+        source: "KIP-320, KIP-345, `CoordinatorLoaderImpl`, `StoreChangelogReader`",
+    }];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::StaleAuthority
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        match self {
+            StaleRole::Leader => &[&[(Rewind, None)]],
+            StaleRole::ChangelogLeader => &[WRONG_RESULTS],
+            StaleRole::Coordinator => &[&[
+                (OffsetRewound, None),
+                (OffsetMissing, None),
+                (OlderOffsetMissing, None),
+                (Duplicate, DUPLICATED),
+                (ChangedResult, LOST),
+            ]],
+            StaleRole::UnpersistedMember | StaleRole::LateJoin => &[&[(Exited, None)], NO_PROGRESS],
+        }
+    }
+
+    fn text(&self) -> CauseDescription {
+        match self {
+            StaleRole::Leader => plain("a stale leader returned an old end offset"),
+            StaleRole::ChangelogLeader => plain("a store was restored from a stale leader of its changelog"),
+            StaleRole::Coordinator => plain("a stale group coordinator returned an old offset"),
+            StaleRole::LateJoin => {
+                plain("group.instance.id, and a delayed JoinGroup request of the member's previous process")
+            }
+            StaleRole::UnpersistedMember => plain(
+                "group.instance.id, and a group coordinator that failed before it had persisted a new member",
+            ),
+        }
+    }
+}
+
+/// Records the responses of replaced leaders and coordinators.
+#[derive(Debug, Default)]
+pub struct StaleResponses;
+
+impl Detector for StaleResponses {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+        let Observed { event, model, .. } = observed;
+        match &event.data {
+            EventData::Client(HistoryEvent::EndOffset { partition, offset }) => {
+                if let Some(log) = model.log_of(partition)
+                    && let Some(taint) = stale_end_offset_taint(model.log(log), *offset, observed)
+                {
+                    taints.add_for_current_event(taint);
+                }
+            }
+            EventData::Client(HistoryEvent::OffsetsFetched { group, by, sent_at, offsets })
+                if model.config().has_groups() =>
+            {
+                on_offset_fetch(group, (*by, *sent_at), offsets, observed, taints)
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Returns the cause to record for a ListOffsets response that holds the high watermark of a stale leader. A
+/// client that has just started knows no leader epoch by which to reject it (KIP-320).
+fn stale_end_offset_taint(
+    log: &LogModel,
+    end: Offset,
+    Observed { event, model, .. }: Observed<'_>,
+) -> Option<Taint> {
+    let (client, leader) = (event.host?, model.leader_of(log));
+    let started = model.client(client).started;
+    let mut stale =
+        log.replicas.iter().filter(|(host, replica)| Some(**host) != leader && replica.led_until >= started);
+    stale.any(|(_, replica)| replica.high_watermark == end).then(|| {
+        Taint::new(Cause::StaleAuthority(StaleRole::Leader), Subject::Response(client).whole(), event.event)
+    })
+}
+
+/// Taints an OffsetFetch response that may have stale offsets: the broker has been replaced as the group
+/// coordinator, or had not yet committed what its predecessor wrote (`CoordinatorLoaderImpl`;
+/// `findings/deposed-coordinator-doubles.sh`).
+fn on_offset_fetch(
+    group: &Arc<str>,
+    (by, requested_at): (NodeId, Instant),
+    offsets: &[(TopicPartition, Option<Offset>)],
+    observed: Observed<'_>,
+    taints: &mut Taints,
+) {
+    let Observed { event, model, .. } = observed;
+    let (Some(client), Some(broker)) = (event.host, model.host_of(by)) else { return };
+    let caught_up_at = model.offsets_log(group).and_then(|log| model.log(log).caught_up_at);
+    if caught_up_at.is_some_and(|at| at <= requested_at) && model.is_coordinator(broker, group) {
+        return;
+    }
+    let response =
+        ContributingEvent::event(event, format!("{} returns stale offsets of {group}", model.name(broker)));
+    let stale = Taint::new(
+        Cause::StaleAuthority(StaleRole::Coordinator),
+        Subject::Response(client).whole(),
+        event.event,
+    )
+    .with_responsible(model.fault_at(broker, event.event).into_iter().chain([response]));
+    for (partition, offset) in offsets {
+        let offset = offset.unwrap_or(0);
+        let is_old =
+            model.commits(&(group.clone(), partition.clone())).iter().any(|commit| commit.offset > offset);
+        let reprocessed = input_from(group, partition, offset, model).filter(|_| is_old);
+        reprocessed.into_iter().for_each(|scope| _ = taints.add(stale.derive(scope)));
+    }
+    taints.add_for_current_event(stale);
+}
+
+/// Returns the cause to record for a static member that was fenced although no other instance has its
+/// `group.instance.id` (KIP-345).
+///
+/// The coordinator of a classic group gives a joining member a new `member.id`, and persists it when the
+/// rebalance is over. If the coordinator fails before that, or the record is lost, its successor knows the
+/// old id. Source: recipe P24, `completeClassicGroupJoin`.
+pub fn fenced_by_new_coordinator(
+    host: HostId,
+    group: &str,
+    is_persisted: bool,
+    observed: Observed<'_>,
+    taints: &Taints,
+) -> Option<Taint> {
+    let Observed { event, model, .. } = observed;
+    let (scope, log) = (Subject::Client(host).whole(), model.offsets_log(group)?);
+    let exit = ContributingEvent::event(
+        event,
+        format!("static member {} is fenced by a new group coordinator", model.name(host)),
+    );
+    if is_persisted {
+        let started = model.client(host).started as i64;
+        let lost =
+            taints.of(&Subject::Membership(group.into())).rfind(|taint| taint.scope.range.end > started)?;
+        return Some(lost.derive(scope).with_responsible([exit]));
+    }
+    let cause = Cause::StaleAuthority(StaleRole::UnpersistedMember);
+    let (log, started) = (model.log(log), model.client(host).started);
+    let mut others = log.replicas.iter().filter(|(other, _)| Some(**other) != model.leader_of(log));
+    let has_changed =
+        log.last_takeover_event > started || others.any(|(_, replica)| replica.led_until >= started);
+    (log.leaders.len() > 1 && has_changed).then(|| Taint::caused_by(cause, scope, exit))
+}
+
+/// Returns the cause to record for a static member that a delayed JoinGroup of its previous process has
+/// replaced (KIP-345). The request arrives when the fault ends at the latest, and the member learns of it
+/// within a session.
+pub fn fenced_by_late_join(
+    host: HostId,
+    group: &str,
+    Observed { event, model, .. }: Observed<'_>,
+) -> Option<Taint> {
+    let session = model.config().groups.get(group)?.session_timeout.1;
+    let exit = ContributingEvent::event(
+        event,
+        format!("static member {} is fenced by a delayed join of its previous process", model.name(host)),
+    );
+    let is_recent = model.undisturbed_since().is_none_or(|since| event.at <= since + session);
+    is_recent.then(|| {
+        Taint::caused_by(Cause::StaleAuthority(StaleRole::LateJoin), Subject::Client(host).whole(), exit)
+    })
+}

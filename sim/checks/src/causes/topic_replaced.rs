@@ -1,0 +1,259 @@
+//! `topic-replaced`: a topic was re-created under the same name (KIP-516, KAFKA-12257).
+
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::TopicPartition;
+use broker::trace::{MetadataEvent, Observation};
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason};
+use plan::trace::{EventData, WorldEvent};
+use reports::model::CauseKind;
+use state::{ContributingEvent, EndOfRun, EventView, GroupPartition, LogModel, Model};
+
+use crate::anomaly::{AnomalyKind, Reader, Subject};
+use crate::causes::behaviour::{CauseDescription, DUPLICATED, Explains, NO_PROGRESS, REORDERED, plain, text};
+use crate::causes::deleted_by_request::DeletedTopic;
+use crate::causes::repartitioned::repartition;
+use crate::causes::scopes::{group_reads, input_from};
+use crate::causes::{Behaviour, Blocking, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+
+/// A re-created topic, and what a client has kept of the deleted one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReplacedTopic(pub Arc<str>, pub Carryover);
+
+/// What a client carried over from a deleted topic to its successor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Carryover {
+    Offset,
+    LeaderEpoch,
+    /// The client's assignment, under `group.protocol=consumer`.
+    Assignment,
+    /// The partition count by which a producer had placed keys, if the new topic has another.
+    PartitionCount,
+}
+
+impl Behaviour for ReplacedTopic {
+    const SITUATIONS: &[CauseRow] = &[CauseRow {
+        kind: CauseKind::TopicReplaced,
+        recorded_when: "A topic is re-created, and a client carries over an offset, a leader epoch, an \
+                assignment or a partition count.",
+        scope: "Offsets below the end of the deleted partition, for readers that had a position in \
+                it; the input that a group receives again; the partition that a member cannot read; \
+                the keys of later records, if a client re-created the topic with another partition count.",
+        closes: "Never, unless the client kept a leader epoch of the deleted topic: then when the new \
+                partition reaches that epoch, or the group reads again.",
+        explains: "Duplicates, skipped or unread records, stalled readers, keys in several partitions",
+        source: "KIP-516, KAFKA-12257",
+    }];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::TopicReplaced
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        match self.1 {
+            Carryover::PartitionCount => &[&[(Reordered, REORDERED), (Conflict, None)]],
+            _ => &[&[(Duplicate, DUPLICATED), (Skipped, None), (OutputNotDelivered, None)], NO_PROGRESS],
+        }
+    }
+
+    fn text(&self) -> CauseDescription {
+        let ReplacedTopic(topic, carryover) = self;
+        match carryover {
+            Carryover::Offset => text(
+                format!("{topic} was deleted and re-created"),
+                "auto.offset.reset=earliest, and stopping the consumers first: a running one keeps its old position",
+            ),
+            Carryover::LeaderEpoch => {
+                plain(format!("a stale leader epoch of {topic}, which was deleted and re-created"))
+            }
+            Carryover::PartitionCount => {
+                plain(format!("a client re-created {topic} with another partition count"))
+            }
+            Carryover::Assignment => plain(format!("{topic} was deleted and re-created")),
+        }
+    }
+
+    fn is_similar_to(&self, other: &Self) -> bool {
+        self.1 == other.1
+    }
+}
+
+/// Records what clients carry over from deleted topics.
+#[derive(Debug, Default)]
+pub struct ReplacedTopics {
+    /// The clients that had a position in a partition of a deleted topic.
+    deleted_topic_readers: VecSet<(HostId, TopicPartition)>,
+    /// The generation of each member, and the topics that were deleted since it joined that generation.
+    generations: VecMap<HostId, (i32, Vec<String>)>,
+    /// The partitions in which a group has started with a leader epoch of the deleted topic, until it reads again.
+    stuck: VecMap<GroupPartition, Taint>,
+}
+
+impl Detector for ReplacedTopics {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+        let Observed { event, step, model } = observed;
+        if let Some(deletion) = &step.topic_deletion {
+            self.stuck.retain(|(_, partition), _| !deletion.includes(partition));
+            for (_, deleted) in self.generations.values_mut() {
+                deleted.push(deletion.topic.clone());
+            }
+        }
+        if !context.deleted_topics.is_empty() {
+            self.track_deleted_topic_readers(observed);
+        }
+        let Some(host) = event.host else { return };
+        match &event.data {
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::TopicCreated { topic, .. },
+                ..
+            }) if step.is_new_metadata && model.is_auto_created(topic) => {
+                let before = model.logs_of(topic).count();
+                if model.config().settings.nodes.iter().any(|node| node.num_partitions as usize != before) {
+                    let cause =
+                        Cause::TopicReplaced(ReplacedTopic(topic.as_str().into(), Carryover::PartitionCount));
+                    let created = ContributingEvent::event(event, format!("a client re-creates {topic}"));
+                    repartition(topic, &cause, &created, model, taints);
+                }
+            }
+
+            EventData::World(WorldEvent::Stopped { .. }) => _ = self.generations.remove(&host),
+            EventData::Client(HistoryEvent::GroupAssigned { generation, .. }) => {
+                let known = self.generations.entry(host).or_default();
+                if known.0 != *generation {
+                    *known = (*generation, Vec::new());
+                }
+            }
+            EventData::Client(
+                HistoryEvent::Polled { partition, .. } | HistoryEvent::Positioned { partition, .. },
+            ) => {
+                if model.deleted_logs(partition).next().is_some()
+                    && let Some(group) = model.config().group_of(host)
+                {
+                    self.on_read(host, (group.into(), partition.clone()), context, observed, taints);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn blocks(&self, _: &Taints, model: &Model) -> Vec<Blocking> {
+        let stuck =
+            self.stuck.iter().filter(|((_, partition), _)| model.is_below_deleted_topic_epoch(partition));
+        stuck.map(|(_, taint)| Blocking::permanent(taint.clone())).collect()
+    }
+
+    fn finish(&self, _: &EndOfRun, context: &Context, model: &Model, taints: &mut Taints) {
+        for (host, partition) in &self.deleted_topic_readers {
+            let log = model.log_of(partition).filter(|log| !model.log(*log).is_deleted);
+            let Some((log, DeletedTopic { request, .. })) =
+                log.zip(context.deleted_topics.get(&*partition.topic))
+            else {
+                continue;
+            };
+            let reader = model
+                .config()
+                .group_of(*host)
+                .map_or(Reader::Standalone, |group| Reader::Group(group.into()));
+            let scope = Subject::Reads(log, reader).over(0..model.deleted_topic_end(partition));
+            let cause = Cause::TopicReplaced(ReplacedTopic(partition.topic.clone(), Carryover::Offset));
+            taints.add(Taint::caused_by(cause, scope, request.clone()));
+        }
+    }
+}
+
+impl ReplacedTopics {
+    /// Notes the clients that have or get a position in a topic that is deleted.
+    fn track_deleted_topic_readers(&mut self, Observed { event, step, model }: Observed<'_>) {
+        if let Some(deletion) = &step.topic_deletion {
+            for (host, client) in model.clients() {
+                let read = client
+                    .reads
+                    .keys()
+                    .map(|log| &model.log(*log).id.partition)
+                    .filter(|one| deletion.includes(one));
+                self.deleted_topic_readers.extend(read.map(|partition| (host, partition.clone())));
+            }
+        }
+        let (EventData::Client(data), Some(host)) = (&event.data, event.host) else {
+            return;
+        };
+        let (partition, offset) = match data {
+            HistoryEvent::Positioned { partition, offset, .. } => (partition, *offset),
+            HistoryEvent::Polled { partition, .. } => (partition, 0),
+            _ => return,
+        };
+        // ListOffsets names a topic and not its id, so a stale broker can return an offset of the deleted
+        // one.
+        let is_of_old = |log: &LogModel| log.is_deleted || offset > log.max_high_watermark;
+        if model.log_of(partition).is_some_and(|log| is_of_old(model.log(log)))
+            || !matches!(model.event_view(event), EventView::Unchanged)
+        {
+            self.deleted_topic_readers.insert((host, partition.clone()));
+        }
+    }
+
+    /// Processes a poll or a new position of a member in a topic that was deleted.
+    fn on_read(
+        &mut self,
+        host: HostId,
+        key: GroupPartition,
+        context: &Context,
+        Observed { event, model, .. }: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let (group, partition) = &key;
+        let Some(log) = model.log_of(partition) else { return };
+        let request = context.deleted_topics.get(&*partition.topic).map(|deletion| &deletion.request);
+        let replaced = |carryover| Cause::TopicReplaced(ReplacedTopic(partition.topic.clone(), carryover));
+        match &event.data {
+            EventData::Client(HistoryEvent::Polled { records, .. }) => {
+                let Some(((first, _), (last, _))) = records.first().zip(records.last()) else { return };
+                self.stuck.remove(&key);
+                // Under KIP-848 the coordinator assigns the new topic, which has another id, while this member still
+                // reads it by name.
+                let mut deleted = self.generations.get(&host).into_iter().flat_map(|(_, deleted)| deleted);
+                if let Some(request) = request
+                    && model.config().groups[&**group].feature.is_some()
+                    && deleted.any(|topic| **topic == *partition.topic)
+                    && matches!(model.event_view(event), EventView::Unchanged)
+                {
+                    let scope = Subject::Input(log, group.clone()).over(*first..last + 1);
+                    taints.add(Taint::caused_by(replaced(Carryover::Assignment), scope, request.clone()));
+                }
+            }
+            EventData::Client(HistoryEvent::Positioned { offset, reason, .. }) => {
+                let name = model.name(host);
+                if let Some(request) = request
+                    && matches!(model.event_view(event), EventView::DeletedTopic)
+                    && let Some(scope) = input_from(group, partition, *offset, model)
+                {
+                    let what = format!(
+                        "{name} treats the re-created {partition} as the deleted one and rewinds to offset {offset}"
+                    );
+                    let taint = Taint::new(replaced(Carryover::Offset), scope, event.event);
+                    taints.add(
+                        taint.with_responsible([request.clone(), ContributingEvent::event(event, what)]),
+                    );
+                }
+                // The member treats every leader as stale until the new topic reaches that epoch
+                // (`Metadata.updateLastSeenEpochIfNewer`).
+                if *reason == PositionReason::Committed && model.is_below_deleted_topic_epoch(partition) {
+                    let what = format!(
+                        "{name} starts at offset {offset}, which was committed with a leader epoch of the deleted topic"
+                    );
+                    let start = ContributingEvent::event(event, what);
+                    let taint = Taint::caused_by(
+                        replaced(Carryover::LeaderEpoch),
+                        group_reads(group, log).whole(),
+                        start,
+                    );
+                    self.stuck.insert(key, taint);
+                }
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,291 @@
+//! Causes for losing records that were sent with `acks=1` (which only a leader change can lose) or with
+//! `acks=0`.
+
+use broker::collections::VecMap;
+use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::history::{Acks, HistoryEvent, Value};
+use plan::trace::{EventData, WorldEvent};
+use reports::model::CauseKind;
+use state::{EndOfRun, Model};
+
+use crate::anomaly::{AnomalyKind, Subject};
+use crate::causes::behaviour::{CauseDescription, Explains, LOST, plain};
+use crate::causes::outages::RootCause;
+use crate::causes::scopes::records_of;
+use crate::causes::send_failed::can_be_rejected;
+use crate::causes::taint::TaintId;
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+
+/// A leader change, tracked until a producer can get no more acknowledgements from the previous leaders.
+#[derive(Debug)]
+struct Failover {
+    log: usize,
+    producer: HostId,
+    taint: TaintId,
+    /// A time at which only the current leader was leading.
+    settled: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+pub struct WeakAcks {
+    failovers: Vec<Failover>,
+    /// For each producer with `acks=0`, the time until which it may write to a connection that a broker has
+    /// closed.
+    disconnected_until: VecMap<HostId, Instant>,
+    /// For each producer with `acks=0`, the time of its last write, and the records of that instant with
+    /// their partition numbers.
+    last_written: VecMap<HostId, (Instant, Vec<(i32, Value)>)>,
+}
+
+impl Detector for WeakAcks {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+        let Observed { event, step, model } = observed;
+        if let EventData::Client(HistoryEvent::Acked { acks: Acks::Leader, .. }) = event.data {
+            self.failovers.retain_mut(|failover| {
+                let is_over = event.host == Some(failover.producer) && failover.is_over(observed);
+                taints.get_mut(failover.taint).closed = is_over.then_some(event.event);
+                !is_over
+            });
+        }
+        self.observe_early_send(observed, taints);
+        self.observe_dropped_connection(observed, taints);
+        let Some((index, log)) = step.log.map(|index| (index, model.log(index))) else { return };
+        let before = step.partition.as_ref().and_then(|change| change.before.as_ref());
+        let has_new_epoch = before.is_some_and(|before| before.leader_epoch != log.newest_epoch);
+        // A leader that loses power may be the only replica, and lead again in the same epoch.
+        if has_new_epoch || step.reopened.is_some() {
+            self.open(index, observed, taints);
+        }
+    }
+
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+        let config = model.config();
+        let is_operated = !config.topic_deletions.is_empty()
+            || !config.partition_additions.is_empty()
+            || !config.settings.changes.is_empty();
+        for producer in config.producers.iter().filter(|producer| producer.acks == Acks::None) {
+            let is_first_incarnation = model
+                .client(producer.host)
+                .newest
+                .is_none_or(|value| value.producer() % Value::INCARNATIONS == 0);
+            let is_safe = model.has_had_no_fault(&[producer.host])
+                && !is_operated
+                && config.quotas_of(producer.host).next().is_none()
+                && is_first_incarnation
+                && model.is_running(producer.host)
+                && !can_be_rejected(producer, model);
+            if !is_safe {
+                taints.add(Taint::new(
+                    Cause::WeakAck(Acks::None),
+                    Subject::Records(None).over(records_of(producer)),
+                    0,
+                ));
+            }
+        }
+    }
+}
+
+impl WeakAcks {
+    /// Records that a batch with `acks=0` may be lost because the first leader of a new partition has not
+    /// started yet. The broker then closes the connection (`KafkaApis.handleProduceRequest`), which also
+    /// loses the batches that the producer sends within the next round trip.
+    fn observe_early_send(&mut self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
+        let (EventData::Client(HistoryEvent::Acked { acks: Acks::None, partition, values, .. }), Some(host)) =
+            (&event.data, event.host)
+        else {
+            return;
+        };
+        if model.log_of(partition).is_none_or(|log| model.log(log).last_takeover_event == 0) {
+            self.disconnected_until.insert(host, event.at + model.config().round_trip);
+        }
+        if self.disconnected_until.get(&host).is_some_and(|until| event.at <= *until) {
+            for value in values {
+                let scope = Subject::Records(None).at(value.0 as i64);
+                taints.add(Taint::new(Cause::WeakAck(Acks::None), scope, event.event));
+            }
+        }
+    }
+
+    /// Records that the records in a request with `acks=0` are lost because the network had dropped its
+    /// connection. The network reports that after the producer has reported the records, at the same instant.
+    fn observe_dropped_connection(&mut self, Observed { event, .. }: Observed<'_>, taints: &mut Taints) {
+        let Some(host) = event.host else { return };
+        match &event.data {
+            EventData::Client(HistoryEvent::Acked { acks: Acks::None, partition, values, .. }) => {
+                let (at, records) = self.last_written.entry(host).or_insert((event.at, Vec::new()));
+                if std::mem::replace(at, event.at) != event.at {
+                    records.clear();
+                }
+                records.extend(values.iter().map(|value| (partition.partition, *value)));
+            }
+            EventData::World(WorldEvent::DroppedConnectionUsed { idle_timeout, partitions, .. }) => {
+                let written = self.last_written.get(&host).filter(|(at, _)| *at == event.at);
+                let records = written.into_iter().flat_map(|(_, records)| records);
+                for (_, value) in records.filter(|(partition, _)| partitions.contains(partition)) {
+                    let scope = Subject::Records(None).at(value.0 as i64);
+                    // Like `acks=0` itself, it is open from the start, so that the more specific reason is
+                    // reported.
+                    taints.add(Taint::new(
+                        Cause::SentOnDroppedConnection(DroppedConnection(*idle_timeout)),
+                        scope,
+                        0,
+                    ));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn open(&mut self, log: usize, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
+        let partition = &model.log(log).id.partition;
+        let producers = model.config().producers.iter();
+        for producer in producers.filter(|one| one.acks == Acks::Leader && one.topic == *partition.topic) {
+            if let Some(known) =
+                self.failovers.iter_mut().find(|known| (known.log, known.producer) == (log, producer.host))
+            {
+                known.settled = None;
+                continue;
+            }
+            let scope = Subject::Records(Some(partition.clone())).over(records_of(producer));
+            let taint = taints.add(Taint::new(Cause::WeakAck(Acks::Leader), scope, event.event));
+            self.failovers.extend(taint.map(|taint| Failover {
+                log,
+                producer: producer.host,
+                taint,
+                settled: None,
+            }));
+        }
+    }
+}
+
+impl Failover {
+    fn is_over(&mut self, Observed { event, model, .. }: Observed<'_>) -> bool {
+        let log = model.log(self.log);
+        let leader = model.leader_of(log).filter(|_| log.epoch_start.is_some());
+        let mut leading = log.replicas.iter().filter(|(_, replica)| replica.led_until == u64::MAX);
+        if leader.is_none() || leading.any(|(host, _)| Some(*host) != leader) {
+            self.settled = None;
+            return false;
+        }
+        let settled = *self.settled.get_or_insert(event.at);
+        model.client(self.producer).pending(&log.id.partition).is_none_or(|[(_, sent), _]| sent > settled)
+    }
+}
+
+impl Behaviour for Acks {
+    const SITUATIONS: &[CauseRow] = &[CauseRow {
+        kind: CauseKind::WeakAck,
+        recorded_when: "With `acks=0`: a fault, an operator or a limit may have affected the producer, or \
+                the producer sends before a partition's first leader has started, or on a connection that \
+                `idle_timeout` has dropped. With `acks=1`: the leader of a partition changes, or a replica \
+                restarts.",
+        scope: "The producer's records. If it sent before the first leader had started, only the records \
+                of one round trip. On a dropped connection, only those of the lost request. With `acks=1`, \
+                only the records in the affected partition.",
+        closes: "`acks=1`: when the producer can get no more responses from earlier leaders.",
+        explains: "Lost records",
+        source: "`acks`",
+    }];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::WeakAck
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        &[&[(Lost, LOST)]]
+    }
+
+    fn text(&self) -> CauseDescription {
+        plain(format!("acks={}", acks_value(*self)))
+    }
+}
+
+/// Returns the value of `acks` as a config has it.
+pub fn acks_value(acks: Acks) -> &'static str {
+    match acks {
+        Acks::None => "0",
+        Acks::Leader => "1",
+        Acks::All => "all",
+    }
+}
+
+/// A producer with `acks=0` wrote to a connection that the network had dropped after this idle time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DroppedConnection(pub Duration);
+
+impl Behaviour for DroppedConnection {
+    const SITUATIONS: &[CauseRow] = &[];
+
+    fn kind(&self) -> CauseKind {
+        CauseKind::WeakAck
+    }
+
+    fn explains(&self) -> Explains {
+        use AnomalyKind::*;
+        &[&[(Lost, LOST)]]
+    }
+
+    fn text(&self) -> CauseDescription {
+        plain(format!("{}, and acks=0 does not notice", RootCause::IdleConnection(self.0)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::TopicPartition;
+    use state::ProducerSpec;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::{ConfigEdits, PRODUCER, TraceBuilder, config, partition, values};
+
+    #[test]
+    fn acks_0_explains_a_loss_only_after_a_fault() {
+        for has_fault in [false, true] {
+            let mut config = config().with_producer(|one| one.acks = Acks::None);
+            config.topic_deletions.clear();
+            config.settings.changes.clear();
+            let (mut trace, mut taints) = (TraceBuilder::started(config), Taints::default());
+            if has_fault {
+                trace.crash(1, plan::trace::CrashMode::Process);
+            }
+            let end = trace.end();
+            WeakAcks::default().finish(&end, &Context::default(), trace.model(), &mut taints);
+            assert_eq!(taints.all().len(), usize::from(has_fault));
+        }
+    }
+
+    #[test]
+    fn a_send_before_the_first_leader_explains_losses_for_one_round_trip() {
+        for (ms, expected) in [(50, CheckResult::PermittedLoss), (150, CheckResult::Violated)] {
+            let mut config = config().with_producer(|one| one.acks = Acks::None);
+            config.topic_deletions.clear();
+            config.settings.changes.clear();
+            let mut trace = TraceBuilder::started(config);
+            let sent = |number, values| HistoryEvent::Acked {
+                partition: TopicPartition::new("orders", number),
+                acks: Acks::None,
+                is_idempotent: false,
+                base_offset: None,
+                values,
+            };
+            // Partition 1 has no leader yet. Partition 0 loses two records, of which the first is explained.
+            trace.client(PRODUCER, sent(1, values(0..1))).client(PRODUCER, sent(0, values(1..2)));
+            trace.wait(ms).client(PRODUCER, sent(0, values(2..3))).add_final_records(0, None, Vec::new());
+            assert_eq!(trace.outcome("writes-succeed"), expected, "{ms} ms later");
+        }
+    }
+
+    #[test]
+    fn the_failovers_of_two_producers_are_separate_taints() {
+        let (mut taints, first) = (Taints::default(), config().producers.remove(0));
+        let [one, other] =
+            [ProducerSpec { number: first.number + 1, ..first.clone() }, first].map(|producer| {
+                let scope = Subject::Records(Some(partition())).over(records_of(&producer));
+                Taint::new(Cause::WeakAck(Acks::Leader), scope, 1)
+            });
+        assert_ne!(taints.add(other), taints.add(one));
+    }
+}
