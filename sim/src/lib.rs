@@ -1,8 +1,9 @@
 //! The `kafkasim` tool: runs and checks single scenarios, and searches, shrinks, compares and reports many
 //! runs.
 //!
-//! The crate `engine` simulates a [`plan`], [`state`] and [`checks`] follow its events, and [`run`] joins them. The
-//! checker for histories of real clusters is in [`anomaly`]. Each is in the folder of its name below `sim/`.
+//! The crate `engine` simulates a [`plan`], [`state`] and [`checks`] follow its events, [`diagnosis`] explains
+//! them, and [`run`] joins these. The checker for histories of real clusters is in [`anomaly`]. Each is in the folder
+//! of its name below `sim/`.
 //!
 //! Each module may use only the modules to its left; `tests/suite/repository/architecture.rs` enforces the order.
 //!
@@ -64,6 +65,7 @@ macro_rules! eprintln {
 
 pub use anomaly;
 pub use checks;
+pub use diagnosis;
 pub use engine::{client, host, nemesis, workload, world};
 pub use plan::{self, config, history, seed, trace};
 pub use run;

@@ -9,12 +9,11 @@ use plan::trace::{Blocked, EventData, TraceEvent};
 use state::{CheckerConfig, EndOfRun, EventView, Model, Step, TopicDeletion};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::causes::{Causes, Remedies};
-use crate::measure::Meter;
+use crate::causes::{Causes, Observed};
+use crate::measure::{Meter, MeterObserver};
 use crate::tolerated::ExplainedAnomalies;
 use crate::{
     CHECKS, CheckDefinition, CheckResult, Coverage, Finding, Findings, Interest, Level, Measurements,
-    OutageRemedy,
 };
 
 /// The check that reports a quorum which never formed.
@@ -103,10 +102,6 @@ pub struct CheckResults {
     pub coverage: Coverage,
     /// Measurements of failovers, ISR changes, elections and availability.
     pub measurements: Measurements,
-    /// The root causes of the write outages in `measurements`, with their remedies.
-    pub outages: Vec<OutageRemedy>,
-    /// The exits of clients whose error has several possible reasons.
-    pub explained_exits: Vec<crate::causes::ExplainedExit>,
     /// The event at which the cluster lost its committed metadata, or replicas diverged for good, if either happened.
     /// Later events were not checked.
     pub stopped_at: Option<u64>,
@@ -167,7 +162,7 @@ impl Checker {
     }
 
     /// Processes one event. Does nothing once the cluster has lost its committed metadata, or replicas have diverged.
-    pub fn observe(&mut self, event: &TraceEvent) {
+    pub fn observe(&mut self, event: &TraceEvent, observer: &mut dyn MeterObserver) {
         if self.stopped_at.is_some() {
             return;
         }
@@ -197,8 +192,8 @@ impl Checker {
             return;
         }
         match self.model.event_view(event) {
-            EventView::Unchanged => self.dispatch(event, &step),
-            EventView::Replaced(event) => self.dispatch(&event, &step),
+            EventView::Unchanged => self.dispatch(event, &step, observer),
+            EventView::Replaced(event) => self.dispatch(&event, &step, observer),
             EventView::DeletedTopic => {
                 for index in &self.subscribers[Interest::number(&event.data)] {
                     let ActiveCheck { check, findings: found, .. } = &mut self.checks[*index];
@@ -208,11 +203,11 @@ impl Checker {
         }
     }
 
-    fn dispatch(&mut self, event: &TraceEvent, step: &Step) {
+    fn dispatch(&mut self, event: &TraceEvent, step: &Step, observer: &mut dyn MeterObserver) {
         let kind = Interest::number(&event.data);
         if !Meter::IGNORED.contains(kind) || self.meter.is_sample_due(event.at) {
             self.coverage.observe(event, step, &self.model);
-            self.meter.observe(event, step, &self.model);
+            self.meter.observe(Observed { event, step, model: &self.model }, observer);
         }
         for index in &self.subscribers[kind] {
             let checker = &mut self.checks[*index];
@@ -256,6 +251,21 @@ impl Checker {
     /// Returns the model after the last event.
     pub fn model(&self) -> &Model {
         &self.model
+    }
+
+    /// Returns the causes that have been recorded so far.
+    pub fn causes(&self) -> &Causes {
+        &self.causes
+    }
+
+    /// Returns the state of the measurements.
+    pub fn meter(&self) -> &Meter {
+        &self.meter
+    }
+
+    /// Returns the partition whose replicas have diverged for good, and the first offset at which they differ.
+    pub fn divergence(&self) -> Option<&(TopicPartition, Offset)> {
+        self.diverged.as_ref()
     }
 
     /// Returns the coverage counters so far.
@@ -320,21 +330,14 @@ impl Checker {
         }
     }
 
-    /// Runs the end-of-run checks and returns all results.
-    pub fn finish(mut self, end: &EndOfRun) -> CheckResults {
+    /// Runs the end-of-run checks and returns all results. Call it once.
+    pub fn finish(&mut self, end: &EndOfRun) -> CheckResults {
         self.finish_checks(end);
         let mut measurements = self.meter.finish(end, &self.model);
-        if let Some((partition, offset)) = &self.diverged {
-            measurements.end_at_divergence(self.model.now(), partition, *offset);
-        } else if self.stopped_at.is_some() {
-            measurements.end_at_metadata_loss(self.model.now(), self.model.cluster());
+        if self.stopped_at.is_some() {
+            measurements.remove_open_waits(self.model.now());
         }
-        let remedies = Remedies::new(&self.causes, &self.model, &measurements, end);
-        self.checks.iter_mut().for_each(|checker| checker.tolerated.add_remedies(&remedies));
-        remedies.add_bootstrap_waits(&mut measurements);
-        remedies.review_stalls(&mut measurements);
-        let outages = remedies.explain_outages(&mut measurements);
-        let explained_exits = self.causes.explain_exits(&mut measurements, &self.model);
+        measurements.correct_outages(&self.causes.context.outages, &self.model);
         for checker in &mut self.checks {
             checker.check.check_measurements(&measurements, end, &self.model, &mut checker.findings);
         }
@@ -350,10 +353,8 @@ impl Checker {
         crate::tolerated::list_deletions_once(&mut findings);
         CheckResults {
             findings,
-            coverage: self.coverage,
+            coverage: self.coverage.clone(),
             measurements,
-            outages,
-            explained_exits,
             stopped_at: self.stopped_at,
             is_metadata_lost: self.causes.is_metadata_lost(),
         }

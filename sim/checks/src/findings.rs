@@ -11,9 +11,9 @@ use reports::model::{Anomaly as Harm, CauseKind, CheckResult, MIGRATION, ZNODES}
 use scenarios::model::Level;
 use state::{ContributingEvent, EndOfRun, EvidenceStep, Model};
 
+use crate::Cause;
 use crate::anomaly::Anomaly;
 use crate::causes::metadata_lost::ReplacedDisks;
-use crate::{Cause, Remedy};
 
 /// A violation of a checked property.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,8 +118,6 @@ pub struct PermittedLoss {
     pub reason: String,
     /// The consumer group that caused the anomaly or whose committed offsets are affected, or the share group concerned.
     pub group: Option<String>,
-    /// What can be done about the anomaly.
-    pub remedy: Remedy,
     /// The faults and events that led to the anomaly, oldest first.
     pub responsible: Vec<ContributingEvent>,
 }

@@ -284,6 +284,8 @@ pub fn committed_quorum() -> TraceBuilder {
 /// A builder for hand-written traces. Each event comes one millisecond after the previous one.
 pub struct TraceBuilder {
     checker: Checker,
+    /// The events so far.
+    pub events: Vec<TraceEvent>,
     event: u64,
     metadata: Offset,
     partition_epoch: i32,
@@ -291,6 +293,12 @@ pub struct TraceBuilder {
     waited_us: u64,
     registration: Option<PartitionSnapshot>,
     final_logs: FinalLogs,
+}
+
+impl Default for TraceBuilder {
+    fn default() -> TraceBuilder {
+        TraceBuilder::new()
+    }
 }
 
 impl TraceBuilder {
@@ -303,6 +311,7 @@ impl TraceBuilder {
         let (isr, registration, final_logs) = (Vec::new(), None, FinalLogs::new());
         TraceBuilder {
             checker,
+            events: Vec::new(),
             event: 0,
             metadata: 0,
             partition_epoch: 0,
@@ -380,7 +389,8 @@ impl TraceBuilder {
     pub fn event(&mut self, host: Option<u32>, data: EventData) -> &mut TraceBuilder {
         self.event += 1;
         let event = TraceEvent { event: self.event, at: self.at(), host: host.map(HostId), data };
-        self.checker.observe(&event);
+        self.checker.observe(&event, &mut ());
+        self.events.push(event);
         self
     }
 
@@ -736,7 +746,7 @@ impl TraceBuilder {
         self.finish_at(&end)
     }
 
-    pub fn finish_at(self, end: &EndOfRun) -> CheckResults {
+    pub fn finish_at(mut self, end: &EndOfRun) -> CheckResults {
         self.checker.finish(end)
     }
 
@@ -746,7 +756,7 @@ impl TraceBuilder {
         self.verdict_at(&end, check)
     }
 
-    pub fn verdict_at(self, end: &EndOfRun, check: &str) -> Finding {
+    pub fn verdict_at(mut self, end: &EndOfRun, check: &str) -> Finding {
         let finding = self.checker.finish(end).findings.into_iter().find(|finding| finding.check == check);
         finding.unwrap_or_else(|| panic!("no check {check}"))
     }

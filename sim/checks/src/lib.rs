@@ -19,9 +19,7 @@
 //! | `anomaly.rs` | what a check reports when some behaviour of Kafka might explain it |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations and permitted losses |
-//! | `remedy.rs`, `suggestion.rs` | [`Remedy`], [`Suggestion`]: advice as typed values |
-//! | `measure/` | [`Measurements`]: failovers, ISR changes, availability, groups; [`Coverage`]: counters for `reach` |
-//! | `witness/` | [`explain`]: selects the few events that are needed to understand a finding |
+//! | `measure/` | [`Measurements`]: availability, and the progress of readers; [`Coverage`]: counters for `reach` |
 //! | `dense_map.rs` | a map from offsets to records, at eight bytes per entry |
 //! | `fixture.rs` | `TraceBuilder`: hand-written traces for tests |
 //!
@@ -62,30 +60,23 @@ pub mod causes;
 mod checker;
 mod dense_map;
 mod findings;
-#[cfg(test)]
-mod fixture;
+pub mod fixture;
 mod interest;
-mod measure;
+pub mod measure;
 #[cfg(test)]
 mod model_tests;
-mod properties;
-mod remedy;
-mod suggestion;
+pub mod properties;
 mod tolerated;
-mod witness;
 
-pub use catalogue::{CHECKS, CheckDefinition, CheckKind};
-pub use causes::{Cause, CauseRow, ExplainedExit};
+pub use catalogue::{CHECKS, CheckDefinition, CheckKind, EvidenceKind};
+pub use causes::{Cause, CauseRow};
 pub use checker::{Check, CheckResults, Checker};
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
 pub use measure::{Coverage, Measurements};
 pub use properties::limits::WithinLimits;
-pub use remedy::{Change, OutageRemedy, Remedy, describe as describe_changes};
 pub use reports::model::CheckResult;
 pub use scenarios::model::Level;
-pub use suggestion::{Suggestion, Symptom};
-pub use witness::{EvidenceKind, ExplainQuery, Explanation, evidence, explain, record_name};
 
 #[cfg(test)]
 mod tests {

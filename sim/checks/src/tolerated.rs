@@ -10,9 +10,9 @@ use state::{ContributingEvent, EvidenceStep, Model};
 
 use crate::anomaly::{Anomaly, RecordCount};
 use crate::causes::mirror::MirrorCause;
-use crate::causes::{Cause, ExplainedPart, Remedies, Taints};
+use crate::causes::{Cause, ExplainedPart, Taints};
 use crate::findings::inclusive;
-use crate::{Finding, Findings, PermittedLoss, Remedy, Violation, WHOLE_TOPIC};
+use crate::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 
 /// Beyond this many entries, a permitted loss is added to one with the same reason in another partition.
 const MAX_LISTED_LOSSES: usize = 256;
@@ -128,16 +128,8 @@ impl ExplainedAnomalies {
             at: event.at,
             reason: text.reason + &anomaly.detail,
             group: cause.group().or(owner).map(str::to_owned),
-            remedy: Remedy::Unknown,
             responsible,
         });
-    }
-
-    /// Adds the remedy to each permitted anomaly, at the end of the run.
-    pub fn add_remedies(&mut self, remedies: &Remedies<'_>) {
-        for loss in &mut self.permitted {
-            loss.remedy = remedies.of_cause(&loss.cause, &loss.partition.topic);
-        }
     }
 
     /// Adds a loss to the entry that it continues, or as a new one. No kind of harm, reason or record is ever

@@ -11,6 +11,7 @@ use broker::tiered::{REMOTE_METADATA_TOPIC, metadata_topic_configs};
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use checks::{CheckResults, Checker};
+use diagnosis::{Diagnoser, Diagnosis};
 use engine::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
 use engine::workload::{
     consumer_misconfiguration, group_misconfiguration, possible_refusals, quorum_misconfiguration, slow_poll,
@@ -41,6 +42,7 @@ const RECENT_RECORDS: i64 = 10_000;
 /// The standard checker of a run, which evaluates every check.
 pub struct KafkaChecker {
     checker: Option<Checker>,
+    diagnoser: Diagnoser,
     /// A hook that changes the configuration derived from a plan.
     adjust: fn(CheckerConfig) -> CheckerConfig,
     last_event: u64,
@@ -54,7 +56,12 @@ impl KafkaChecker {
 
     /// Creates a checker whose configuration is derived from the plan and then changed by `adjust`.
     pub fn adjusted(plan: &Plan, adjust: fn(CheckerConfig) -> CheckerConfig) -> KafkaChecker {
-        KafkaChecker { checker: Some(Checker::new(adjust(checker_config(plan)))), adjust, last_event: 0 }
+        KafkaChecker {
+            checker: Some(Checker::new(adjust(checker_config(plan)))),
+            diagnoser: Diagnoser::default(),
+            adjust,
+            last_event: 0,
+        }
     }
 
     /// Like [`KafkaChecker::new`], but boxed for [`super::RunSetup`].
@@ -67,7 +74,7 @@ impl RunChecker for KafkaChecker {
     fn observe(&mut self, event: &TraceEvent) {
         self.last_event = event.event;
         if let Some(checker) = &mut self.checker {
-            checker.observe(event);
+            checker.observe(event, &mut self.diagnoser);
         }
     }
 
@@ -85,9 +92,9 @@ impl RunChecker for KafkaChecker {
         self.checker.as_ref().map(Checker::blocked).unwrap_or_default()
     }
 
-    fn finish(&mut self, ending: &FinalState) -> CheckResults {
-        let Some(checker) = self.checker.take() else { return CheckResults::default() };
-        checker.finish(&EndOfRun {
+    fn finish(&mut self, ending: &FinalState) -> (CheckResults, Diagnosis) {
+        let Some(mut checker) = self.checker.take() else { return Default::default() };
+        let end = EndOfRun {
             event: ending.sites.as_ref().map_or(self.last_event, |(_, event)| *event),
             sites: ending.sites.as_ref().map(|(model, _)| model.clone()),
             at: ending.at,
@@ -99,7 +106,10 @@ impl RunChecker for KafkaChecker {
             reason: ending.reason.clone(),
             logs: ending.logs.clone(),
             contents: ending.contents.clone(),
-        })
+        };
+        let mut results = checker.finish(&end);
+        let diagnosis = std::mem::take(&mut self.diagnoser).finish(&checker, &mut results, &end);
+        (results, diagnosis)
     }
 }
 

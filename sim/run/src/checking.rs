@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker::time::Instant;
 use checks::CheckResults;
+use diagnosis::Diagnosis;
 use plan::Plan;
 use plan::trace::{Blocked, TraceEvent};
 use state::FinalLogs;
@@ -24,8 +25,8 @@ pub trait RunChecker: Send {
         Default::default()
     }
 
-    /// Runs the end-of-run checks and returns the results.
-    fn finish(&mut self, ending: &FinalState) -> CheckResults;
+    /// Runs the end-of-run checks and returns the results, with the advice.
+    fn finish(&mut self, ending: &FinalState) -> (CheckResults, Diagnosis);
 }
 
 /// How the run ended, for the checks that run at the end.
@@ -61,7 +62,7 @@ pub struct NoChecker;
 
 impl RunChecker for NoChecker {
     fn observe(&mut self, _event: &TraceEvent) {}
-    fn finish(&mut self, _ending: &FinalState) -> CheckResults {
-        CheckResults::default()
+    fn finish(&mut self, _ending: &FinalState) -> (CheckResults, Diagnosis) {
+        Default::default()
     }
 }

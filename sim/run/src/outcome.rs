@@ -1,7 +1,8 @@
 //! The outcome of a run: all the data that a report is built from.
 
 use broker::time::Instant;
-use checks::{CheckResults, ExplainQuery, PermittedLoss};
+use checks::{CheckResults, PermittedLoss};
+use diagnosis::{Diagnosis, ExplainQuery};
 use engine::nemesis::PhaseRecord;
 use engine::world::Traffic;
 use plan::trace::{Checkpoint, TraceEvent};
@@ -51,6 +52,8 @@ pub struct Outcome {
     pub stats: RunStats,
     /// The checker's results.
     pub check_results: CheckResults,
+    /// The remedies and suggestions.
+    pub diagnosis: Diagnosis,
     /// The coverage goals of the scenario, and whether each was reached.
     pub reach: Vec<Goal>,
     /// The verdict, and how it compares with the expected one.

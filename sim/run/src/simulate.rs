@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::io::Disk;
 use broker::time::{Duration, Instant};
-use checks::{CheckResults, ExplainedExit, Finding};
+use checks::{CheckResults, Finding};
+use diagnosis::{Diagnosis, ExitRemedy};
 use engine::host;
 use engine::world::{Observer, Traffic, WorldSpec};
 use plan::{Plan, Site};
@@ -278,13 +279,13 @@ pub(super) fn conclude(
     let (end_reason, failure) = end_reason(recorder, &end.reason);
     stats.finish(&data.logs);
     let other_clusters = std::mem::take(&mut data.other_clusters);
-    let check_results = checker.finish(&final_state(recorder, &end, data));
+    let (check_results, diagnosis) = checker.finish(&final_state(recorder, &end, data));
     if let Some(event) = check_results.stopped_at.filter(|_| check_results.is_metadata_lost) {
         stats.on_metadata_lost(event);
     }
     let (plan, unsettled) = (recorder.plan.clone(), recorder.nemesis.unsettled(&recorder.view));
     let mut operations = recorder.nemesis.operations(&recorder.view);
-    explain_exits(&mut operations.exits, &check_results, &plan);
+    explain_exits(&mut operations.exits, &diagnosis, &plan);
     let mut warnings = approximation_warnings(&plan);
     warnings.extend(recorder.view.is_quorum_lost().then(|| liveness_warning(&plan, unsettled.first())));
     let mut outcome = Outcome {
@@ -306,6 +307,7 @@ pub(super) fn conclude(
         stats,
         reach: Vec::new(),
         check_results,
+        diagnosis,
         conclusion: Conclusion::UNDECIDED,
         warnings,
         trace: None,
@@ -386,10 +388,9 @@ fn goals(plan: &Plan, check_results: &CheckResults) -> Vec<Goal> {
 }
 
 /// Adds the reason to each exit that has one, and the remedy unless an anomaly is listed with it.
-fn explain_exits(exits: &mut [ProcessExit], results: &CheckResults, plan: &Plan) {
-    let losses = results.findings.iter().flat_map(|finding| &finding.permitted);
-    for ExplainedExit { host, at, reason, remedy } in &results.explained_exits {
-        let is_listed = losses.clone().any(|loss| loss.remedy == *remedy);
+fn explain_exits(exits: &mut [ProcessExit], diagnosis: &Diagnosis, plan: &Plan) {
+    for ExitRemedy { host, at, reason, remedy } in &diagnosis.exits {
+        let is_listed = diagnosis.remedies.iter().any(|(_, listed)| listed == remedy);
         let remedy = if is_listed { String::new() } else { remedy.advice().clause() };
         let is_same = |exit: &&mut ProcessExit| {
             exit.host == plan.host_name(*host) && exit.times_us.first() == Some(&at.0)

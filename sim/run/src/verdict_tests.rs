@@ -40,7 +40,6 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         reason,
 
         group: None,
-        remedy: checks::Remedy::Unknown,
         responsible,
     };
     let violation = Violation {

@@ -6,7 +6,7 @@ use scenarios::catalogue::librdkafka::JAVA_NAMES;
 use scenarios::draft::{Draft, DraftValue};
 use scenarios::model::Producer;
 
-use crate::checks::Change;
+use crate::diagnosis::Change;
 use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::{Plan, PlannedTopic, ReplicationKeys};
 

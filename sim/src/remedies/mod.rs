@@ -7,7 +7,8 @@ mod suggestions;
 use reports::model::{CauseKind, EndReason, OutageCause, Verdict};
 use scenarios::Parsed;
 
-use crate::checks::{Change, OutageRemedy, PermittedLoss, Remedy, Symptom, describe_changes};
+use crate::checks::PermittedLoss;
+use crate::diagnosis::{Change, OutageRemedy, Remedy, Symptom, describe_changes};
 use crate::run::{Outcome, RunOptions, RunSetup, simulate};
 
 pub use apply::apply;
@@ -86,7 +87,7 @@ fn test(
 
 /// Returns the distinct remedies that are claimed to prevent an anomaly or an outage of a run.
 fn claimed(outcome: &Outcome) -> Vec<&Remedy> {
-    let of_losses = outcome.losses().into_iter().map(|(_, loss)| &loss.remedy);
+    let of_losses = outcome.losses().into_iter().map(|(_, loss)| outcome.diagnosis.remedy(loss));
     let mut remedies = Vec::new();
     for remedy in of_losses.chain(outages(outcome).map(|outage| &outage.remedy)) {
         if !remedy.changes().is_empty() && !remedies.contains(&remedy) {
@@ -97,7 +98,7 @@ fn claimed(outcome: &Outcome) -> Vec<&Remedy> {
 }
 
 fn outages(outcome: &Outcome) -> impl Iterator<Item = &OutageRemedy> {
-    outcome.check_results.outages.iter().filter(|outage| has_outage(outcome, &outage.topic, outage.cause))
+    outcome.diagnosis.outages.iter().filter(|outage| has_outage(outcome, &outage.topic, outage.cause))
 }
 
 fn has_outage(outcome: &Outcome, topic: &str, cause: OutageCause) -> bool {
@@ -111,7 +112,11 @@ fn has_outage(outcome: &Outcome, topic: &str, cause: OutageCause) -> bool {
 /// Describes an anomaly or outage of the rerun that the remedy should have prevented.
 fn recurrence(remedy: &Remedy, original: &Outcome, rerun: &Outcome) -> Option<String> {
     let before = original.losses();
-    let is_repeated = |new| before.iter().any(|(_, old)| old.remedy == *remedy && has_same_cause(old, new));
+    let is_repeated = |new| {
+        before.iter().any(|(_, old)| {
+            original.diagnosis.remedy(old) == remedy && has_same_cause(old, remedy, new, rerun)
+        })
+    };
     if let Some((_, loss)) = rerun.losses().into_iter().find(|(_, new)| is_repeated(new)) {
         let PermittedLoss { anomaly, partition, records, reason, .. } = loss;
         return Some(format!(
@@ -139,8 +144,8 @@ fn new_failure(original: &Outcome, rerun: &Outcome) -> Option<String> {
 }
 
 /// Returns whether an anomaly of the rerun is one that the remedy of `old` is meant to prevent.
-fn has_same_cause(old: &PermittedLoss, new: &PermittedLoss) -> bool {
-    let is_covered = match old.remedy.changes().first() {
+fn has_same_cause(old: &PermittedLoss, remedy: &Remedy, new: &PermittedLoss, rerun: &Outcome) -> bool {
+    let is_covered = match remedy.changes().first() {
         // More copies must prevent every loss, and a timeout every expiry, whatever the reason.
         Some(Change::MinIsr { .. } | Change::Replicas { .. }) => {
             old.cause.kind() == CauseKind::CommittedSuffixLost
@@ -150,5 +155,7 @@ fn has_same_cause(old: &PermittedLoss, new: &PermittedLoss) -> bool {
     };
     (old.anomaly, old.cause.kind(), &old.partition.topic)
         == (new.anomaly, new.cause.kind(), &new.partition.topic)
-        && (is_covered || old.cause.is_similar_to(&new.cause) || old.remedy.changes_same_setting(&new.remedy))
+        && (is_covered
+            || old.cause.is_similar_to(&new.cause)
+            || remedy.changes_same_setting(rerun.diagnosis.remedy(new)))
 }

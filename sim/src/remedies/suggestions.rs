@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::checks::{Change, Remedy, Symptom};
+use crate::diagnosis::{Change, Remedy, Symptom};
 use crate::run::Outcome;
 use crate::workload::group_misconfiguration;
 
@@ -18,11 +18,11 @@ pub(super) fn symptoms(outcome: &Outcome) -> Vec<Symptom> {
         let name = format!("the {} records of {} ({cause})", loss.anomaly, loss.partition.topic);
         let all = anomalies.entry(name.clone()).or_insert(Symptom::of_records(name, 0, None));
         all.size += loss.records;
-        if let Remedy::Suggestion(suggestion) = &loss.remedy {
+        if let Remedy::Suggestion(suggestion) = outcome.diagnosis.remedy(loss) {
             all.suggestion.get_or_insert(suggestion.clone());
         }
     }
-    outcome.check_results.measurements.symptoms.iter().cloned().chain(anomalies.into_values()).collect()
+    outcome.diagnosis.symptoms.iter().cloned().chain(anomalies.into_values()).collect()
 }
 
 /// Returns each set of suggested settings with its symptoms. Of those with the same name, such as the outages

@@ -5,7 +5,8 @@ use reports::model as m;
 use reports::model::Offset;
 use scenarios::model::Level;
 
-use crate::checks::{ExplainQuery, Explanation, Finding, Violation, explain};
+use crate::checks::{Finding, Violation};
+use crate::diagnosis::{ExplainQuery, Explanation, explain};
 use crate::plan::{HostId, Plan};
 use crate::run::Outcome;
 use crate::state::EvidenceStep;
@@ -146,7 +147,7 @@ fn permitted_loss(
         outage: loss.cause.outage(),
         is_aborted: loss.cause.is_abort(),
         is_written_by_mirror: loss.is_written_by_mirror,
-        advice: loss.remedy.advice(),
+        advice: outcome.diagnosis.remedy(loss).advice(),
         responsible,
     }
 }

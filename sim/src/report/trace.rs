@@ -12,7 +12,7 @@ use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 use reports::model::Step;
 
-use crate::checks::record_name;
+use crate::diagnosis::record_name;
 use crate::history::{
     Acks, HistoryEvent, MirrorEvent, Outcome, PositionReason, ShareMemberEvent, StreamEvent, Value,
 };

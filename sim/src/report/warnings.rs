@@ -77,7 +77,7 @@ fn stall_hint(outcome: &Outcome) -> Option<String> {
     let mut scripted = outcome.plan.faults.iter().filter(|fault| !fault.is_chaos);
     let has_stall = scripted
         .any(|fault| matches!(&fault.action, FaultAction::Disk(disk) if disk.mode == DiskMode::Stall));
-    let has_outage = outcome.check_results.outages.iter().any(|one| one.cause == OutageCause::SlowDisk);
+    let has_outage = outcome.diagnosis.outages.iter().any(|one| one.cause == OutageCause::SlowDisk);
     let hint = "mode = \"stall\" blocks only fsync, which writes do not wait for by default; a volume that hangs also \
         blocks appends: use mode = \"slow\", delay = \"1h\"";
     (has_stall && !has_outage).then(|| hint.to_owned())
@@ -87,7 +87,7 @@ fn stall_hint(outcome: &Outcome) -> Option<String> {
 fn dropped_connection_hint(outcome: &Outcome) -> Option<String> {
     let (host, at) = outcome.stats.first_dropped_connection?;
     let cause = OutageCause::IdleConnection;
-    let is_named = outcome.check_results.outages.iter().any(|one| one.cause == cause)
+    let is_named = outcome.diagnosis.outages.iter().any(|one| one.cause == cause)
         || outcome.losses().iter().any(|(_, loss)| loss.reason.contains(cause.label()));
     let (name, at) = (outcome.plan.host_name(host), reports::time::seconds(at.0));
     (!is_named).then(|| {

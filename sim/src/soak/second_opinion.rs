@@ -24,10 +24,10 @@ use reports::model::{CauseKind, CheckResult, HistoryAnomaly, Severity};
 
 use super::Problem;
 use crate::checks::CheckResults;
+use crate::diagnosis::Diagnosis;
 use crate::plan::Plan;
 use crate::run::{FinalState, KafkaChecker, Outcome, RunChecker, RunOptions, RunSetup, simulate};
-use crate::trace::Blocked;
-use crate::trace::TraceEvent;
+use crate::trace::{Blocked, TraceEvent};
 use collector::{Collector, Send};
 use keys::Key;
 
@@ -222,8 +222,8 @@ impl RunChecker for Recording {
         self.checker.blocked()
     }
 
-    fn finish(&mut self, ending: &FinalState) -> CheckResults {
-        let check_results = self.checker.finish(ending);
+    fn finish(&mut self, ending: &FinalState) -> (CheckResults, Diagnosis) {
+        let (check_results, diagnosis) = self.checker.finish(ending);
         // No check applies to a cluster that has lost its metadata, or whose replicas have diverged.
         let lines = match check_results.stopped_at {
             Some(_) => String::new(),
@@ -232,6 +232,6 @@ impl RunChecker for Recording {
         let keys = std::mem::take(&mut self.collector.keys.all);
         let sends = std::mem::take(&mut self.collector.sends);
         self.history.send(Recorded { lines, keys, sends }).expect("the receiver outlives the run");
-        check_results
+        (check_results, diagnosis)
     }
 }

@@ -3,10 +3,10 @@
 use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, always, row};
-use crate::properties::{consumer, external, group, leader, log, producer, stream, transaction};
-use crate::witness::EvidenceKind::{
+use crate::EvidenceKind::{
     Ack, Append, Change, Fault, Heal, Lost, Overwrite, Quorum, Read, Restart, Role, Task, Truncation,
 };
+use crate::properties::{consumer, external, group, leader, log, producer, stream, transaction};
 
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<log::AckedDurable>(

@@ -3,13 +3,13 @@
 use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, always, row};
+use crate::EvidenceKind::{
+    Ack, Append, Change, Cleaning, Commit, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read, Restart,
+    Role, Truncation,
+};
 use crate::properties::migration::OfQuorum;
 use crate::properties::{
     assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, quota,
-};
-use crate::witness::EvidenceKind::{
-    Ack, Append, Change, Cleaning, Commit, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read, Restart,
-    Role, Truncation,
 };
 
 pub(super) const ROWS: &[CheckDefinition] = &[

@@ -3,12 +3,12 @@
 use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, row};
+use crate::EvidenceKind::{Fault, Heal, Quorum, Restart};
 use crate::properties::zk_mode::WithZooKeeper;
 use crate::properties::zookeeper::{
     CommitDurable, CommitOnQuorum, ElectionSafety, EnsembleCheck, EphemeralsLegal, ExpiryLegal,
     HistoriesAgree, Property,
 };
-use crate::witness::EvidenceKind::{Fault, Heal, Quorum, Restart};
 
 const fn ensemble_row<P: Property + 'static>(
     name: &'static str,

@@ -3,8 +3,8 @@
 use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, row};
+use crate::EvidenceKind::{Change, Fault, Heal, Quorum, Restart};
 use crate::properties::migration;
-use crate::witness::EvidenceKind::{Change, Fault, Heal, Quorum, Restart};
 use crate::{Check, Interest};
 
 /// The check of a run without a migration.

@@ -1,8 +1,8 @@
 //! The checks across clusters.
 
 use super::{CheckDefinition, CheckKind, row};
+use crate::EvidenceKind::Fault;
 use crate::properties::mirror;
-use crate::witness::EvidenceKind::Fault;
 
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<mirror::CopiesAll>(

@@ -4,6 +4,7 @@
 mod clients;
 mod cluster;
 mod ensemble;
+mod evidence;
 mod migration;
 mod mirrors;
 mod recovery;
@@ -15,8 +16,8 @@ use std::sync::LazyLock;
 
 use state::{CheckerConfig, EndOfRun, Model};
 
-use crate::witness::EvidenceKind;
 use crate::{Check, Findings};
+pub use evidence::EvidenceKind;
 
 /// The input from which a check is evaluated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

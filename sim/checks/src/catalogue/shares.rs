@@ -3,8 +3,8 @@
 use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, row};
+use crate::EvidenceKind::{self, Change, Fault, Heal, Restart, Share};
 use crate::properties::share;
-use crate::witness::EvidenceKind::{self, Change, Fault, Heal, Restart, Share};
 
 const EVIDENCE: &[EvidenceKind] = &[Fault, Heal, Restart, Change, Share];
 

@@ -3,8 +3,8 @@
 use state::CheckerConfig;
 
 use super::{CheckDefinition, CheckKind, row};
+use crate::EvidenceKind::{self, Election, Fault, Heal, Restart, Tiering, Truncation};
 use crate::properties::tiered;
-use crate::witness::EvidenceKind::{self, Election, Fault, Heal, Restart, Tiering, Truncation};
 
 const EVIDENCE: &[EvidenceKind] = &[Fault, Heal, Restart, Election, Truncation, Tiering];
 

@@ -25,9 +25,7 @@ pub mod no_eligible_leader;
 pub mod offsets_reset;
 pub mod outages;
 pub mod partial_metadata;
-pub mod partition_waits;
 pub mod query_semantics;
-pub mod remedies;
 pub mod repartitioned;
 pub mod resent_write;
 pub mod retention;
@@ -51,20 +49,17 @@ use plan::trace::{Blocked, EventData, MigrationBreakdown, TraceEvent};
 use reports::model::{CauseKind, OutageCause};
 use state::{CheckerConfig, EndOfRun, Model, Step};
 
-use crate::Measurements;
 use crate::anomaly::{AnomalyKind, QueryRule};
 use crate::causes::blocked::BlockReason;
 use crate::causes::blocked::exits::Exits;
 use crate::causes::blocked::permanent::HostLoss;
 use crate::causes::blocked::stream_timeouts::StreamTimeouts;
 use crate::causes::client_setting::ClientSetting;
-use crate::causes::partition_waits::PartitionWaits;
 use crate::causes::send_failed::Delay;
 pub use behaviour::{Behaviour, CauseRow};
 use behaviour::{CauseDescription, Entry, Explains};
 pub use blocked::exits::ExplainedExit;
 pub use detector::{Context, Detector, Observed};
-pub use remedies::Remedies;
 pub use taint::{Blocking, ExplainedPart, Taint, Taints};
 
 causes! {
@@ -182,9 +177,10 @@ pub struct Causes {
     pub context: Context,
     /// The detectors.
     pub detectors: Detectors,
-    partition_waits: PartitionWaits,
-    exits: Exits,
-    stream_timeouts: StreamTimeouts,
+    /// The exits of clients.
+    pub exits: Exits,
+    /// The failures of stream threads.
+    pub stream_timeouts: StreamTimeouts,
     /// Whether the quorum has lost committed metadata, because the disks of voters were replaced, or a migration has
     /// broken down.
     is_metadata_lost: bool,
@@ -203,7 +199,6 @@ impl Causes {
         let (observed, taints) = (Observed { event, step, model }, &mut self.taints);
         taints.next_event();
         self.context.outages.observe(observed);
-        self.partition_waits.observe(observed);
         if let Some(taint) = metadata_lost::quorum_taint(observed) {
             self.is_metadata_lost = step.is_quorum_incomplete;
             taints.add_for_current_event(taint);
@@ -241,11 +236,6 @@ impl Causes {
     /// Returns the occurrences of causes that have been recorded so far.
     pub fn taints(&self) -> &Taints {
         &self.taints
-    }
-
-    /// Returns the exits of clients whose error has several possible reasons, and adds their symptoms.
-    pub fn explain_exits(&self, measured: &mut Measurements, model: &Model) -> Vec<ExplainedExit> {
-        [self.exits.explained.clone(), self.stream_timeouts.finish(measured, model)].concat()
     }
 
     /// Returns whether committed metadata was lost. After that, the cluster is effectively a different one.

@@ -21,13 +21,13 @@ struct Span {
 
 /// The commit times of one log. Its size is logarithmic in the length of the run.
 #[derive(Debug, Clone, Default)]
-pub(super) struct LogTimes {
+pub struct LogTimes {
     spans: Vec<Span>,
     end: Offset,
 }
 
 /// The commit times of each log, by its index in the model.
-pub(super) type CommitTimes = VecMap<usize, LogTimes>;
+pub type CommitTimes = VecMap<usize, LogTimes>;
 
 impl LogTimes {
     /// Records that the committed log now ends at `end`, which is lower than before after a loss.

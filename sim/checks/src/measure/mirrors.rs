@@ -270,7 +270,7 @@ fn moved_groups(sites: &SiteModel, index: usize, flow: Option<usize>) -> BTreeMa
 }
 
 /// Corrects the groups of a first cluster that was lost, whose checker has seen neither the loss nor a later failover.
-pub(super) fn end_groups_of_lost_site(sites: &SiteModel, measured: &mut super::Measurements) {
+pub fn end_groups_of_lost_site(sites: &SiteModel, measured: &mut super::Measurements) {
     let Some(loss) = sites.lost.get(&0) else { return };
     measured.groups.retain(|id, _| sites.groups_at.is_none() || !sites.groups.contains_key(id.as_str()));
     for stall in measured.groups.values_mut().flat_map(|group| &mut group.stalls) {

@@ -1,4 +1,4 @@
-//! Measurements of a run.
+//! The measurements that the limits and goals of `[expect]` need.
 //!
 //! | file | contents |
 //! |---|---|
@@ -6,16 +6,10 @@
 //! | `cause.rs` | the fault that caused a leader change, and its time |
 //! | `availability.rs` | the availability of one partition: time without a leader, time without successful writes |
 //! | `producer_waits.rs` | write outages of a single producer |
-//! | `streams.rs` | task migrations, and the results of pull queries |
-//! | `groups.rs`, `unread.rs` | rebalances and their cost, duplicated and missed records |
-//! | `progress/` | stalls of consumers, their reasons, and lag |
-//! | `sessions.rs` | suggestions of another session timeout |
+//! | `readers/` | the positions, stalls and lag of every reader |
+//! | `corrections.rs` | the outages that are added or removed at the end of the run |
+//! | `mirrors.rs` | flows, lost sites and failovers between clusters |
 //! | `dropped.rs` | records that were never sent, or deleted early by retention |
-//! | `notices.rs` | effects that are neither anomalies nor outages |
-//! | `migration.rs` | a failed migration driver, and elections that a rollback blocks |
-//! | `broker_notices.rs` | offline log directories, late registrations and a lost quorum |
-//! | `metadata_loss.rs` | what is unknown after the metadata was lost |
-//! | `recreated.rs` | deleted topics that clients created again |
 //! | `commit_times.rs` | when each record was committed |
 //! | `coverage.rs` | [`Coverage`]: counters for `reach` |
 
@@ -33,39 +27,29 @@ use reports::model::{
 };
 
 mod availability;
-mod broker_notices;
 mod cause;
-mod commit_times;
+pub mod commit_times;
+pub mod corrections;
 mod coverage;
 mod dropped;
-mod groups;
-mod metadata_loss;
-mod migration;
-mod mirrors;
-mod notices;
+pub mod mirrors;
 mod producer_waits;
-mod progress;
-mod recreated;
-mod redeliveries;
-mod retention_notices;
-mod sessions;
-mod shares;
-mod streams;
+pub mod readers;
 #[cfg(test)]
 mod tests;
-mod tiered;
-mod unread;
 
 use state::{ACKED_BY_DELETED_TOPIC, EndOfRun, Model, PartitionStep, Rejection, Step};
 
-use crate::{Interest, Symptom};
+use crate::Interest;
+use crate::causes::Observed;
 use availability::AvailabilityTracker;
 use cause::FailoverCauses;
-use groups::GroupMeter;
+use readers::{Reader, ReaderProgress, Readers, Stalled};
 
 pub use coverage::Coverage;
 
-/// All measurements of a run, in the form that reports use.
+/// All measurements of a run, in the form that reports use. The checker leaves those empty that no limit needs, and
+/// the crate `diagnosis` adds them once all checks have finished.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Measurements {
     /// Every failover, in order of election.
@@ -82,6 +66,8 @@ pub struct Measurements {
     pub recreated_topics: Vec<reports::model::RecreatedTopic>,
     /// Every election of the quorum.
     pub controller_elections: Vec<ControllerElection>,
+    /// The longest stall and the highest lag of each reader.
+    pub readers: Vec<ReaderProgress>,
     /// Consumer groups, by `group.id`.
     pub groups: BTreeMap<String, Group>,
     /// The topics that have used tiered storage, by name.
@@ -96,8 +82,6 @@ pub struct Measurements {
     pub external: reports::model::ExternalClients,
     /// The flows, lost sites and failovers of a run with several clusters.
     pub mirroring: Option<reports::model::Mirroring>,
-    /// The effects above that a suggestion can reduce. Reports do not list them.
-    pub symptoms: Vec<Symptom>,
 }
 
 /// The current measurement state of one partition.
@@ -112,6 +96,16 @@ struct PartitionMeter {
     unread: Vec<usize>,
 }
 
+/// Follows the measurements of a run, without being able to change them.
+pub trait MeterObserver {
+    /// Processes an event. The model has seen it, and the meter has not.
+    fn observe(&mut self, _observed: Observed<'_>, _meter: &Meter) {}
+    /// Processes a stall that has just ended.
+    fn on_stall(&mut self, _reader: &Reader, _stall: &Stalled, _model: &Model) {}
+}
+
+impl MeterObserver for () {}
+
 /// The collector of a run's measurements.
 #[derive(Debug, Clone, Default)]
 pub struct Meter {
@@ -119,15 +113,10 @@ pub struct Meter {
     partitions: VecMap<TopicPartition, PartitionMeter>,
     fenced_at: VecMap<NodeId, Instant>,
     causes: FailoverCauses,
-    groups: GroupMeter,
-    progress: progress::ProgressMeter,
-    commit_times: commit_times::CommitTimes,
-    shares: shares::ShareMeter,
-    tiered: tiered::TieredMeter,
-    streams: streams::StreamMeter,
-    notices: notices::NoticeMeter,
-    broker_notices: broker_notices::BrokerNotices,
-    migration_notices: migration::MigrationNotices,
+    /// The progress of every reader.
+    pub readers: Readers,
+    /// When each record was committed.
+    pub commit_times: commit_times::CommitTimes,
     /// When a partition of `__transaction_state` last changed.
     transaction_log_changed_at: Instant,
     /// The start and the end of the time for which each application was blocked since its last record.
@@ -150,22 +139,24 @@ impl Meter {
 
     /// Returns whether the next event must be observed even if its kind is ignored.
     pub(crate) fn is_sample_due(&self, now: Instant) -> bool {
-        self.progress.is_sample_due(now)
+        self.readers.is_sample_due(now)
     }
 
     /// Processes one event.
-    pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
-        self.groups.observe(event, step.is_new_metadata, model);
-        self.shares.observe(event, &self.commit_times, model);
-        self.streams.observe(event, model);
-        self.tiered.observe(event, step, model);
-        self.notices.observe(event, model);
-        self.broker_notices.observe(event, step, model);
-        self.migration_notices.observe(event, model);
-        self.progress.observe(event, step, &self.commit_times, model);
+    pub fn observe(&mut self, observed: Observed<'_>, observer: &mut dyn MeterObserver) {
+        let Observed { event, step, model } = observed;
+        self.readers.cancel_waits(step, model);
+        self.readers.report_stalls(observer, model);
+        observer.observe(observed, self);
+        self.readers.observe(event, model);
         dropped::count(&mut self.measured.dropped_records, event, &self.commit_times, model);
         if let (Some(log), EventData::Node(observation)) = (step.log, &event.data) {
             self.on_log_event(event, log, observation, step, model);
+        }
+        if let Some((log, lost_from)) = changed_log(observed) {
+            self.commit_times.entry(log).or_default().set_end(model.log(log).committed.end(), event.at);
+            self.readers.on_log_changed(log, lost_from, model);
+            self.end_outage_at_abort(log, model);
         }
         match (&event.data, event.host) {
             (EventData::Node(observation), Some(host)) => self.node(event, host, observation, step, model),
@@ -173,9 +164,10 @@ impl Meter {
             (EventData::World(data), host) => self.on_world_event(event, host, data, model),
             _ => {}
         }
+        self.readers.report_stalls(observer, model);
     }
 
-    /// Tracks the committed records of a partition, and the truncations of its replicas.
+    /// Tracks the truncations of a partition's replicas.
     fn on_log_event(
         &mut self,
         event: &TraceEvent,
@@ -201,14 +193,6 @@ impl Meter {
                 offsets: [removed.start, removed.end - 1].map(reports::model::Offset),
                 is_recovery: !is_replication,
             });
-        }
-        let is_commit = matches!(observation, Observation::HighWatermark { leader: Some(_), .. });
-        if (is_commit || step.takeover.is_some() || step.deletion.is_some()) && !log.id.is_metadata() {
-            let lost_from = step.conflict.or(step.takeover.iter().flatten().map(|loss| loss.from).next());
-            self.commit_times.entry(index).or_default().set_end(log.committed.end(), event.at);
-            lost_from.into_iter().for_each(|from| self.groups.on_records_lost(&log.id.partition, from));
-            self.progress.on_log_changed(index, lost_from, model);
-            self.end_outage_at_abort(index, model);
         }
     }
 
@@ -529,33 +513,29 @@ impl Meter {
     }
 
     /// Ends the run and returns the measurements.
-    pub fn finish(mut self, end: &EndOfRun, model: &Model) -> Measurements {
-        self.measured.streams = std::mem::take(&mut self.streams).finish(end, model);
-        self.measured.share_groups = self.shares.finish(model);
-        self.measured.tiered_topics = std::mem::take(&mut self.tiered).finish(model);
-        self.measured.external = model.external().totals();
+    pub fn finish(&mut self, end: &EndOfRun, model: &Model) -> Measurements {
         self.measured.mirroring = end.sites.as_deref().map(mirrors::measure);
-        self.measured.recreated_topics = recreated::topics(model);
-        self.measured.groups = self.groups.finish(&mut self.measured.symptoms, end.at, model);
-        for (partition, mut current) in self.partitions {
+        for (partition, mut current) in std::mem::take(&mut self.partitions) {
             current.tracker.finish(end.at, model);
             self.measured.availability.insert(partition.to_string(), current.tracker.availability);
         }
-        self.progress.finish(&mut self.measured, end.at, model);
-        // These measurements see only simulated members.
-        self.measured
-            .groups
-            .retain(|id, _| !model.is_mixed_group(id) && !model.moved_groups.contains_key(id));
-        end.sites.iter().for_each(|sites| mirrors::end_groups_of_lost_site(sites, &mut self.measured));
-        self.notices.finish(&mut self.measured, &self.commit_times, end, model);
-        let of_brokers = self.broker_notices.finish(end.at, model);
-        self.measured.notices.extend(of_brokers.into_iter().chain(self.migration_notices.finish()));
+        self.measured.readers = self.readers.finish(end.at, model);
         for failover in &mut self.measured.failovers {
             failover.detect_us = since(failover.fault_us, failover.detected_us);
             failover.elect_us = since(failover.detected_us, failover.elected_us);
         }
-        self.measured
+        std::mem::take(&mut self.measured)
     }
+}
+
+/// Returns the log of the partition whose committed records an event has changed, and the first offset that it has lost.
+pub fn changed_log(Observed { event, step, model }: Observed<'_>) -> Option<(usize, Option<Offset>)> {
+    let log = step.log?;
+    let is_commit = matches!(event.data, EventData::Node(Observation::HighWatermark { leader: Some(_), .. }));
+    if !(is_commit || step.takeover.is_some() || step.deletion.is_some()) || model.log(log).id.is_metadata() {
+        return None;
+    }
+    Some((log, step.conflict.or(step.takeover.iter().flatten().map(|loss| loss.from).next())))
 }
 
 /// Returns whether this host leads the partition according to the committed metadata.
@@ -586,7 +566,8 @@ fn ids(nodes: &[NodeId]) -> Vec<i32> {
     nodes.iter().map(|node| node.0).collect()
 }
 
-fn micros(time: Duration) -> u64 {
+/// Returns a duration in microseconds.
+pub fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 

@@ -163,7 +163,7 @@ fn an_isr_that_is_too_small_keeps_writes_waiting_without_a_failover() {
     let acked = trace.at();
     let (failovers, availability) = measured(trace);
     assert_eq!((failovers.len(), availability.unwritable_us), (0, acked.0 - sent.0));
-    assert_eq!(availability.windows[0].cause, Some(reports::model::OutageCause::BelowMinIsr));
+    assert_eq!(availability.windows[0].reason, "ISR below min.insync.replicas");
 }
 
 #[test]

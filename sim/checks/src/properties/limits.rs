@@ -1,6 +1,6 @@
 //! The `within-limits` check: what clients experienced stays within the limits that the scenario sets.
 
-use reports::model::{SiteFailover, StallKind, WITHIN_LIMITS};
+use reports::model::{SiteFailover, WITHIN_LIMITS};
 use reports::time::seconds;
 use state::{CheckerConfig, EndOfRun, Model};
 
@@ -81,9 +81,15 @@ fn outages(measured: &Measurements) -> Vec<Measured> {
             all.push((us, format!("{what} {partition} were unavailable for {}", seconds(us)), None));
         }
     }
-    for (id, group) in &measured.groups {
-        let stalls = group.stalls.iter().filter(|stall| stall.kind == StallKind::Processing);
-        all.extend(stalls.map(|stall| (stall.duration_us(), stall.describe(id), Some(id.clone()))));
+    for reader in &measured.readers {
+        for stall in &reader.stalls {
+            let us = stall.duration_us();
+            let seen = match &reader.group {
+                Some(id) => stall.describe(id),
+                None => format!("reads of {} were unavailable for {}", stall.partition, seconds(us)),
+            };
+            all.push((us, seen, reader.group.clone()));
+        }
     }
     for SiteFailover { to, writes_unavailable_us, groups, .. } in failovers(measured) {
         let stopped = |what: &str, us| {
@@ -104,7 +110,8 @@ fn failovers(measured: &Measurements) -> impl Iterator<Item = &SiteFailover> {
 }
 
 fn lags(measured: &Measurements) -> Vec<Measured> {
-    let lags = measured.groups.iter().map(|(id, group)| (id, group.max_lag.records));
+    let lags =
+        measured.readers.iter().filter_map(|reader| Some((reader.group.as_ref()?, reader.max_lag.records)));
     lags.map(|(id, lag)| (lag, format!("the lag of group {id} reached {lag}"), Some(id.clone()))).collect()
 }
 

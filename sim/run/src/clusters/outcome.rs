@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use broker::collections::sort_by_key;
 use broker::ids::METADATA_TOPIC;
-use checks::{Finding, Measurements, Remedy, WithinLimits};
+use checks::{Finding, Measurements, WithinLimits};
+use diagnosis::Remedy;
 use plan::{MirrorConfig, Site, Sites};
 use reports::model::{CheckResult, EndReason};
 use scenarios::model::FaultAction;
@@ -102,6 +103,12 @@ pub(crate) fn merge(outcome: &mut Outcome) {
         }
         merge_measurements(&mut results.measurements, other.check_results.measurements.clone(), &site.name);
         results.coverage.add(&other.check_results.coverage);
+        // Changes are applied to the first cluster, so these are not tested.
+        for (loss, remedy) in other.diagnosis.remedies.iter().cloned() {
+            let advice = remedy.advice();
+            let untested = advice.prevented_by.or(advice.suggestion).map_or(remedy, Remedy::suggest);
+            outcome.diagnosis.remedies.push((loss, untested));
+        }
         outcome.stats.add(&other.stats);
         outcome.skipped_faults += other.skipped_faults;
         outcome.unfired.extend_from_slice(&other.unfired);
@@ -136,11 +143,6 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     for loss in &mut own.permitted {
         loss.reason = format!("on {}, {}", site.name, loss.reason);
         loss.cluster = (*loss.partition.topic != *METADATA_TOPIC).then(|| site.name.clone());
-        // Changes are applied to the first cluster, so these are not tested.
-        let advice = loss.remedy.advice();
-        if let Some(text) = advice.prevented_by.or(advice.suggestion) {
-            loss.remedy = Remedy::suggest(text);
-        }
     }
     use CheckResult::{Held, PermittedLoss, Vacuous, Violated};
     let rank = |result| [Vacuous, Held, PermittedLoss, Violated].iter().position(|one| *one == result);
@@ -176,5 +178,6 @@ fn merge_measurements(all: &mut Measurements, mut own: Measurements, cluster: &s
     all.availability.extend(own.availability.into_iter().map(|(name, one)| (name + &suffix, one)));
     all.groups.extend(own.groups.into_iter().map(|(name, one)| (name + &suffix, one)));
     all.tiered_topics.extend(own.tiered_topics.into_iter().map(|(name, one)| (name + &suffix, one)));
+    all.readers.extend(own.readers);
     all.notices.extend(own.notices);
 }

@@ -7,7 +7,8 @@ use reports::Report;
 use reports::model::{Anomaly, Effect, Experiment, Fault, Step};
 
 use super::{ExplainContext, fault_step};
-use crate::checks::{EvidenceKind, ExplainQuery};
+use crate::checks::EvidenceKind;
+use crate::diagnosis::ExplainQuery;
 use crate::history::HistoryEvent;
 use crate::plan::Plan;
 use crate::report::{node, step};
@@ -100,7 +101,12 @@ fn add(lines: &mut Vec<Step>, step: &Step) {
 
 /// Returns the first violation before the symptom, of a check at any level. It names the mechanism.
 fn first_violation(context: &ExplainContext<'_>) -> Option<Symptom> {
-    let all = context.outcome.check_results.findings.iter().flat_map(Symptom::of_finding);
+    let all = context
+        .outcome
+        .check_results
+        .findings
+        .iter()
+        .flat_map(|finding| Symptom::of_finding(finding, context.outcome));
     all.filter(|one| one.anomaly().is_none() && one.event() < context.symptom.event())
         .min_by_key(Symptom::event)
 }
@@ -128,7 +134,7 @@ fn evidence_steps(
 ) -> Vec<(EvidenceKind, Step)> {
     let (cluster, query) = cluster_of(context.outcome, symptom);
     let plan = &cluster.plan;
-    let evidence = checks::evidence(plan, context.trace_of(cluster), &query).unwrap_or_default();
+    let evidence = diagnosis::evidence(plan, context.trace_of(cluster), &query).unwrap_or_default();
     let with_reason = |(kind, evidence)| {
         let mut step = step(plan, &evidence);
         if let Some(change) = report.isr_changes.iter().find(|change| change.event == Some(step.event)) {

@@ -55,7 +55,7 @@ pub fn chain_of_events(
         check: symptom.check.to_owned(),
         summary: symptom.summary(),
         events: lines::choose(&ExplainContext::new(outcome, symptom, effort), &report, &[]),
-        prevented_by: symptom.remedy().and_then(checks::Remedy::prevented_by),
+        prevented_by: symptom.remedy().and_then(diagnosis::Remedy::prevented_by),
         failure_curve: Vec::new(),
         critical_event: None,
         baseline: Sample::default(),

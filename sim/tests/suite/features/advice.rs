@@ -1,17 +1,17 @@
 //! The root causes and remedies that a run prints.
 
-use kafkasim::checks::{Change, Remedy};
+use kafkasim::diagnosis::{Change, Remedy};
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::remedies;
 use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use kafkasim::soak::{Kind, Trial};
-use reports::model::OutageCause::{self, *};
+use reports::model::OutageCause;
+use reports::model::OutageCause::*;
 use scenarios::Parsed;
 
-use crate::support::{directory, kafkasim, read, root};
-use crate::support::{group, scenario};
+use crate::support::{directory, group, kafkasim, read, root, scenario};
 
 fn run(parsed: &Parsed) -> Outcome {
     simulate(&Plan::build(parsed, Seed(1)).unwrap(), &RunSetup::kafka(), RunOptions::default())
@@ -25,7 +25,8 @@ fn shipped(name: &str) -> Parsed {
 fn assert_remedy(parsed: &Parsed, outage: Option<OutageCause>, remedy: Option<&str>) {
     let outcome = run(parsed);
     let losses = outcome.losses();
-    let mut found = losses.iter().map(|(_, loss)| (loss.cause.outage(), loss.remedy.prevented_by()));
+    let mut found =
+        losses.iter().map(|(_, loss)| (loss.cause.outage(), outcome.diagnosis.remedy(loss).prevented_by()));
     let expected = (outage, remedy.map(str::to_owned));
     assert!(found.any(|one| one == expected), "expected {expected:?}, got {losses:#?}");
     let tests = remedies::test_all(parsed, &outcome);
@@ -136,9 +137,9 @@ fn an_outage_without_failed_sends_has_its_root_cause_in_every_format() {
 fn a_wrong_remedy_fails_its_test() {
     let parsed = LANGUAGE.parse("a.toml", &with_fault("[0]", "partition = { isolate = 'clients' }")).unwrap();
     let mut outcome = run(&parsed);
-    for loss in outcome.check_results.findings.iter_mut().flat_map(|finding| &mut finding.permitted) {
+    for (_, remedy) in &mut outcome.diagnosis.remedies {
         let changes = vec![Change::Clients("delivery.timeout.ms", "6000".to_owned())];
-        loss.remedy = Remedy::Changes { changes, trade_off: None };
+        *remedy = Remedy::Changes { changes, trade_off: None };
     }
     let failure = remedies::test_all(&parsed, &outcome).remove(0).failure.unwrap_or_default();
     assert!(failure.starts_with("expected no failed records in t") && failure.contains("=6000"), "{failure}");

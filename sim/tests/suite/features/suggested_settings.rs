@@ -1,6 +1,6 @@
 //! The settings after "try": when a run gives them, and that they pass the test which soak applies.
 
-use kafkasim::checks::{Change, Suggestion};
+use kafkasim::diagnosis::{Change, Suggestion};
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::remedies::{self, RemedyTest};
@@ -59,7 +59,7 @@ fn a_false_suggestion_fails_its_test() {
         ("session.timeout.ms", 44_000, "expected the longest wait (OwnerDown) of group g to fall from"),
         ("session.timeout.ms", 4_000, "expected a run without"),
     ] {
-        let symptoms = outcome.check_results.measurements.symptoms.iter_mut();
+        let symptoms = outcome.diagnosis.symptoms.iter_mut();
         for suggestion in symptoms.filter_map(|symptom| symptom.suggestion.as_mut()) {
             *suggestion = Suggestion::from(Change::Clients(name, ms.to_string()));
         }

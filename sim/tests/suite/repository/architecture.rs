@@ -160,6 +160,7 @@ fn every_package_that_is_declared_is_used() {
         "sim/application",
         "sim/checks",
         "sim/dev",
+        "sim/diagnosis",
         "sim/engine",
         "sim/rdkafka",
         "sim/plan",

@@ -43,6 +43,9 @@ fn every_cited_rule_is_documented_and_every_documented_rule_is_cited() {
         "sim/anomaly/src",
         "sim/engine/src",
         "sim/checks/src",
+        "sim/diagnosis/src",
+        "sim/plan/src",
+        "sim/state/src",
         "reports/src",
         "scenarios/src",
     ] {

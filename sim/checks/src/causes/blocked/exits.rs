@@ -30,7 +30,6 @@ use crate::causes::send_failed::{RECORD_TOO_LARGE, SendFailure, exceeded_size_li
 use crate::causes::stale_authority::{fenced_by_late_join, fenced_by_new_coordinator};
 use crate::causes::taint::TaintId;
 use crate::causes::{Cause, Observed, Taint, Taints};
-use crate::{Change, Remedy};
 
 /// The error for a producer id that the transaction coordinator does not know.
 const UNKNOWN_ID: &str = "INVALID_PRODUCER_ID_MAPPING";
@@ -85,8 +84,8 @@ pub struct ExplainedExit {
     pub at: Instant,
     /// Why it got the error.
     pub reason: String,
-    /// What can be done about it.
-    pub remedy: Remedy,
+    /// What to try; `None` if it was fenced by a producer with the same `transactional.id`.
+    pub suggestion: Option<String>,
 }
 
 #[derive(Debug, Default)]
@@ -200,21 +199,18 @@ impl Exits {
                             "PRODUCER_FENCED" if own.has_retried_bump(host, model) => RETRIED_BUMP,
                             _ => return None,
                         };
-                        let remedy = Remedy::suggest(advice.to_owned());
                         self.explained.push(ExplainedExit {
                             host,
                             at: event.at,
                             reason: why.to_owned(),
-                            remedy,
+                            suggestion: Some(advice.to_owned()),
                         });
                         exit_because(why, host, reason, observed)
                     })
                     .or_else(|| {
                         let taint = fenced_by_initialisation(host, reason, shared_ids, observed)?;
                         let CauseDescription { reason, suggestion } = taint.text();
-                        let remedy =
-                            suggestion.map_or(Remedy::of([Change::OwnTransactionalIds]), Remedy::suggest);
-                        self.explained.push(ExplainedExit { host, at: event.at, reason, remedy });
+                        self.explained.push(ExplainedExit { host, at: event.at, reason, suggestion });
                         Some(taint)
                     })
                     .or_else(|| own.exit_taint(host, reason, observed, taints))

@@ -1,11 +1,10 @@
-//! Stream threads that fail because a call keeps timing out (KIP-572), and the advice against their exits.
+//! Stream threads that fail because a call keeps timing out (KIP-572).
 
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
 use plan::HostId;
 use plan::history::{BlockingCall, HistoryEvent, StreamEvent, task_name};
 use plan::trace::{EventData, StopKind, WorldEvent};
-use reports::model::{Notice, NoticeKind};
 use scenarios::model::FaultType;
 use state::outline::InstanceLimits;
 use state::{ContributingEvent, Model};
@@ -14,34 +13,29 @@ use streams::assignor::TaskId;
 use crate::anomaly::Subject;
 use crate::causes::blocked::BlockReason;
 use crate::causes::outages::Outages;
-use crate::causes::{Cause, ExplainedExit, Observed, Taint};
-use crate::{Change, Measurements, Remedy, Suggestion, Symptom};
-
-/// A suggested timeout is a multiple of this many milliseconds.
-const TIMEOUT_STEP_MS: u128 = 600_000;
-/// The shortest downtime against which a restart policy is suggested: well above its default backoff.
-const MIN_DOWNTIME: Duration = Duration::from_secs(25);
+use crate::causes::{Cause, Observed, Taint};
 
 /// A legitimate failure of a thread.
 #[derive(Debug)]
-struct Failure {
-    host: HostId,
-    at: Instant,
-    call: BlockingCall,
-    reason: String,
+pub struct Failure {
+    pub host: HostId,
+    pub at: Instant,
+    pub call: BlockingCall,
+    pub reason: String,
     /// The name of the config whose time has passed, and since when the thread had been waiting.
-    limit: (&'static str, Instant),
-    is_replaced: bool,
+    pub limit: (&'static str, Instant),
+    pub is_replaced: bool,
     /// Whether the instance may have been closing, in which case no handler replaces a thread.
-    may_be_closing: bool,
-    restarted_at: Option<Instant>,
+    pub may_be_closing: bool,
+    pub restarted_at: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
 pub struct StreamTimeouts {
     /// The first timeout of each task since it was opened or restored.
     first_timeouts: VecMap<(HostId, TaskId), Instant>,
-    failures: Vec<Failure>,
+    /// The legitimate failures, oldest first.
+    pub failures: Vec<Failure>,
     /// The hosts that have been the target of a shutdown or a rolling restart since they started.
     told_to_stop: VecSet<HostId>,
 }
@@ -137,72 +131,6 @@ impl StreamTimeouts {
             restarted_at: None,
         })
     }
-
-    /// Adds the symptoms of the exits and the notices of the replaced threads. Returns the exits with their
-    /// advice.
-    pub fn finish(&self, measured: &mut Measurements, model: &Model) -> Vec<ExplainedExit> {
-        let mut exits = Vec::new();
-        for (index, failure) in self.failures.iter().enumerate() {
-            let Failure { host, at, reason, is_replaced, .. } = failure;
-            let is_same = |other: &&Failure| {
-                (other.host, other.is_replaced, other.call.exception())
-                    == (*host, *is_replaced, failure.call.exception())
-            };
-            if self.failures[..index].iter().any(|other| is_same(&other)) {
-                continue;
-            }
-            if *is_replaced {
-                let count = self.failures.iter().filter(is_same).count();
-                let times = if count == 1 { "once".to_owned() } else { format!("{count} times") };
-                let (name, error) = (model.name(*host), failure.call.exception());
-                let description = format!("{name} replaced its thread {times} after a {error}");
-                measured.notices.push(Notice {
-                    kind: NoticeKind::ThreadReplaced,
-                    description,
-                    detail: reason.clone(),
-                });
-                continue;
-            }
-            let symptoms = failure.symptoms(model);
-            let advice = symptoms.iter().filter_map(|one| Some(one.suggestion.as_ref()?.to_string()));
-            let remedy =
-                advice.reduce(|all, one| format!("{all}, or {one}")).map(Remedy::suggest).unwrap_or_default();
-            exits.push(ExplainedExit { host: *host, at: *at, reason: reason.clone(), remedy });
-            measured.symptoms.extend(symptoms);
-        }
-        exits
-    }
-}
-
-impl Failure {
-    /// Returns the exit once for each setting that avoids it, and the downtime that followed it.
-    fn symptoms(&self, model: &Model) -> Vec<Symptom> {
-        let (config, (name, since)) = (model.config(), self.limit);
-        let application = config.group_of(self.host).unwrap_or_default();
-        let exit = |change: Change| Symptom {
-            name: format!("the exits of {application} after {name}"),
-            size: 1,
-            unit: "exits",
-            suggestion: Some(change.into()),
-        };
-        // No timeout outlasts an outage that does not end.
-        let has_ended = model.undisturbed_since().is_some()
-            && needed_logs(self.host, self.call, model)
-                .iter()
-                .all(|log| log.is_some_and(|log| model.is_writable(model.log(log))));
-        let ms = ((model.now() - since) + model.clock_gain_of(self.host)).as_millis() + 1;
-        let longer =
-            has_ended.then(|| Change::Clients(name, ms.next_multiple_of(TIMEOUT_STEP_MS).to_string()));
-        let downtime = self.restarted_at.unwrap_or(model.now()) - self.at;
-        let lacks_policy =
-            config.outline.instance_limits.get(&self.host).is_some_and(|own| !own.has_restart_policy);
-        let restart = (lacks_policy && downtime >= MIN_DOWNTIME)
-            .then(|| Suggestion::from(Change::RestartPolicy(application.to_owned())));
-        let downtime =
-            Symptom::lasting(format!("the downtime of {}", model.name(self.host)), downtime, restart);
-        let handler = (!self.may_be_closing).then_some(Change::ReplaceThread);
-        longer.into_iter().chain(handler).map(exit).chain([downtime]).collect()
-    }
 }
 
 /// Returns the name and the value of the config that limits one attempt of a call.
@@ -216,7 +144,7 @@ fn call_timeout(call: BlockingCall, limits: &InstanceLimits) -> (&'static str, D
 
 /// Returns the logs on which a call of an instance depends; `None` for a coordinator's log that does not
 /// exist.
-fn needed_logs(host: HostId, call: BlockingCall, model: &Model) -> Vec<Option<usize>> {
+pub fn needed_logs(host: HostId, call: BlockingCall, model: &Model) -> Vec<Option<usize>> {
     let Some(name) = model.config().group_of(host) else { return Vec::new() };
     let Some(spec) = model.config().streams.get(name) else { return Vec::new() };
     let transactions = spec.is_exactly_once.then(|| model.transaction_log(&model.name(host)));

@@ -1,4 +1,4 @@
-//! The behaviours of MirrorMaker 2 and of failovers, with their descriptions and remedies.
+//! The behaviours of MirrorMaker 2 and of failovers, with their descriptions.
 
 use std::sync::Arc;
 
@@ -11,7 +11,6 @@ use crate::causes::behaviour::{
     ABORTED, CauseDescription, DUPLICATED, Explains, LOST, REORDERED, UNREAD, same_variant,
 };
 use crate::causes::{Behaviour, CauseRow};
-use crate::{Change, Remedy};
 
 /// A documented behaviour of a deployment with several clusters.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,31 +82,6 @@ pub enum MirrorCause {
     StaleOffset(Arc<str>),
     /// A failover has moved the group away from the cluster.
     GroupMoved,
-}
-
-impl MirrorCause {
-    pub fn remedy(&self) -> Option<Remedy> {
-        let (change, trade_off) = match self {
-            MirrorCause::SitesLost
-            | MirrorCause::SiteLost(_)
-            | MirrorCause::GroupReset { is_rewind: false, .. } => {
-                return Some(Remedy::Unavoidable);
-            }
-            MirrorCause::Restarted { .. } | MirrorCause::Retried => (
-                Change::Mirrors("exactly.once.source.support", "enabled"),
-                Some("only for consumers with isolation.level=read_committed"),
-            ),
-            MirrorCause::ReadUncommitted => {
-                (Change::Mirrors("consumer.isolation.level", "read_committed"), None)
-            }
-            MirrorCause::NoOffset { .. } => (
-                Change::Clients("auto.offset.reset", "earliest".to_owned()),
-                Some("a group without an offset reads every record again"),
-            ),
-            _ => return None,
-        };
-        Some(Remedy::Changes { changes: vec![change], trade_off: trade_off.map(str::to_owned) })
-    }
 }
 
 /// Returns what lets MirrorMaker copy a batch that was rejected with this error.

@@ -17,7 +17,7 @@ pub use reads::{aborted_reads, gaps_in_responses, unread_by_groups};
 pub use writes::{duplicated, failed_sends, lost, reordered};
 
 /// Describes offsets, as in `orders/0@3 to @7`.
-pub(crate) fn describe(partition: &broker::ids::TopicPartition, offsets: &std::ops::Range<i64>) -> String {
+pub fn describe(partition: &broker::ids::TopicPartition, offsets: &std::ops::Range<i64>) -> String {
     match offsets.end - 1 {
         last if last > offsets.start => format!("{partition}@{} to @{last}", offsets.start),
         _ => format!("{partition}@{}", offsets.start),

@@ -20,7 +20,6 @@ mod balance;
 mod commit_fencing;
 mod commits;
 mod expected_starts;
-#[cfg(test)]
 pub mod fixture;
 mod handover;
 mod members;

@@ -668,19 +668,16 @@ mod tests {
         }
 
         #[test]
-        fn a_permitted_loss_names_its_cause_and_remedy() {
-            for (modes, lost, remedy) in [
-                ([CrashMode::Power, CrashMode::Power], "power", "flush.messages=1"),
-                ([CrashMode::Wipe, CrashMode::Wipe], "disk", "min.insync.replicas=3"),
-                ([CrashMode::Wipe, CrashMode::Power], "disk or power", "min.insync.replicas=3"),
+        fn a_permitted_loss_names_its_cause() {
+            for (modes, lost) in [
+                ([CrashMode::Power, CrashMode::Power], "power"),
+                ([CrashMode::Wipe, CrashMode::Wipe], "disk"),
+                ([CrashMode::Wipe, CrashMode::Power], "disk or power"),
             ] {
                 let result = losing(1, &[(1, modes[0]), (0, modes[1])]);
                 let reason = format!("2 copies were enough for acks=all, and 2 replicas lost their {lost}");
                 let permitted = &result.permitted[0];
-                assert_eq!(
-                    (&permitted.reason, permitted.remedy.prevented_by().as_deref()),
-                    (&reason, Some(remedy))
-                );
+                assert_eq!(permitted.reason, reason);
             }
         }
 
@@ -695,7 +692,7 @@ mod tests {
             let result = trace.verdict("leader-complete");
             let permitted = &result.permitted[0];
             assert_eq!(permitted.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
-            assert_eq!(permitted.remedy.advice().suggestion.as_deref(), Some("a reassignment to 3 replicas"));
+            assert_eq!(permitted.cause.text().suggestion.as_deref(), Some("a reassignment to 3 replicas"));
         }
     }
 }

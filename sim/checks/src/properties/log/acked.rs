@@ -643,7 +643,6 @@ mod tests {
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
             let result = trace.verdict(NAME);
             assert_eq!((result.result, result.permitted[0].records), (CheckResult::PermittedLoss, 2));
-            assert_eq!(result.permitted[0].remedy.prevented_by().as_deref(), Some("acks=all"));
             config.producers[0].acks = Acks::None;
             assert_eq!(TraceBuilder::started(config).outcome(NAME), CheckResult::NotApplicable);
         }

@@ -312,7 +312,6 @@ mod tests {
         );
         assert_eq!(listed, [(4, late), (2, keyless)]);
         assert!(result.permitted.iter().all(|one| one.anomaly == Harm::Failed));
-        assert_eq!(result.permitted[0].remedy.prevented_by().as_deref(), Some("delivery.timeout.ms=120000"));
     }
 
     #[test]
@@ -338,13 +337,6 @@ mod tests {
             trace.client(PRODUCER, failed);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated, "{error}");
         }
-    }
-
-    #[test]
-    fn a_longer_timeout_is_no_remedy_for_a_deleted_topic() {
-        let mut trace = TraceBuilder::started(short_timeout_config());
-        trace.send(values(3..5)).delete_topic().wait(5_000).fail("TimeoutException", values(3..5));
-        assert_eq!(trace.verdict(NAME).permitted[0].remedy.prevented_by(), None);
     }
 
     #[test]

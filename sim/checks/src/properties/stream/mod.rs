@@ -34,7 +34,7 @@ use streams::value::Record;
 
 pub use global_tables::GlobalTablesRestored;
 pub use pull_queries::{PullQueryAvailability, PullQueryResults};
-pub(crate) use pull_tracker::PullTracker;
+pub use pull_tracker::PullTracker;
 pub use results::StreamResults;
 pub use standbys::StandbysConfigured;
 pub use stores::StoresMatch;

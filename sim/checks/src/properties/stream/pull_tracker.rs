@@ -62,7 +62,7 @@ struct Query {
 
 /// The pull queries of all stream applications.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct PullTracker {
+pub struct PullTracker {
     /// For each input partition, the values of its high watermark and when it reached them.
     high_watermarks: VecMap<TopicPartition, Vec<(Offset, Instant)>>,
     commits: VecMap<(String, TaskId), Vec<Commit>>,

@@ -1,0 +1,79 @@
+//! The lag of a consumer group: the committed records above its committed offsets.
+
+use broker::ids::Offset;
+use broker::time::Instant;
+use reports::model::Lag;
+use state::LogModel;
+
+/// The initial sampling interval. It doubles whenever there are more than [`MAX_SAMPLES`] samples.
+const INITIAL_INTERVAL_US: u64 = 10_000_000;
+const MAX_SAMPLES: usize = 60;
+
+/// The lag in one partition. It is updated incrementally, so the cost does not depend on its size.
+#[derive(Debug, Clone, Default)]
+pub struct PartitionLag {
+    /// The group's committed offset, or else the offset at which it starts.
+    pub committed: Offset,
+    /// The offsets that `records` covers.
+    counted: (Offset, Offset),
+    records: u64,
+}
+
+impl PartitionLag {
+    /// Counts the lag from the beginning at the next update, because the log has lost records.
+    pub fn invalidate(&mut self) {
+        self.counted = (0, 0);
+    }
+
+    fn update(&mut self, log: &LogModel) {
+        let (chain, end) = (&log.committed, log.committed.end());
+        let start = if log.is_deleted { end } else { self.committed.max(log.start).min(end) };
+        let (old_start, old_end) = std::mem::replace(&mut self.counted, (start, end));
+        let has_advanced =
+            chain.start() <= old_start && (old_start..old_end).contains(&start) && old_end <= end;
+        self.records = match has_advanced {
+            true => (self.records + chain.count_data_records(old_end, end))
+                .saturating_sub(chain.count_data_records(old_start, start)),
+            false => chain.count_data_records(start, end),
+        };
+    }
+}
+
+/// The lag of a group, summed over its partitions: its exact maximum, and periodic samples.
+#[derive(Debug, Clone, Default)]
+pub struct GroupLag {
+    records: u64,
+    pub max: Lag,
+    pub samples: Vec<Lag>,
+    /// The number of times that the sampling interval has doubled.
+    doublings: u32,
+}
+
+impl GroupLag {
+    /// Updates the lag after a partition's log or committed offset has changed.
+    pub fn update(&mut self, partition: &mut PartitionLag, log: &LogModel, now: Instant) {
+        self.sample_until(now);
+        self.records -= partition.records;
+        partition.update(log);
+        self.records += partition.records;
+        if self.records > self.max.records {
+            self.max = Lag { t_us: now.0, records: self.records };
+        }
+    }
+
+    /// Takes the samples that are due up to `now`.
+    pub fn sample_until(&mut self, now: Instant) {
+        loop {
+            let interval = INITIAL_INTERVAL_US << self.doublings;
+            let t_us = (self.samples.len() as u64 + 1) * interval;
+            if t_us > now.0 {
+                return;
+            }
+            self.samples.push(Lag { t_us, records: self.records });
+            if self.samples.len() > MAX_SAMPLES {
+                self.doublings += 1;
+                self.samples.retain(|sample| sample.t_us.is_multiple_of(2 * interval));
+            }
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! The model of a reader: its position in each partition, the time for which records wait there, and its lag.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `planned.rs` | the settings of each kind of reader |
+//! | `reader.rs` | the positions and stalls of one reader |
+//! | `cursor.rs` | an offset, and the time since which records wait at it |
+//! | `lag.rs` | the maximum and the samples of a reader's lag |
+
+mod cursor;
+mod lag;
+mod planned;
+mod reader;
+
+use broker::collections::VecMap;
+use broker::ids::Offset;
+use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use state::{Model, Step};
+
+use super::MeterObserver;
+pub use cursor::{Cursor, Wait};
+pub use planned::PlannedReader;
+pub use reader::{GRACE, MIN_STALL, Reader, ReaderProgress, Stalled};
+
+/// The interval at which the waits are examined. The start and the end of a stall are exact.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The readers of a cluster.
+#[derive(Debug, Clone, Default)]
+pub struct Readers {
+    /// The readers, in the order of their start.
+    pub all: Vec<Reader>,
+    /// The index in `all` for each client.
+    pub indexes: VecMap<HostId, usize>,
+    /// When the waits were last examined.
+    pub sampled_at: Instant,
+}
+
+impl Readers {
+    /// Returns whether an event at this time takes a sample.
+    pub fn is_sample_due(&self, now: Instant) -> bool {
+        now >= self.sampled_at + SAMPLE_INTERVAL
+    }
+
+    /// Ends the waits for records that can no longer be read. Call it before [`Self::observe`].
+    pub(super) fn cancel_waits(&mut self, step: &Step, model: &Model) {
+        if step.topic_deletion.is_some() {
+            self.all.iter_mut().for_each(|reader| reader.on_topic_deleted(model));
+        }
+        if self.is_sample_due(model.now()) {
+            self.sampled_at = model.now();
+            self.all.iter_mut().for_each(|reader| reader.cancel_waits(model));
+        }
+    }
+
+    /// Processes one event.
+    pub(super) fn observe(&mut self, event: &TraceEvent, model: &Model) -> Option<()> {
+        let host = event.host?;
+        match &event.data {
+            EventData::Client(data) => self.all[*self.indexes.get(&host)?].observe(host, data, model)?,
+            EventData::World(WorldEvent::Started { .. }) if !self.indexes.contains_key(&host) => {
+                let planned = PlannedReader::of(host, model.config())?;
+                self.indexes.extend(planned.hosts.iter().map(|host| (*host, self.all.len())));
+                self.all.push(Reader::start(self.all.len(), planned, model));
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// Passes the stalls that have just ended to an observer.
+    pub(super) fn report_stalls(&mut self, observer: &mut dyn MeterObserver, model: &Model) {
+        for reader in &mut self.all {
+            for stall in &reader.ended {
+                observer.on_stall(reader, stall, model);
+            }
+            reader.ended.clear();
+        }
+    }
+
+    /// Records that the committed records of a log have changed. `lost_from` is the first offset that was lost.
+    pub(super) fn on_log_changed(&mut self, log: usize, lost_from: Option<Offset>, model: &Model) {
+        for reader in &mut self.all {
+            if let Some(from) = lost_from {
+                reader.on_records_lost(log, from);
+            }
+            reader.refresh(log, model);
+        }
+    }
+
+    /// Ends the run at this time.
+    pub(super) fn finish(&mut self, now: Instant, model: &Model) -> Vec<ReaderProgress> {
+        let mut all = Vec::from_iter(self.all.iter_mut().map(|reader| reader.finish(now, model)));
+        // Only the simulated members on this cluster were observed.
+        let is_partial = |id: &String| model.is_mixed_group(id) || model.moved_groups.contains_key(id);
+        all.retain(|reader| !reader.group.as_ref().is_some_and(is_partial));
+        all
+    }
+}

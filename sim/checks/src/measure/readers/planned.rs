@@ -1,0 +1,78 @@
+//! What the plan says about a reader.
+
+use broker::ids::TopicPartition;
+use broker::time::Duration;
+use plan::HostId;
+use state::{CheckerConfig, ConsumerSpec};
+
+/// The settings of a reader.
+#[derive(Debug, Clone, Default)]
+pub struct PlannedReader {
+    /// `group.id`; `None` for a consumer without a group.
+    pub group: Option<String>,
+    /// The hosts of its members.
+    pub hosts: Vec<HostId>,
+    /// `isolation.level=read_committed`.
+    pub is_read_committed: bool,
+    topics: Vec<String>,
+    /// The numbers of the partitions that it reads; `None` for all.
+    numbers: Option<Vec<u32>>,
+    /// Whether it may start behind the records that its topics already have.
+    pub skips_existing: bool,
+    /// Whether the application finishes records by committing a transaction.
+    pub is_transactional: bool,
+    /// The members that finish records some time after their delivery.
+    pub processing_members: Vec<HostId>,
+    /// The time between two automatic commits.
+    pub commit_interval: Duration,
+    /// The longest time that the application takes for the records of one poll.
+    pub processing_time: Duration,
+}
+
+impl PlannedReader {
+    /// Returns the reader that a host belongs to. The verifier is no reader, because it is not part of the application.
+    pub(super) fn of(host: HostId, config: &CheckerConfig) -> Option<PlannedReader> {
+        if let Some(id) = config.group_of(host) {
+            return Some(Self::of_group(id, config));
+        }
+        config
+            .consumers
+            .iter()
+            .find(|consumer| consumer.host == host && !consumer.is_verifier)
+            .map(Self::of_consumer)
+    }
+
+    fn of_group(id: &str, config: &CheckerConfig) -> PlannedReader {
+        let spec = &config.groups[id];
+        let is_exactly_once = config.streams.get(id).is_some_and(|stream| stream.is_exactly_once);
+        PlannedReader {
+            group: Some(id.to_owned()),
+            hosts: spec.members.clone(),
+            is_read_committed: spec.is_read_committed,
+            topics: spec.topics.clone(),
+            is_transactional: is_exactly_once || spec.output_topic.is_some(),
+            processing_members: spec.processing_members.clone(),
+            commit_interval: spec.stream_commit_interval.unwrap_or(spec.commit_interval),
+            processing_time: spec.max_processing_time,
+            skips_existing: spec.skipping_reset_policy.is_some(),
+            ..PlannedReader::default()
+        }
+    }
+
+    fn of_consumer(spec: &ConsumerSpec) -> PlannedReader {
+        PlannedReader {
+            hosts: vec![spec.host],
+            is_read_committed: spec.is_read_committed,
+            topics: vec![spec.topic.clone()],
+            numbers: spec.partitions.clone(),
+            skips_existing: spec.resets_to_latest,
+            ..PlannedReader::default()
+        }
+    }
+
+    /// Returns whether the reader reads a partition.
+    pub fn reads(&self, TopicPartition { topic, partition }: &TopicPartition) -> bool {
+        self.topics.iter().any(|own| **own == **topic)
+            && self.numbers.as_ref().is_none_or(|numbers| numbers.contains(&(*partition as u32)))
+    }
+}

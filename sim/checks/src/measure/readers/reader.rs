@@ -1,0 +1,280 @@
+//! The positions, stalls and lag of one reader.
+
+use broker::collections::VecMap;
+use broker::ids::Offset;
+use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason};
+use reports::model::{Lag, Stall, StallKind};
+use scenarios::model::OnFailure;
+use state::Model;
+
+use super::PlannedReader;
+use super::cursor::{Cursor, Wait};
+use super::lag::{GroupLag, PartitionLag};
+
+/// The shortest wait that is a stall. Source: ours.
+pub const MIN_STALL: Duration = Duration::from_secs(1);
+
+/// The time that a reader is given to join and receive its first records, and by which a commit may be late.
+/// Source: ours.
+pub const GRACE: Duration = Duration::from_secs(10);
+
+/// The progress of a reader in one partition.
+#[derive(Debug, Clone, Default)]
+pub struct Position {
+    /// How far the application has finished the records.
+    pub processed: Cursor,
+    committed: Cursor,
+    /// The records above the committed offset.
+    pub lag: PartitionLag,
+}
+
+impl Position {
+    fn cursor(&mut self, kind: StallKind) -> &mut Cursor {
+        match kind {
+            StallKind::Processing => &mut self.processed,
+            StallKind::Commit => &mut self.committed,
+        }
+    }
+}
+
+/// A wait of a reader in one partition, up to some time.
+#[derive(Debug, Clone, Copy)]
+pub struct Stalled {
+    /// What the records waited for.
+    pub kind: StallKind,
+    /// The index of the partition's log.
+    pub log: usize,
+    /// The start of the wait.
+    pub wait: Wait,
+    /// Its end, or the time up to which it is known.
+    pub to: Instant,
+}
+
+impl Stalled {
+    /// Returns the length of the wait.
+    pub fn length(&self) -> Duration {
+        self.to - self.wait.since
+    }
+
+    /// Returns the stall in the form that reports use, without a reason.
+    pub fn reported(&self, is_resolved: bool, model: &Model) -> Stall {
+        Stall {
+            kind: self.kind,
+            partition: model.log(self.log).id.partition.to_string(),
+            other_partitions: 0,
+            recurrences: 0,
+            offset: reports::model::Offset(self.wait.offset),
+            from_us: self.wait.since.0,
+            to_us: self.to.0,
+            is_resolved,
+            reason: None,
+            suggestion: None,
+        }
+    }
+}
+
+/// What the limits of `[expect]` need to know about a reader.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReaderProgress {
+    /// `group.id`; `None` for a consumer without a group.
+    pub group: Option<String>,
+    /// The longest wait for processing that ended, and the longest that did not.
+    pub stalls: Vec<Stall>,
+    /// The highest lag.
+    pub max_lag: Lag,
+}
+
+/// A reader, from the start of its first process.
+#[derive(Debug, Clone, Default)]
+pub struct Reader {
+    /// Its index among the readers of the run.
+    pub index: usize,
+    /// Its settings.
+    pub planned: PlannedReader,
+    /// When its first process started.
+    pub started: Instant,
+    has_progressed: bool,
+    /// Its position in each partition, by the index of the log.
+    pub positions: VecMap<usize, Position>,
+    /// Its lag, summed over the partitions.
+    pub lag: GroupLag,
+    /// The stalls that have just ended.
+    pub ended: Vec<Stalled>,
+    /// The longest wait for processing that has ended.
+    longest: Option<Stalled>,
+}
+
+impl Reader {
+    /// Creates a reader whose first process starts now.
+    pub(super) fn start(index: usize, planned: PlannedReader, model: &Model) -> Reader {
+        let mut reader = Reader { index, planned, started: model.now(), ..Reader::default() };
+        for (index, log) in model.logs() {
+            if reader.planned.skips_existing {
+                reader.skip_to(index, log.committed.end(), model);
+            }
+            reader.refresh(index, model);
+        }
+        reader
+    }
+
+    /// Returns the position in a log, unless the reader does not read it.
+    fn position(&mut self, log: usize, model: &Model) -> Option<&mut Position> {
+        self.planned.reads(&model.log(log).id.partition).then(|| self.positions.entry(log).or_default())
+    }
+
+    /// Returns how far the application has finished the records of a log.
+    pub fn processed(&self, log: usize) -> Cursor {
+        self.positions.get(&log).map(|position| position.processed).unwrap_or_default()
+    }
+
+    /// Processes an event of one of the reader's clients.
+    pub(super) fn observe(&mut self, host: HostId, data: &HistoryEvent, model: &Model) -> Option<()> {
+        let is_transactional = self.planned.is_transactional;
+        match data {
+            HistoryEvent::Polled { partition, records }
+                if !is_transactional && !self.planned.processing_members.contains(&host) =>
+            {
+                self.advance(StallKind::Processing, model.log_of(partition)?, records.last()?.0 + 1, model)
+            }
+            HistoryEvent::Processed { partition, offsets: (_, to) }
+            | HistoryEvent::Positioned { partition, offset: to, reason: PositionReason::Sought }
+                if !is_transactional =>
+            {
+                self.advance(StallKind::Processing, model.log_of(partition)?, *to, model)
+            }
+            HistoryEvent::Positioned {
+                partition,
+                offset,
+                reason: PositionReason::Start | PositionReason::Reset | PositionReason::Committed,
+            } => self.skip_to(model.log_of(partition)?, *offset, model),
+            HistoryEvent::RecordProcessed { partition, offset }
+            | HistoryEvent::ProcessingFailed { partition, offset, reaction: OnFailure::Skip } => {
+                self.advance(StallKind::Processing, model.log_of(partition)?, offset + 1, model)
+            }
+            HistoryEvent::OffsetsCommitted { offsets, .. } => {
+                for (partition, offset) in offsets {
+                    if let Some(log) = model.log_of(partition) {
+                        self.on_commit(log, *offset, is_transactional, model);
+                    }
+                }
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// Updates a partition's lag, and starts timing the records that await processing or an offset commit. Call it
+    /// after the log or the reader's position has changed.
+    pub(super) fn refresh(&mut self, index: usize, model: &Model) {
+        let (log, now) = (model.log(index), model.now());
+        let Some(position) = self.position(index, model) else { return };
+        position.processed.expect(log, log.committed.end(), now);
+        if let Some(position) = self.positions.get_mut(&index).filter(|_| self.planned.group.is_some()) {
+            position.committed.expect(log, position.processed.next, now);
+            self.lag.update(&mut position.lag, log, now);
+        }
+    }
+
+    /// Records that a log lost its records from offset `from` on. Records that reuse those offsets count as unread.
+    pub(super) fn on_records_lost(&mut self, log: usize, from: Offset) {
+        let Some(position) = self.positions.get_mut(&log) else { return };
+        position.processed.rewind(from);
+        position.committed.rewind(from);
+        position.lag.invalidate();
+    }
+
+    /// Forgets the partitions of deleted topics.
+    pub(super) fn on_topic_deleted(&mut self, model: &Model) {
+        self.positions.retain(|log, position| {
+            self.lag.update(&mut position.lag, model.log(*log), model.now());
+            !model.log(*log).is_deleted
+        });
+    }
+
+    /// Records that the reader continues at this offset and does not want the records below it.
+    fn skip_to(&mut self, log: usize, offset: Offset, model: &Model) {
+        self.on_commit(log, offset, true, model);
+    }
+
+    fn on_commit(&mut self, log: usize, offset: Offset, finishes_records: bool, model: &Model) {
+        let Some(position) = self.position(log, model) else { return };
+        position.lag.committed = offset;
+        self.advance(StallKind::Commit, log, offset, model);
+        if finishes_records {
+            self.advance(StallKind::Processing, log, offset, model);
+        }
+    }
+
+    fn advance(&mut self, kind: StallKind, log: usize, to: Offset, model: &Model) {
+        let Some(position) = self.position(log, model) else { return };
+        let is_first = position.processed.next == 0;
+        if let Some(wait) =
+            position.cursor(kind).advance(to.min(model.log(log).committed.end()), model.log(log).start)
+        {
+            let is_joining = (is_first || !self.has_progressed) && model.now() - self.started < GRACE;
+            self.has_progressed = true;
+            if !is_joining {
+                self.record(Stalled { kind, log, wait, to: model.now() });
+            }
+        }
+        self.refresh(log, model);
+    }
+
+    fn record(&mut self, stall: Stalled) {
+        if stall.length() < MIN_STALL {
+            return;
+        }
+        self.ended.push(stall);
+        if stall.kind == StallKind::Processing
+            && self.longest.is_none_or(|longest| longest.length() < stall.length())
+        {
+            self.longest = Some(stall);
+        }
+    }
+
+    /// Returns every wait that has not ended, as lasting until `to`.
+    pub fn waits(&self, to: Instant) -> Vec<Stalled> {
+        let mut waits = Vec::new();
+        for (&log, position) in &self.positions {
+            for (kind, cursor) in
+                [(StallKind::Processing, &position.processed), (StallKind::Commit, &position.committed)]
+            {
+                waits.extend(cursor.wait.map(|wait| Stalled { kind, log, wait, to }));
+            }
+        }
+        waits
+    }
+
+    /// Ends the waits whose records were aborted, compacted or deleted. Only those of deleted records were stalls.
+    pub(super) fn cancel_waits(&mut self, model: &Model) {
+        for stall in self.waits(model.now()) {
+            let (log, position) = (model.log(stall.log), self.positions.entry(stall.log).or_default());
+            let end =
+                if stall.kind == StallKind::Commit { position.processed.next } else { log.committed.end() };
+            let cursor = position.cursor(stall.kind);
+            let from = cursor.next.max(log.start);
+            if from < end && log.first_readable(from, end, self.planned.is_read_committed).is_some() {
+                continue;
+            }
+            *cursor = Cursor { next: cursor.next.max(end), wait: None };
+            if stall.wait.offset < log.start {
+                self.record(stall);
+            }
+        }
+    }
+
+    /// Ends the run at this time.
+    pub(super) fn finish(&mut self, now: Instant, model: &Model) -> ReaderProgress {
+        self.cancel_waits(model);
+        self.lag.sample_until(now);
+        let mut open = self.waits(now);
+        open.retain(|stall| stall.kind == StallKind::Processing && stall.length() >= MIN_STALL);
+        let mut stalls = Vec::from_iter(self.longest.map(|stall| stall.reported(true, model)));
+        stalls.extend(
+            open.iter().min_by_key(|stall| stall.wait.since).map(|stall| stall.reported(false, model)),
+        );
+        ReaderProgress { group: self.planned.group.clone(), stalls, max_lag: self.lag.max }
+    }
+}

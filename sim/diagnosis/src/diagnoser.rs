@@ -1,0 +1,148 @@
+//! The entry point of the crate: follows a checker, and completes its results.
+
+use checks::causes::Observed;
+use checks::measure::readers::{Reader, Stalled};
+use checks::measure::{Meter, MeterObserver, changed_log, mirrors};
+use checks::{CheckResults, Checker, Measurements, PermittedLoss};
+use reports::model::WITHIN_LIMITS;
+use state::{EndOfRun, Model};
+
+use crate::measure::{groups, recreated, shares, streams, tiered};
+use crate::notices::{applications, brokers, metadata_loss, migration};
+use crate::remedies::partition_waits::PartitionWaits;
+use crate::remedies::{Remedies, exits};
+use crate::waits::WaitReasons;
+use crate::{ExitRemedy, OutageRemedy, Remedy, Symptom};
+
+/// The advice for one run.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Diagnosis {
+    /// The permitted losses, each with what can be done about it.
+    pub remedies: Vec<(PermittedLoss, Remedy)>,
+    /// The root causes of the write outages, with their remedies.
+    pub outages: Vec<OutageRemedy>,
+    /// The exits of clients whose error has several possible reasons.
+    pub exits: Vec<ExitRemedy>,
+    /// The measured effects that a suggestion can reduce. Reports do not list them.
+    pub symptoms: Vec<Symptom>,
+}
+
+impl Diagnosis {
+    /// Returns what can be done about a permitted loss of the run.
+    pub fn remedy(&self, loss: &PermittedLoss) -> &Remedy {
+        let known = self.remedies.iter().find(|(known, _)| {
+            (known.event, &known.partition, &known.cause) == (loss.event, &loss.partition, &loss.cause)
+        });
+        known.map_or(&Remedy::Unknown, |(_, remedy)| remedy)
+    }
+}
+
+/// Diagnoses one run. Pass it to [`Checker::observe`] with every event, and finish it after the checker.
+#[derive(Debug, Default)]
+pub struct Diagnoser {
+    groups: groups::GroupMeter,
+    shares: shares::ShareMeter,
+    tiered: tiered::TieredMeter,
+    streams: streams::StreamMeter,
+    notices: applications::NoticeMeter,
+    broker_notices: brokers::BrokerNotices,
+    migration_notices: migration::MigrationNotices,
+    wait_reasons: WaitReasons,
+    partition_waits: PartitionWaits,
+}
+
+impl MeterObserver for Diagnoser {
+    fn observe(&mut self, observed: Observed<'_>, meter: &Meter) {
+        let Observed { event, step, model } = observed;
+        self.groups.observe(event, step.is_new_metadata, model);
+        self.shares.observe(event, &meter.commit_times, model);
+        self.streams.observe(event, model);
+        self.tiered.observe(event, step, model);
+        self.notices.observe(event, model);
+        self.broker_notices.observe(event, step, model);
+        self.migration_notices.observe(event, model);
+        self.wait_reasons.observe(observed, meter);
+        self.partition_waits.observe(observed);
+        if let Some((log, Some(from))) = changed_log(observed) {
+            self.groups.on_records_lost(&model.log(log).id.partition, from);
+            self.wait_reasons.on_records_lost(log, from);
+        }
+    }
+
+    fn on_stall(&mut self, reader: &Reader, stall: &Stalled, model: &Model) {
+        self.wait_reasons.on_stall(reader, stall, model);
+    }
+}
+
+impl Diagnoser {
+    /// Adds the reasons, the notices and the remaining measurements to the results of a checker, and returns the advice.
+    pub fn finish(mut self, checker: &Checker, results: &mut CheckResults, end: &EndOfRun) -> Diagnosis {
+        let (model, measured) = (checker.model(), &mut results.measurements);
+        let partition_waits = std::mem::take(&mut self.partition_waits);
+        let mut symptoms = self.add_measurements(checker, measured, end);
+        if results.stopped_at.is_some() {
+            measured.remove_open_waits(model.now());
+            measured.notices.push(match checker.divergence() {
+                Some((partition, offset)) => metadata_loss::of_divergence(model.now(), partition, *offset),
+                None => metadata_loss::of_lost_metadata(model.now(), model.cluster()),
+            });
+        }
+        let chooser = Remedies::new(checker.causes(), &partition_waits, model, measured, end);
+        let losses = results.findings.iter().flat_map(|finding| &finding.permitted);
+        let remedies =
+            losses.map(|loss| (loss.clone(), chooser.of_cause(&loss.cause, &loss.partition.topic))).collect();
+        chooser.add_bootstrap_waits(measured);
+        chooser.review_stalls(measured, &mut symptoms);
+        let outages = chooser.explain_outages(measured, &mut symptoms);
+        let exits = exits::explain(checker.causes(), measured, &mut symptoms, model);
+        add_reasons_to_limits(results);
+        Diagnosis { remedies, outages, exits, symptoms }
+    }
+
+    fn add_measurements(
+        self,
+        checker: &Checker,
+        measured: &mut Measurements,
+        end: &EndOfRun,
+    ) -> Vec<Symptom> {
+        let (model, meter, mut symptoms) = (checker.model(), checker.meter(), Vec::new());
+        measured.streams = self.streams.finish(end, model);
+        measured.share_groups = self.shares.finish(model);
+        measured.tiered_topics = self.tiered.finish(model);
+        measured.external = model.external().totals();
+        measured.recreated_topics = recreated::topics(model);
+        measured.groups = self.groups.finish(&mut symptoms, end.at, model);
+        self.wait_reasons.finish(&meter.readers, measured, &mut symptoms, end.at, model);
+        // These measurements see only simulated members.
+        measured.groups.retain(|id, _| !model.is_mixed_group(id) && !model.moved_groups.contains_key(id));
+        if let Some(sites) = &end.sites {
+            mirrors::end_groups_of_lost_site(sites, measured);
+        }
+        self.notices.finish(measured, &mut symptoms, &meter.commit_times, end, model);
+        measured.notices.extend(self.broker_notices.finish(end.at, model));
+        measured.notices.extend(self.migration_notices.finish());
+        symptoms
+    }
+}
+
+/// Adds the reason for a stall to the message of the limit that it has exceeded.
+fn add_reasons_to_limits(CheckResults { findings, measurements, .. }: &mut CheckResults) {
+    let limits = findings.iter_mut().filter(|finding| finding.check == WITHIN_LIMITS);
+    for violation in limits.flat_map(|finding| &mut finding.violations) {
+        let Some((id, group)) = violation.group.as_ref().and_then(|id| measurements.groups.get_key_value(id))
+        else {
+            continue;
+        };
+        for bare in measurements.readers.iter().flat_map(|reader| &reader.stalls) {
+            let explained = group.stalls.iter().find(|stall| {
+                (stall.kind, stall.from_us, stall.to_us) == (bare.kind, bare.from_us, bare.to_us)
+            });
+            if let Some(explained) = explained
+                && let Some(rest) = violation.summary.strip_prefix(&bare.describe(id))
+            {
+                violation.summary = explained.describe(id) + rest;
+                break;
+            }
+        }
+    }
+}

@@ -1,0 +1,378 @@
+//! Measurements of consumer groups: rebalances, and records that were delivered twice or never.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use broker::trace::{MetadataEvent, Observation};
+use checks::measure::micros;
+use checks::properties::group::ExpectedStarts;
+use plan::HostId;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use reports::model::Group;
+use state::Model;
+use state::ranges::RangeSet;
+
+use super::redeliveries::Redeliveries;
+use super::unread::ReaderTracker;
+use crate::Symptom;
+
+/// The current state of one group.
+#[derive(Debug, Clone, Default)]
+struct GroupState {
+    /// The running members that are not consuming yet, or not at present.
+    unready: VecSet<HostId>,
+    unstable_since: Option<Instant>,
+    redeliveries: Redeliveries,
+    owners: VecMap<TopicPartition, Arc<str>>,
+    /// Each member's partitions in the last assignment.
+    assignments: VecMap<Arc<str>, Vec<TopicPartition>>,
+}
+
+impl GroupState {
+    /// Records an assignment. Returns how many partitions changed owner. Members whose partitions are
+    /// unchanged are skipped, which is most of a large group.
+    fn assigned(&mut self, assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> u64 {
+        let mut moved = 0;
+        for (member, partitions) in assignment {
+            if self.assignments.get(member).is_some_and(|before| is_same(before, partitions)) {
+                continue;
+            }
+            for partition in partitions {
+                match self.owners.get_mut(partition) {
+                    Some(owner) if owner == member => {}
+                    Some(owner) => {
+                        *owner = member.clone();
+                        moved += 1;
+                    }
+                    None => {
+                        self.owners.insert(partition.clone(), member.clone());
+                    }
+                }
+            }
+            self.assignments.insert(member.clone(), partitions.clone());
+        }
+        if self.assignments.len() > assignment.len() {
+            let present: VecSet<&Arc<str>> = assignment.iter().map(|(member, _)| member).collect();
+            self.assignments.retain(|member, _| present.contains(member));
+        }
+        moved
+    }
+}
+
+/// Returns whether two lists have the same partitions, comparing topic names by pointer. A false negative
+/// only costs time.
+fn is_same(one: &[TopicPartition], other: &[TopicPartition]) -> bool {
+    let is_same = |(one, other): (&TopicPartition, &TopicPartition)| {
+        one.partition == other.partition && Arc::ptr_eq(&one.topic, &other.topic)
+    };
+    one.len() == other.len() && one.iter().zip(other).all(is_same)
+}
+
+/// The collector of the measurements of every group.
+#[derive(Debug, Clone, Default)]
+pub struct GroupMeter {
+    measured: BTreeMap<String, Group>,
+    states: VecMap<String, GroupState>,
+    /// The time since which each idle member has had no assignment.
+    idle: VecMap<HostId, Instant>,
+    expected_start: ExpectedStarts,
+    /// By group and partition: the first offset that the group should read, and the offsets that were
+    /// delivered.
+    delivered: VecMap<(String, TopicPartition), (Offset, RangeSet)>,
+    readers: ReaderTracker,
+}
+
+impl GroupMeter {
+    /// Processes one event. `is_first` is set for the first report of a committed metadata record.
+    pub fn observe(&mut self, event: &TraceEvent, is_first: bool, model: &Model) {
+        if model.config().groups.is_empty() {
+            return;
+        }
+        self.expected_start.observe(event, model);
+        self.readers.observe(event, model);
+        match (&event.data, event.host) {
+            (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) if is_first => {
+                self.on_metadata_record(event.at, data, model);
+            }
+            (
+                EventData::Node(
+                    Observation::GroupAssigned { group, assignment, .. }
+                    | Observation::GroupTarget { group, assignment, .. },
+                ),
+                _,
+            ) => self.assigned(group, assignment),
+            (EventData::Node(Observation::SessionExpired { group }), _) => {
+                self.states.entry(group.to_string()).or_default().redeliveries.session_expired_at =
+                    Some(event.at)
+            }
+            (EventData::World(data), Some(host)) => match data {
+                WorldEvent::Started { .. } => self.mark_unready(host, event.at, model),
+                WorldEvent::Stopped { .. } => {
+                    self.idle.remove(&host);
+                    self.mark_ready(host, event.at, model);
+                }
+                _ => {}
+            },
+            (EventData::Client(data), Some(host)) => self.on_client_event(event.at, host, data, model),
+            _ => {}
+        }
+    }
+
+    /// Records that a partition has lost its records from this offset on, so that new ones reuse their offsets.
+    pub fn on_records_lost(&mut self, partition: &TopicPartition, from: Offset) {
+        self.states.values_mut().for_each(|state| state.redeliveries.on_records_lost(partition, from));
+    }
+
+    fn on_metadata_record(&mut self, at: Instant, data: &MetadataEvent, model: &Model) {
+        match data {
+            MetadataEvent::PartitionChanged { log, .. } => {
+                self.readers.on_partition_seen(&log.partition, at, model)
+            }
+            MetadataEvent::TopicDeleted { topic, .. } => {
+                self.readers.on_topic_deleted(topic);
+                self.states.values_mut().for_each(|state| state.redeliveries.on_topic_deleted(topic));
+                self.expected_start.on_topic_deleted(topic);
+                self.delivered.retain(|(_, partition), _| *partition.topic != **topic);
+            }
+            _ => {}
+        }
+    }
+
+    /// Records an assignment that the coordinator committed.
+    fn assigned(&mut self, group: &Arc<str>, assignment: &[(Arc<str>, Vec<TopicPartition>)]) {
+        let measured = self.measured.entry(group.to_string()).or_default();
+        measured.rebalances += 1;
+        measured.partitions_moved += self.states.entry(group.to_string()).or_default().assigned(assignment);
+    }
+
+    fn on_client_event(&mut self, at: Instant, host: HostId, data: &HistoryEvent, model: &Model) {
+        let Some(group) = model.config().group_of(host) else { return };
+        if let Some(state) = self.states.get_mut(group) {
+            state.redeliveries.observe(host, data, &model.config().groups[group], model);
+        }
+        match data {
+            HistoryEvent::JoinRefused { error } => {
+                self.measured
+                    .entry(group.to_owned())
+                    .or_default()
+                    .refused
+                    .insert(model.name(host), error.clone());
+            }
+            HistoryEvent::CommitFailed { error } => {
+                let failed = &mut self.measured.entry(group.to_owned()).or_default().failed_commits;
+                *failed.entry(error.clone()).or_default() += 1;
+            }
+            HistoryEvent::GroupRevoked { .. } => {
+                self.idle.insert(host, at);
+                self.mark_unready(host, at, model);
+            }
+            HistoryEvent::GroupAssigned { .. } => {
+                if let Some(since) = self.idle.remove(&host) {
+                    let measured = self.measured.entry(group.to_owned()).or_default();
+                    let idle = micros(at - since);
+                    measured.max_rebalance_us = measured.max_rebalance_us.max(Some(idle));
+                    *measured.stopped_us.entry(model.name(host)).or_default() += idle;
+                }
+                self.mark_ready(host, at, model);
+            }
+            HistoryEvent::GroupFenced { .. } => {
+                let fenced = &mut self.measured.entry(group.to_owned()).or_default().fenced;
+                if let Err(index) = fenced.binary_search(&model.name(host)) {
+                    fenced.insert(index, model.name(host));
+                }
+                self.idle.remove(&host);
+                self.mark_ready(host, at, model);
+            }
+            HistoryEvent::Positioned { partition, offset, .. } => {
+                let key = (group.to_owned(), partition.clone());
+                let start = self.expected_start.start_offset(group, partition).min(*offset);
+                self.delivered.entry(key).or_insert_with(|| (start, RangeSet::default()));
+            }
+            HistoryEvent::Polled { partition, records } => {
+                let key = (group.to_owned(), partition.clone());
+                // In a re-created topic, members continue without a position event.
+                let expected_start =
+                    || (self.expected_start.start_offset(group, partition), RangeSet::default());
+                let (_, delivered) = self.delivered.entry(key).or_insert_with(expected_start);
+                let offsets = records.iter().map(|(offset, _)| *offset);
+                delivered.insert_polled(records);
+                let is_consumed = !model.config().groups[group].per_record_members.contains(&host);
+                let state = self.states.entry(group.to_owned()).or_default();
+                state.redeliveries.on_consumed(host, partition, offsets.filter(|_| is_consumed), model);
+            }
+            HistoryEvent::RecordProcessed { partition, offset } => {
+                let state = self.states.entry(group.to_owned()).or_default();
+                state.redeliveries.on_consumed(host, partition, [*offset], model);
+            }
+            _ => {}
+        }
+    }
+
+    /// Records that a running member is not consuming, which makes its group unstable.
+    fn mark_unready(&mut self, host: HostId, at: Instant, model: &Model) {
+        let Some(group) = model.config().group_of(host) else { return };
+        let now = self.states.entry(group.to_owned()).or_default();
+        now.unready.insert(host);
+        now.unstable_since.get_or_insert(at);
+    }
+
+    /// Records that a member is consuming or has stopped. The group is stable once no member is waiting.
+    fn mark_ready(&mut self, host: HostId, at: Instant, model: &Model) {
+        let Some(group) = model.config().group_of(host) else { return };
+        let now = self.states.entry(group.to_owned()).or_default();
+        now.unready.remove(&host);
+        if now.unready.is_empty()
+            && let Some(since) = now.unstable_since.take()
+        {
+            let longest = &mut self.measured.entry(group.to_owned()).or_default().max_unstable_us;
+            *longest = (*longest).max(Some(micros(at - since)));
+        }
+    }
+
+    /// Ends the run and returns the measurements by `group.id`.
+    pub fn finish(
+        mut self,
+        symptoms: &mut Vec<Symptom>,
+        now: Instant,
+        model: &Model,
+    ) -> BTreeMap<String, Group> {
+        for ((group, partition), unread) in self.readers.finish(now, model) {
+            let measured = self.measured.entry(group.to_string()).or_default();
+            let time = micros(unread.time);
+            if measured.unconsumed_us.values().all(|other| *other <= time) {
+                measured.unconsumed_reason = unread.because;
+                measured.unconsumed_from_us = unread.since.0;
+            }
+            measured.unconsumed_us.insert(partition.to_string(), time);
+        }
+        for ((group, partition), (start, delivered)) in &self.delivered {
+            let Some(log) = model.log_of(partition).map(|index| model.log(index)) else { continue };
+            let gaps = delivered.gaps(*start, delivered.end());
+            let spec = model.config().groups.get(group);
+            let is_read_committed = spec.is_some_and(|group| group.is_read_committed);
+            let lost: u64 =
+                gaps.into_iter().map(|(from, to)| log.readable_between(from, to, is_read_committed)).sum();
+            self.measured.entry(group.clone()).or_default().lost += lost;
+        }
+        for (id, group) in &mut self.measured {
+            if let Some(state) = self.states.get(id) {
+                symptoms.extend(state.redeliveries.finish(id, group, model));
+            }
+        }
+        self.measured
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::time::Duration;
+    use checks::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, partition, values};
+    use checks::properties::group::fixture::{GROUP, group_config};
+    use plan::trace::{CrashMode, StopKind};
+    use scenarios::model::FaultType;
+
+    use super::*;
+    use crate::tests::diagnosed;
+
+    #[test]
+    fn rebalances_and_records_are_counted() {
+        let mut trace = TraceBuilder::started(group_config());
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+        trace.assigned(1, &["a"]).owns(1, vec![partition()]).positioned(0);
+        trace.poll(0, values(0..4)).poll(2, values(2..4)).poll(2, values(2..4)).poll(6, values(6..8));
+        trace.client(
+            CONSUMER,
+            HistoryEvent::GroupRevoked { group: GROUP.into(), is_lost: false, is_saved: true },
+        );
+        trace.assigned(2, &["a"]).owns(2, vec![partition()]);
+        let measured = diagnosed(&trace).0.groups;
+        let (idle, boot) = (2_000, 18_000);
+        let wanted = Group {
+            rebalances: 2,
+            max_rebalance_us: Some(idle),
+            max_unstable_us: Some(boot),
+            stopped_us: BTreeMap::from([("host 5".to_owned(), idle)]),
+            unconsumed_us: BTreeMap::from([("orders/0".to_owned(), idle)]),
+            duplicates: 2,
+            lost: 2,
+            unconsumed_from_us: measured[GROUP].unconsumed_from_us,
+            max_lag: measured[GROUP].max_lag,
+            final_lag: 10,
+            ..Group::default()
+        };
+        assert_eq!(measured, BTreeMap::from([(GROUP.to_owned(), wanted)]));
+    }
+
+    #[test]
+    fn a_partition_of_a_dead_member_is_unread_until_its_session_is_over() {
+        let session = Duration::from_secs(300);
+        let mut config = group_config();
+        let group = config.groups.get_mut(GROUP).expect("the fixture has the group");
+        group.session_timeout = ("session.timeout.ms".to_owned(), session);
+        group.members.insert(0, HostId(PRODUCER));
+        let mut trace = TraceBuilder::started(config);
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).owns(1, vec![partition()]);
+        let (group, partitions) = (GROUP.into(), Vec::new());
+        trace.client(PRODUCER, HistoryEvent::GroupAssigned { group, generation: 1, partitions });
+        trace.world(CONSUMER, WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) });
+        trace.wait(300_000).owns(2, vec![partition()]);
+        let group = diagnosed(&trace).0.groups.remove(GROUP).expect("one group");
+        assert_eq!(group.unconsumed_reason.as_deref(), Some("session.timeout.ms=300000"));
+        assert_eq!(group.unconsumed_us, BTreeMap::from([("orders/0".to_owned(), micros(session) + 1_000)]));
+    }
+
+    #[test]
+    fn an_isolated_member_keeps_its_assignment_and_reads_nothing() {
+        let mut trace = TraceBuilder::started(group_config());
+        trace.owns(1, vec![partition()]);
+        let (id, kind, targets) = ("cut".to_owned(), FaultType::Partition, vec![HostId(CONSUMER)]);
+        trace
+            .world(CONSUMER, WorldEvent::FaultFired { id, n: 1, kind, what: String::new(), targets })
+            .wait(9_000);
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10).wait(150_000).poll(0, values(0..10));
+        let group = diagnosed(&trace).0.groups.remove(GROUP).expect("one group");
+        assert_eq!(group.unconsumed_us["orders/0"] / 1_000_000, 150);
+    }
+
+    #[test]
+    fn a_new_partition_counts_as_unread_from_its_first_write() {
+        let unread = |is_written: bool| {
+            let mut trace = TraceBuilder::started(group_config());
+            trace.owns(1, vec![TopicPartition::new("orders", 1)]).register_partition(|_| ()).wait(60_000);
+            if is_written {
+                trace.write(0, &[1, 2], batch(0, 10, 0, 1));
+            }
+            trace.wait(5_000).owns(2, vec![partition()]);
+            let group = diagnosed(&trace).0.groups.remove(GROUP).expect("one group");
+            group.unconsumed_us.get("orders/0").map(|time| time / 1_000_000)
+        };
+        assert_eq!((unread(false), unread(true)), (None, Some(5)));
+    }
+
+    #[test]
+    fn a_fenced_member_is_listed_and_not_waited_for() {
+        let mut trace = TraceBuilder::started(group_config());
+        trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written: true });
+        let measured = &diagnosed(&trace).0.groups[GROUP];
+        assert_eq!(measured.fenced, ["host 5"]);
+        assert!(measured.max_unstable_us.is_some());
+    }
+
+    #[test]
+    fn a_partition_that_another_member_gets_has_moved() {
+        let mut trace = TraceBuilder::started(group_config());
+        trace.assigned(1, &["a", "-b"]).assigned(2, &["a", "-b"]).assigned(3, &["-a", "b"]);
+        assert_eq!(diagnosed(&trace).0.groups[GROUP].partitions_moved, 1);
+    }
+
+    #[test]
+    fn a_partition_that_its_member_gets_back_from_another_has_moved_twice() {
+        let mut trace = TraceBuilder::started(group_config());
+        trace.assigned(1, &["a"]).assigned(2, &["b"]).assigned(3, &["a"]);
+        assert_eq!(diagnosed(&trace).0.groups[GROUP].partitions_moved, 2);
+    }
+}

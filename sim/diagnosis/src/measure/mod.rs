@@ -1,0 +1,19 @@
+//! The measurements that only reports need.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `groups.rs`, `unread.rs`, `redeliveries.rs` | rebalances and their cost, duplicated and missed records |
+//! | `sessions.rs` | suggestions of another session timeout |
+//! | `shares.rs` | redeliveries and dead letters of share groups |
+//! | `streams.rs` | task migrations, and the results of pull queries |
+//! | `tiered.rs` | local disk use, upload lag and stalled remote reads |
+//! | `recreated.rs` | deleted topics that clients created again |
+
+pub mod groups;
+pub mod recreated;
+mod redeliveries;
+pub mod sessions;
+pub mod shares;
+pub mod streams;
+pub mod tiered;
+mod unread;

@@ -1,0 +1,348 @@
+//! Counts the records that a group consumes more than once, and finds out why. A record is consumed when it is
+//! delivered, or with `processing_per_record` when it is processed.
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::time::{Duration, Instant};
+use plan::HostId;
+use plan::history::{HistoryEvent, PositionReason};
+use plan::trace::HostState;
+use reports::model::Group;
+use state::ranges::RangeSet;
+use state::{GroupSpec, Model};
+
+use super::sessions;
+use crate::suggestion::Timer;
+use crate::{Suggestion, Symptom};
+
+/// How long after a session has expired a change of position is attributed to that. Source: ours.
+const REBALANCE_TIME: Duration = Duration::from_secs(10);
+
+/// The number of partitions whose replayed offsets a reason lists.
+const MAX_LISTED: usize = 8;
+
+/// The fewest redeliveries for which a timeout is suggested. Fewer depend on the moment of the last commit.
+/// Source: ours.
+const MIN_ADVISED: u64 = 10;
+
+/// Why records are delivered again.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Reason {
+    /// The session of a running member has expired.
+    SessionExpired,
+    /// The same while the member was looking for its new coordinator. `is_silent`: the former one left its
+    /// connections open and did not respond.
+    CoordinatorMoved {
+        is_silent: bool,
+    },
+    /// A member has exceeded `max.poll.interval.ms`. Holds the text to report and the remedy.
+    SlowPoll(String, Suggestion),
+    Other(String),
+}
+
+impl Reason {
+    fn description(&self) -> &str {
+        match self {
+            Reason::SessionExpired => "a running member's session expired before it could commit",
+            Reason::CoordinatorMoved { .. } => {
+                "a member's session expired while it looked for its new coordinator"
+            }
+            Reason::SlowPoll(text, _) | Reason::Other(text) => text,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+struct Partition {
+    /// The consumed offsets that still hold the same record.
+    consumed: RangeSet,
+    /// The offsets that were consumed more than once.
+    repeated: RangeSet,
+    /// The last member that received records, and the event at which its process had started.
+    reader: Option<(HostId, u64)>,
+    /// Whether that member has since been removed from the group.
+    is_reader_evicted: bool,
+    committed_at: Option<Instant>,
+    /// Whether the last OffsetFetch returned no offset.
+    has_no_offset: bool,
+    /// Why the position last moved.
+    reason: Option<Reason>,
+}
+
+/// The redeliveries of one group.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Redeliveries {
+    partitions: VecMap<TopicPartition, Partition>,
+    /// When the coordinator last removed a member whose session had expired.
+    pub session_expired_at: Option<Instant>,
+    /// The number of records, by the reason for their second delivery, unless that is an operator.
+    counts: VecMap<Option<Reason>, u64>,
+    /// The offsets that were delivered again because of an operator, by the reason and the partition.
+    replayed: VecMap<String, VecMap<TopicPartition, RangeSet>>,
+    replayed_count: u64,
+    /// When each member last got an assignment.
+    assigned_at: VecMap<HostId, Instant>,
+    /// The running members whose session has expired and that have not rejoined, with the start of that
+    /// session.
+    absent: VecMap<HostId, Instant>,
+    /// The longest time from the start of such a session until the member had rejoined.
+    longest_absence: Duration,
+}
+
+impl Redeliveries {
+    fn partition(&mut self, partition: &TopicPartition) -> &mut Partition {
+        self.partitions.entry(partition.clone()).or_default()
+    }
+
+    /// Processes a member's commit, OffsetFetch or change of position.
+    pub fn observe(&mut self, host: HostId, data: &HistoryEvent, spec: &GroupSpec, model: &Model) {
+        match data {
+            HistoryEvent::GroupAssigned { .. } => {
+                self.assigned_at.insert(host, model.now());
+                self.end_absence(host, model);
+            }
+            HistoryEvent::OffsetsCommitted { offsets, .. } => {
+                offsets.iter().for_each(|(one, _)| self.partition(one).committed_at = Some(model.now()))
+            }
+            HistoryEvent::GroupRevoked { is_lost: true, .. } => {
+                let own =
+                    self.partitions.values_mut().filter(|one| one.reader.is_some_and(|(own, _)| own == host));
+                own.for_each(|one| one.is_reader_evicted = true)
+            }
+            HistoryEvent::OffsetsFetched { offsets, .. } => {
+                offsets.iter().for_each(|(one, offset)| self.partition(one).has_no_offset = offset.is_none())
+            }
+            HistoryEvent::Positioned { partition, reason, .. } => {
+                let is_after_expiry =
+                    self.session_expired_at.is_some_and(|at| model.now() - at < REBALANCE_TIME);
+                let partition = self.partition(partition);
+                partition.reason = partition.explain(*reason, is_after_expiry, spec, model);
+                partition.has_no_offset = false;
+                if let (Some(Reason::SessionExpired), Some((member, _))) =
+                    (&partition.reason, partition.reader)
+                {
+                    let committed_at = partition.committed_at;
+                    self.on_session_expired(member, committed_at, spec, model);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Records the absence of a member that last committed at this time. The absence may be older than the
+    /// session: a new coordinator starts a new one, and a paused coordinator expires it late.
+    fn on_session_expired(
+        &mut self,
+        member: HostId,
+        committed_at: Option<Instant>,
+        spec: &GroupSpec,
+        model: &Model,
+    ) {
+        let Some(expired_at) = self.session_expired_at else { return };
+        let start = Instant(expired_at.0.saturating_sub(checks::measure::micros(spec.session_timeout.1)));
+        self.absent.entry(member).or_insert(committed_at.unwrap_or(Instant::ZERO).min(start));
+        if self.assigned_at.get(&member) >= Some(&expired_at) {
+            self.end_absence(member, model);
+        }
+    }
+
+    fn end_absence(&mut self, member: HostId, model: &Model) {
+        if let Some(since) = self.absent.remove(&member) {
+            self.longest_absence = self.longest_absence.max(model.now() - since);
+        }
+    }
+
+    /// Records that a member has consumed the records at these offsets.
+    pub fn on_consumed(
+        &mut self,
+        host: HostId,
+        partition: &TopicPartition,
+        offsets: impl IntoIterator<Item = Offset>,
+        model: &Model,
+    ) {
+        let state = self.partitions.entry(partition.clone()).or_default();
+        (state.reader, state.is_reader_evicted) = (Some((host, model.client(host).started)), false);
+        let (group, mut others) = (model.config().group_of(host).unwrap_or_default(), 0);
+        let is_second = |offset: &Offset| !state.consumed.insert(*offset) && state.repeated.insert(*offset);
+        for offset in offsets.into_iter().filter(is_second) {
+            match model.offset_moves_of(group, partition).rfind(|moved| moved.repeated.contains(&offset)) {
+                Some(moved) => {
+                    let replayed =
+                        self.replayed.entry(checks::Cause::from(&*moved.request).text().reason).or_default();
+                    replayed.entry(partition.clone()).or_default().insert(offset);
+                    self.replayed_count += 1;
+                }
+                None => others += 1,
+            }
+        }
+        if others > 0 {
+            *self.counts.entry(state.reason.clone()).or_default() += others;
+        }
+    }
+
+    /// Records that a partition has lost its records from this offset on, so that new ones reuse their offsets.
+    pub fn on_records_lost(&mut self, partition: &TopicPartition, from: Offset) {
+        let Some(partition) = self.partitions.get_mut(partition) else { return };
+        let consumed = std::mem::take(&mut partition.consumed);
+        for range in consumed.ranges().filter(|range| range.start < from) {
+            partition.consumed.insert_range(range.start, range.end.min(from));
+        }
+    }
+
+    /// Forgets the partitions of a deleted topic.
+    pub fn on_topic_deleted(&mut self, topic: &str) {
+        self.partitions.retain(|partition, _| *partition.topic != *topic);
+    }
+
+    /// Returns what prevents the redeliveries that have this reason.
+    fn suggestion(&self, reason: &Reason, count: u64, spec: &GroupSpec, model: &Model) -> Option<Suggestion> {
+        // A member that restarts or gets an error code can leave a session behind, which expires with any
+        // timeout.
+        let has_other_session =
+            |host: &HostId| model.has_stopped(*host) || !model.client(*host).injected.is_empty();
+        let is_transactional = spec.members.iter().any(|host| is_transactional(*host, model));
+        // A stream instance gives up its uncommitted work when a call times out, whatever its session timeout is.
+        let times_out = |host| {
+            let limits = model.config().outline.instance_limits.get(host);
+            limits.is_some_and(|own| own.api_timeout.min(own.max_block) <= self.longest_absence)
+        };
+        match reason {
+            Reason::SlowPoll(_, fix) => Some(fix.clone()),
+            _ if spec.members.iter().any(times_out) => None,
+            _ if count < MIN_ADVISED || spec.members.iter().any(has_other_session) => None,
+            // A transaction that the absence has aborted is repeated with any session timeout.
+            Reason::SessionExpired if self.absent.is_empty() && !is_transactional => {
+                sessions::longer(spec, self.longest_absence, model)
+            }
+            Reason::CoordinatorMoved { is_silent: true } => {
+                let timeouts = &model.config().outline.fetch_timeouts;
+                let current = spec.members.iter().filter_map(|host| timeouts.get(host)).max()?;
+                Timer::request(model).lower(*current, spec.session_timeout.1 / 2)
+            }
+            _ => None,
+        }
+    }
+
+    /// Writes the count to the group with this id, with what an operator has replayed and the most frequent
+    /// other reason. Returns the count of each reason.
+    pub fn finish(&self, id: &str, group: &mut Group, model: &Model) -> Vec<Symptom> {
+        let most =
+            self.counts.iter().max_by_key(|(_, count)| **count).and_then(|(reason, _)| reason.as_ref());
+        let (mut symptoms, mut printed) = (Vec::new(), None);
+        for (reason, count) in self.counts.iter().filter_map(|(one, count)| Some((one.as_ref()?, *count))) {
+            let spec = model.config().groups.get(id).filter(|_| most == Some(reason));
+            let suggestion = spec.and_then(|spec| self.suggestion(reason, count, spec, model));
+            if most == Some(reason) {
+                let advice = suggestion.as_ref().map(|one| format!("; try {one}")).unwrap_or_default();
+                printed = Some(format!("{}{advice}", reason.description()));
+            }
+            let kind = match reason {
+                Reason::SessionExpired | Reason::CoordinatorMoved { .. } => "an expired session",
+                Reason::SlowPoll(..) => "a slow poll",
+                Reason::Other(text) => text,
+            };
+            symptoms.push(Symptom::of_records(
+                format!("the redeliveries of group {id} ({kind})"),
+                count,
+                suggestion,
+            ));
+        }
+        self.report(printed, group);
+        symptoms
+    }
+
+    fn report(&self, reason: Option<String>, group: &mut Group) {
+        let others: u64 = self.counts.values().sum();
+        group.duplicates = others + self.replayed_count;
+        if self.replayed.is_empty() {
+            group.duplicates_reason = reason;
+            return;
+        }
+        let replays =
+            self.replayed.iter().map(|(reason, offsets)| format!("{reason}: {}", list_offsets(offsets)));
+        let rest = reason.map(|reason| format!("{others} because {reason}"));
+        group.duplicates_reason = Some(replays.chain(rest).collect::<Vec<_>>().join("; "));
+    }
+}
+
+/// Lists the first and the last offset of each partition, as in `orders/0 offsets 3..9`.
+fn list_offsets(offsets: &VecMap<TopicPartition, RangeSet>) -> String {
+    let listed = offsets.iter().take(MAX_LISTED).filter_map(|(partition, offsets)| {
+        Some(format!("{partition} offsets {}..{}", offsets.ranges().next()?.start, offsets.end() - 1))
+    });
+    let more = (offsets.len() > MAX_LISTED).then(|| format!("and {} more", offsets.len() - MAX_LISTED));
+    listed.chain(more).collect::<Vec<_>>().join(", ")
+}
+
+impl Partition {
+    /// Returns why records are delivered again if the position moves back now.
+    fn explain(
+        &self,
+        moved: PositionReason,
+        is_after_expiry: bool,
+        spec: &GroupSpec,
+        model: &Model,
+    ) -> Option<Reason> {
+        let (host, started) = self.reader?;
+        if let Some(at) = self.committed_at.filter(|_| self.has_no_offset) {
+            return Some(Reason::Other(missing_offsets(model.now() - at, model.config().offsets_retention)));
+        }
+        let is_hung = model.exceeds_poll_interval(host, spec);
+        let hung = || spec.slow_polls.iter().find(|slow| is_hung && slow.host == host);
+        let reason = match (moved, model.slow_poll(spec).or_else(hung)) {
+            (PositionReason::Sought, _) => "the application retried them",
+            (PositionReason::TruncationDetected, _) => return None,
+            (PositionReason::Reset, _) if !self.has_no_offset => {
+                "its position was out of range, so auto.offset.reset applied"
+            }
+            _ if !model.is_running(host) || model.client(host).started != started => {
+                "a member stopped, and the group resumed at its committed offsets"
+            }
+            (_, Some(slow)) => {
+                return Some(Reason::SlowPoll(slow.setting.reason.clone(), (&slow.setting.fix).into()));
+            }
+            _ if is_transactional(host, model) => "a transaction did not commit, so its input was read again",
+            _ if is_after_expiry => return Some(expiry(host, spec, model)),
+            _ if self.is_reader_evicted => {
+                "a member lost its partitions before it could commit, and the group resumed at its committed offsets"
+            }
+            _ if spec.stream_commit_interval.is_some() => "a task resumed at its committed offsets",
+            _ => "a rebalance took the partition from a member that had not committed them",
+        };
+        Some(Reason::Other(reason.to_owned()))
+    }
+}
+
+/// Returns whether a member writes in transactions.
+fn is_transactional(host: HostId, model: &Model) -> bool {
+    model.config().producers.iter().any(|one| one.host == host && one.transactional_id.is_some())
+}
+
+/// Returns why the session of a running member has expired: its coordinator may have moved one session
+/// timeout ago.
+fn expiry(host: HostId, spec: &GroupSpec, model: &Model) -> Reason {
+    let log =
+        model.config().group_of(host).and_then(|group| model.offsets_log(group)).map(|log| model.log(log));
+    let session = spec.session_timeout.1;
+    let moved = log.filter(|log| {
+        log.leaders.len() > 1
+            && (session..session + REBALANCE_TIME * 2).contains(&(model.now() - log.changed_at))
+    });
+    moved.map_or(Reason::SessionExpired, |log| {
+        let replicas = log.partition.iter().flat_map(|state| &state.replicas);
+        let is_silent = replicas.filter_map(|node| model.host_of(*node)).any(|broker| {
+            let has_no_power = log.replica(broker).is_some_and(|replica| replica.power_loss.is_some());
+            model.cluster().state(broker) == HostState::Paused || has_no_power && !model.is_running(broker)
+        });
+        Reason::CoordinatorMoved { is_silent }
+    })
+}
+
+/// Describes why an offset that was committed this long ago is gone.
+fn missing_offsets(age: Duration, retention: Duration) -> String {
+    let fate = match age >= retention {
+        true => format!("had expired after offsets.retention.minutes={}", retention.as_secs() / 60),
+        false => "were lost".to_owned(),
+    };
+    format!("its committed offsets {fate}, so auto.offset.reset applied")
+}

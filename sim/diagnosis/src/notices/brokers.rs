@@ -1,0 +1,340 @@
+//! Detects broker failures that clients may not notice: an offline log directory, a stray log, a late
+//! registration, a slow shutdown, a lost controller quorum, the fencing of all brokers, and internal partitions
+//! that stay offline.
+
+use broker::collections::VecMap;
+use broker::group::OFFSETS_TOPIC;
+use broker::ids::{LogId, NodeId};
+use broker::time::{Duration, Instant};
+use broker::trace::{MetadataEvent, Observation};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use broker::zk::ZkModeEvent;
+use checks::causes::outages::running_voters;
+use checks::measure::micros;
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use plan::{HostId, HostKind, MetadataQuorum};
+use reports::model::{Notice, NoticeKind};
+use reports::time::seconds;
+use state::{Model, Step};
+
+/// The time within which a broker exits after the failure of a directory that it needs. Source: ours.
+const EXIT_DELAY: Duration = Duration::from_secs(1);
+
+/// The default of `initial.broker.registration.timeout.ms`.
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The shortest time without a majority of the voters that is reported. Source: ours.
+const LONG_WITHOUT_QUORUM: Duration = Duration::from_secs(15);
+
+/// The shortest time for which the fencing of all brokers is reported. Source: ours.
+const LONG_FENCING: Duration = Duration::from_secs(5);
+
+/// The shortest controlled shutdown that is reported: the default grace period of a Kubernetes pod.
+const LONG_SHUTDOWN: Duration = Duration::from_secs(30);
+
+/// The collector of the notices about brokers.
+#[derive(Debug, Clone, Default)]
+pub struct BrokerNotices {
+    found: Vec<Notice>,
+    /// Since when no majority of a quorum that the brokers need has been running, and its kind.
+    without_quorum: Option<(Instant, MetadataQuorum)>,
+    /// The length of the longest such period that has ended.
+    longest_without_quorum: Option<(Duration, MetadataQuorum)>,
+    /// Since when all brokers have been fenced while they run.
+    all_fenced: Option<Instant>,
+    /// When each broker that has not registered yet was started.
+    unregistered: VecMap<HostId, Instant>,
+    /// When each broker that is in a controlled shutdown began it.
+    shutting_down: VecMap<HostId, Instant>,
+    /// The offline log directories of each running broker: the path, the error, and the time of the failure.
+    offline: VecMap<HostId, Vec<(String, String, Instant)>>,
+}
+
+/// Returns a quorum that the brokers need and of which no majority runs. In the hybrid phase of a migration, they
+/// need both.
+fn quorum_without_majority(model: &Model) -> Option<MetadataQuorum> {
+    let (cluster, (running, voters)) = (model.cluster(), running_voters(model));
+    // A rollback stops the controllers on purpose.
+    let is_removed = cluster.migration().is_kraft_in_charge() && !cluster.migration().has_quorum();
+    if running * 2 <= voters && !is_removed {
+        return Some(cluster.quorum());
+    }
+    let servers = cluster.ensemble().servers();
+    let lacks_servers = servers.iter().filter(|host| model.is_running(**host)).count() * 2 <= servers.len();
+    (model.is_dual_writing() && model.has_zookeeper_brokers() && lacks_servers)
+        .then_some(MetadataQuorum::ZooKeeper)
+}
+
+/// Returns the notice for a replica that a broker has refused because of a stray log.
+fn refused_replica(host: HostId, log: &LogId, now: Instant, model: &Model) -> Notice {
+    let (broker, partition, at) = (model.name(host), &log.partition, seconds(now.0));
+    let detail = match model.cluster().is_zookeeper_mode() {
+        true => format!(
+            "it still has the log of a deleted topic with that name, and stays out of the ISR; stop it, delete \
+             the directory {}-{} and start it",
+            partition.topic, partition.partition
+        ),
+        false => {
+            "it had missed the deletion of the previous topic in the hybrid phase, and stays out of the ISR \
+             until another controller becomes active, so restart the active one"
+                .to_owned()
+        }
+    };
+    Notice {
+        kind: NoticeKind::InconsistentTopicId,
+        description: format!(
+            "{broker} refused its replica of {partition} at {at} with INCONSISTENT_TOPIC_ID"
+        ),
+        detail,
+    }
+}
+
+impl BrokerNotices {
+    /// Processes one event.
+    pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+        let Some(host) = event.host else { return };
+        if matches!(event.data, EventData::World(_)) {
+            self.track_quorum(event, model);
+        }
+        match &event.data {
+            EventData::World(WorldEvent::Started { .. }) => {
+                let is_broker =
+                    matches!(model.config().hosts[host.0 as usize], HostKind::Node { is_broker: true, .. });
+                // A broker in ZooKeeper mode exits instead of waiting.
+                self.unregistered.extend(
+                    (is_broker && !model.cluster().is_zookeeper_broker(host)).then_some((host, event.at)),
+                );
+            }
+            EventData::World(WorldEvent::Paused) => {
+                self.end_registration(host, event.at, model);
+                self.shutting_down.remove(&host);
+            }
+            EventData::Node(Observation::ZkMode(ZkModeEvent::RegistrationBlocked)) => {
+                self.found.push(Notice {
+                    kind: NoticeKind::RegistrationBlocked,
+                    description: format!(
+                        "{} failed to register again at {}",
+                        model.name(host),
+                        seconds(event.at.0)
+                    ),
+                    detail:
+                        "NodeExists: its znode belongs to a session that expired during its registration \
+                         (KAFKA-14845); it keeps running outside the cluster, so restart it"
+                            .to_owned(),
+                })
+            }
+            EventData::Node(Observation::ZkMode(ZkModeEvent::TopicIdRefused { log }))
+                if self.found.iter().all(|notice| notice.kind != NoticeKind::InconsistentTopicId) =>
+            {
+                self.found.push(refused_replica(host, log, event.at, model))
+            }
+            EventData::Node(Observation::BrokerState { state: "shutting-down" }) => {
+                self.shutting_down.entry(host).or_insert(event.at);
+            }
+            EventData::World(WorldEvent::Stopped { kind }) => {
+                self.end_registration(host, event.at, model);
+                self.end_shutdown(host, kind, model);
+                // The summary names an exit, and with it a directory that has just caused it.
+                let is_exit_reason = |since: Instant| kind.is_error_exit() && event.at - since < EXIT_DELAY;
+                let offline = self.offline.remove(&host).into_iter().flatten();
+                let offline = offline.filter(|(.., since)| !is_exit_reason(*since));
+                self.found.extend(offline.map(|dir| offline_directory(host, dir, event.at, model)));
+            }
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::BrokerRegistered { broker, .. },
+                ..
+            }) => {
+                model
+                    .host_of(*broker)
+                    .into_iter()
+                    .for_each(|host| self.end_registration(host, event.at, model));
+            }
+            EventData::Node(Observation::MetadataCommitted { record, .. }) if step.is_new_metadata => {
+                match record {
+                    MetadataEvent::BrokerFenced { .. } => self.start_fencing(model),
+                    MetadataEvent::BrokerUnfenced { .. } => self.end_fencing(event.at, model),
+                    _ => {}
+                }
+            }
+            EventData::Node(Observation::LogDirFailed { path, reason, .. }) => {
+                self.offline.entry(host).or_default().push((path.clone(), reason.clone(), event.at));
+            }
+            _ => {}
+        }
+    }
+
+    fn track_quorum(&mut self, event: &TraceEvent, model: &Model) {
+        match (&event.data, quorum_without_majority(model)) {
+            (EventData::World(WorldEvent::Stopped { kind: StopKind::End }), _) | (_, None) => {
+                self.end_quorum_loss(event.at)
+            }
+            (EventData::World(WorldEvent::Stopped { .. } | WorldEvent::Paused), Some(quorum)) => {
+                self.without_quorum.get_or_insert((event.at, quorum));
+            }
+            _ => {}
+        }
+    }
+
+    fn end_quorum_loss(&mut self, now: Instant) {
+        let ended = self.without_quorum.take().map(|(since, quorum)| (now - since, quorum));
+        self.longest_without_quorum = self.longest_without_quorum.max(ended);
+    }
+
+    /// Returns the notice for a long loss of the quorum.
+    fn lost_quorum(&self, model: &Model) -> Option<Notice> {
+        let (length, quorum) = self.longest_without_quorum?;
+        let (hosts, time) = (quorum.host_name(), seconds(micros(length)));
+        let (description, advice) = match quorum == MetadataQuorum::ZooKeeper
+            && model.config().zookeepers().count() == 1
+        {
+            true => {
+                (format!("the only ZooKeeper server was down for {time}"), "try zookeepers = 3".to_owned())
+            }
+            false => (
+                format!("the {hosts}s had no quorum for {time}"),
+                format!("keep a majority of the {hosts}s running"),
+            ),
+        };
+        (length >= LONG_WITHOUT_QUORUM).then(|| Notice {
+            kind: NoticeKind::QuorumLost,
+            description,
+            detail: format!("no election, ISR change or admin operation was possible; {advice}"),
+        })
+    }
+
+    /// Starts a period in which all of several brokers are fenced although they run, if this is one.
+    fn start_fencing(&mut self, model: &Model) {
+        let cluster = model.cluster();
+        let brokers = Vec::from_iter(cluster.nodes().filter(|(node, _)| cluster.is_fenced(*node).is_some()));
+        let is_cut_off = |(node, host): &(NodeId, HostId)| {
+            cluster.is_fenced(*node) == Some(true)
+                && model.is_running(*host)
+                && !cluster.has_stale_registration(*node)
+                && !self.shutting_down.contains_key(host)
+        };
+        if brokers.len() > 1 && brokers.iter().all(is_cut_off) {
+            self.all_fenced.get_or_insert(model.now());
+        }
+    }
+
+    fn end_fencing(&mut self, now: Instant, model: &Model) {
+        let Some(length) = self.all_fenced.take().map(|since| now - since) else { return };
+        let is_known = self.found.iter().any(|one| one.kind == NoticeKind::AllBrokersFenced);
+        let (state, detail) = match model.cluster().quorum() {
+            MetadataQuorum::KRaft => (
+                "were fenced",
+                "their heartbeats did not reach the active controller within broker.session.timeout.ms, so no \
+                 partition had a leader; a broker that does not learn of that keeps serving clients",
+            ),
+            MetadataQuorum::ZooKeeper => (
+                "had no ZooKeeper session",
+                "there was no controller, so no leader or ISR could change; the brokers kept their roles",
+            ),
+        };
+        self.found.extend((length >= LONG_FENCING && !is_known).then(|| Notice {
+            kind: NoticeKind::AllBrokersFenced,
+            description: format!("all brokers {state} for {}", seconds(micros(length))),
+            detail: detail.to_owned(),
+        }));
+    }
+
+    fn end_registration(&mut self, host: HostId, now: Instant, model: &Model) {
+        let Some(waited) = self.unregistered.remove(&host).map(|started| now - started) else { return };
+        let is_known = self.found.iter().any(|one| one.kind == NoticeKind::LateRegistration);
+        self.found.extend((waited > REGISTRATION_TIMEOUT && !is_known).then(|| Notice {
+            kind: NoticeKind::LateRegistration,
+            description: format!("{} could not register with a controller for {}", model.name(host), seconds(micros(waited))),
+            detail: format!(
+                "a real broker exits after initial.broker.registration.timeout.ms (by default {}) and must be restarted; \
+                 the simulated one keeps trying",
+                REGISTRATION_TIMEOUT.as_millis()
+            ),
+        }));
+    }
+
+    /// Reports the first long controlled shutdown. The summary names one that is killed together with that exit.
+    fn end_shutdown(&mut self, host: HostId, kind: &StopKind, model: &Model) {
+        let Some(took) = self.shutting_down.remove(&host).map(|since| model.now() - since) else { return };
+        let is_known = self.found.iter().any(|one| one.kind == NoticeKind::SlowShutdown);
+        self.found.extend((took >= LONG_SHUTDOWN && kind.is_controlled_shutdown() && !is_known).then(|| {
+            Notice {
+                kind: NoticeKind::SlowShutdown,
+                description: format!(
+                    "the controlled shutdown of {} took {}",
+                    model.name(host),
+                    seconds(micros(took))
+                ),
+                detail: match model.cluster().quorum() {
+                    MetadataQuorum::KRaft => {
+                        "a broker waits for up to 5 minutes until an active controller has moved its \
+                     leaderships, and every other unfenced broker has learned of that"
+                    }
+                    MetadataQuorum::ZooKeeper => {
+                        "a broker asks the controller to move its leaderships up to \
+                     controlled.shutdown.max.retries times, and then closes its ZooKeeper session"
+                    }
+                }
+                .to_owned(),
+            }
+        }));
+    }
+
+    /// Ends the run and returns the notices, sorted by kind.
+    pub fn finish(mut self, now: Instant, model: &Model) -> Vec<Notice> {
+        self.end_quorum_loss(now);
+        self.found.extend(self.lost_quorum(model));
+        self.end_fencing(now, model);
+        self.found.extend(
+            [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC]
+                .iter()
+                .filter_map(|topic| offline_partitions(topic, model)),
+        );
+        for host in Vec::from_iter(self.unregistered.keys().copied()) {
+            self.end_registration(host, now, model);
+        }
+        for (host, dirs) in self.offline {
+            self.found.extend(dirs.into_iter().map(|dir| offline_directory(host, dir, now, model)));
+        }
+        broker::collections::sort_by_key(&mut self.found, |notice| notice.kind as u8);
+        self.found
+    }
+}
+
+/// Returns the notice for the partitions of an internal topic whose replicas are all on brokers that stay out of
+/// service, while other partitions of it have a leader.
+fn offline_partitions(topic: &str, model: &Model) -> Option<Notice> {
+    let states = Vec::from_iter(model.logs_of(topic).filter_map(|log| log.partition.as_ref()));
+    let lost = states
+        .iter()
+        .filter(|state| state.replicas.iter().all(|node| model.is_node_out_of_service(*node)))
+        .count();
+    let users = if topic == OFFSETS_TOPIC { "group.id" } else { "transactional.id" };
+    (1..states.len()).contains(&lost).then(|| Notice {
+        kind: NoticeKind::OfflineInternalPartitions,
+        description: format!("{topic} has no replica left for {lost} of {} partitions", states.len()),
+        detail: format!(
+            "a {users} that hashes to one of them has no coordinator; remove a broker only after all its partitions, \
+             internal ones too, have been reassigned"
+        ),
+    })
+}
+
+fn offline_directory(
+    host: HostId,
+    (path, error, since): (String, String, Instant),
+    until: Instant,
+    model: &Model,
+) -> Notice {
+    Notice {
+        kind: NoticeKind::OfflineLogDirectory,
+        description: format!(
+            "log directory {path} of {} was offline for {}",
+            model.name(host),
+            seconds(micros(until - since))
+        ),
+        detail: format!(
+            "{error}; until the broker restarts, its replicas stay out of sync and reassignments to them do not complete, \
+             even if the disk recovers"
+        ),
+    }
+}

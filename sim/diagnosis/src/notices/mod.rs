@@ -1,0 +1,15 @@
+//! Effects that are neither anomalies nor outages.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `applications.rs` | effects on producers, groups and stream applications |
+//! | `retention.rs` | retention and compaction that do not take effect |
+//! | `brokers.rs` | offline log directories, late registrations and a lost quorum |
+//! | `migration.rs` | a failed migration driver, and elections that a rollback blocks |
+//! | `metadata_loss.rs` | what is unknown after the metadata was lost |
+
+pub mod applications;
+pub mod brokers;
+pub mod metadata_loss;
+pub mod migration;
+mod retention;

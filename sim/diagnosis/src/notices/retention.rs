@@ -1,0 +1,109 @@
+//! Detects retention and compaction that do less than their settings suggest.
+
+use broker::time::Duration;
+use checks::measure::commit_times::CommitTimes;
+use checks::measure::micros;
+use reports::model::{Notice, NoticeKind};
+use reports::time::seconds;
+use state::Model;
+
+use super::applications::{Found, advised};
+use crate::{Change, Symptom};
+
+/// The age from which records in the active segment of a compacted topic are reported. Source: ours.
+const LONG_UNCOMPACTED: Duration = Duration::from_secs(120);
+
+/// Returns the notices about one topic. `is_disk_full` is set if a disk has run out of space.
+pub(super) fn of_topic(
+    topic: &str,
+    is_disk_full: bool,
+    times: &CommitTimes,
+    model: &Model,
+) -> impl Iterator<Item = Found> {
+    let size_limit = per_partition_limit(topic, model).filter(|_| is_disk_full).map(|notice| (notice, None));
+    [overdue_retention(topic, times, model), overdue_compaction(topic, times, model), size_limit]
+        .into_iter()
+        .flatten()
+}
+
+/// Returns the time since the oldest remaining record of a topic was committed.
+fn oldest_age(topic: &str, times: &CommitTimes, model: &Model) -> Option<Duration> {
+    let logs = model.logs_of(topic).filter(|log| !log.is_deleted && log.start < log.committed.end());
+    let oldest =
+        logs.filter_map(|log| times.get(&model.index_of(&log.id)?)?.committed_by(log.start)).min()?;
+    Some(model.now() - oldest)
+}
+
+/// Returns the notice for a topic whose oldest record has outlived twice its retention and a retention check.
+fn overdue_retention(topic: &str, times: &CommitTimes, model: &Model) -> Option<Found> {
+    let config = model.past_topic_configs(topic).last().filter(|config| config.cleanup_policy.deletes)?;
+    let retention = Duration::from_millis(config.retention_ms.try_into().ok()?);
+    let check = model.config().settings.nodes.first()?.retention_check_interval;
+    let age = oldest_age(topic, times, model)?;
+    let notice = (age > retention.saturating_mul(2).saturating_add(check)).then(|| Notice {
+        kind: NoticeKind::RetentionOverdue,
+        description: format!(
+            "{topic} still has records after {} with retention.ms={}",
+            seconds(micros(age)),
+            config.retention_ms
+        ),
+        detail: "a segment is deleted only when its highest timestamp has expired".to_owned(),
+    })?;
+    if config.tiering().is_some() {
+        let detail = format!("{}, and in a tiered topic only after its upload", notice.detail);
+        return Some((Notice { detail, ..notice }, None));
+    }
+    let mut producers = model.config().producers.iter().filter(|one| one.topic == topic);
+    let suggestion =
+        if !config.log_append_time && producers.any(|one| one.limits.timestamps_ahead > retention) {
+            Some("correcting the producer's timestamps, which are in the future".into())
+        } else {
+            let ms = (config.retention_ms / 2).max(1_000);
+            (config.segment_ms > ms * 2).then(|| Change::Topics("segment.ms", ms.to_string()).into())
+        };
+    Some(advised(
+        notice,
+        Symptom::lasting(format!("the age of the oldest record of {topic}"), age, suggestion),
+    ))
+}
+
+/// Returns the notice for a compacted topic that a group reads, and whose first segment has not been rolled by time.
+fn overdue_compaction(topic: &str, times: &CommitTimes, model: &Model) -> Option<Found> {
+    let config = model.past_topic_configs(topic).last().filter(|config| config.cleanup_policy.compacts)?;
+    let age = oldest_age(topic, times, model).filter(|age| *age >= LONG_UNCOMPACTED)?;
+    let rolls_after = config.segment_ms.min(config.max_compaction_lag_ms);
+    let is_overdue = model.config().is_read_by_groups(topic)
+        && model.config().groups.keys().all(|group| !model.config().streams.contains_key(group))
+        && u128::try_from(rolls_after).is_ok_and(|ms| ms > age.as_millis())
+        && model.logs_of(topic).all(|log| log.compacted.end == 0);
+    is_overdue.then(|| {
+        let notice = Notice {
+            kind: NoticeKind::CompactionOverdue,
+            description: format!("nothing in {topic} was compacted in {}", seconds(micros(age))),
+            detail: format!(
+                "the cleaner skips the active segment, which is rolled at segment.ms={} or segment.bytes={}; try a lower \
+                 segment.ms or max.compaction.lag.ms",
+                config.segment_ms, config.segment_bytes
+            ),
+        };
+        (notice, None)
+    })
+}
+
+/// Returns the notice for a topic whose `retention.bytes` fits on the smallest disk once, but not for each replica.
+fn per_partition_limit(topic: &str, model: &Model) -> Option<Notice> {
+    let config = model.past_topic_configs(topic).last().filter(|config| config.cleanup_policy.deletes)?;
+    let (limit, disk) = (u64::try_from(config.retention_bytes).ok()?, model.config().outline.disk_bytes?);
+    let states =
+        || model.logs_of(topic).filter(|log| !log.is_deleted).filter_map(|log| log.partition.as_ref());
+    let replicas_on = |node| states().filter(|state| state.replicas.contains(&node)).count() as u64;
+    let replicas = model.cluster().nodes().map(|(node, _)| replicas_on(node)).max()?;
+    (limit < disk && limit.saturating_mul(replicas) >= disk).then(|| Notice {
+        kind: NoticeKind::RetentionPerPartition,
+        description: format!("retention.bytes={limit} applies to each partition of {topic}"),
+        detail: format!(
+            "the {replicas} replicas on one broker keep at least {} bytes, and its disk has {disk}",
+            limit.saturating_mul(replicas)
+        ),
+    })
+}

@@ -1,0 +1,157 @@
+//! Finds the reasons why readers make no progress.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `reader.rs` | the state of one group, or of one consumer without a group |
+//! | `wait.rs` | the conditions that have held during one wait |
+//! | `reason.rs`, `diagnosis.rs`, `text.rs` | why a reader does not advance: the conditions, their detection, their text |
+//! | `advice.rs` | what shortens a stall |
+//! | `stalls.rs` | the stalls that a report shows |
+
+mod advice;
+mod diagnosis;
+mod reader;
+mod reason;
+mod stalls;
+#[cfg(test)]
+mod tests;
+mod text;
+mod wait;
+
+use broker::ids::Offset;
+use broker::tiered::TieredChange;
+use broker::time::Instant;
+use broker::trace::Observation;
+use checks::Measurements;
+use checks::causes::Observed;
+use checks::measure::Meter;
+use checks::measure::readers::{self, Readers, Stalled};
+use plan::trace::{EventData, WorldEvent};
+use reports::model::Group;
+use scenarios::model::FaultType;
+use state::Model;
+use state::outline::Traffic;
+
+use crate::Symptom;
+use diagnosis::NetworkFaults;
+use reader::Reader;
+
+/// The fault types that delay a client's requests until they are healed.
+const NETWORK_FAULTS: [FaultType; 3] = [FaultType::Partition, FaultType::Link, FaultType::Hold];
+
+/// The collector of the wait reasons of every reader.
+#[derive(Debug, Clone, Default)]
+pub(super) struct WaitReasons {
+    readers: Vec<Reader>,
+    faults: NetworkFaults,
+    sampled_at: Instant,
+}
+
+impl WaitReasons {
+    /// Adds the readers that have started.
+    fn add_readers(&mut self, progress: &Readers) {
+        for new in &progress.all[self.readers.len()..] {
+            self.readers.push(Reader::new(new.planned.clone()));
+        }
+    }
+
+    /// Records that a log lost its records from offset `from` on.
+    pub fn on_records_lost(&mut self, log: usize, from: Offset) {
+        self.readers.iter_mut().for_each(|reader| reader.on_records_lost(log, from));
+    }
+
+    /// Records a stall that has just ended.
+    pub fn on_stall(&mut self, progress: &readers::Reader, stall: &Stalled, model: &Model) {
+        if let Some(reader) = self.readers.get_mut(progress.index) {
+            reader.record(stall, true, model);
+        }
+    }
+
+    /// Processes one event.
+    pub fn observe(&mut self, Observed { event, step, model }: Observed<'_>, meter: &Meter) {
+        let Readers { all, indexes, sampled_at, .. } = &meter.readers;
+        self.add_readers(&meter.readers);
+        if *sampled_at > self.sampled_at {
+            let elapsed = *sampled_at - std::mem::replace(&mut self.sampled_at, *sampled_at);
+            for (reader, progress) in self.readers.iter_mut().zip(all) {
+                reader.sample(progress, elapsed, &meter.commit_times, &self.faults, model);
+            }
+        }
+        match (&event.data, event.host) {
+            (EventData::Client(data), Some(host)) => {
+                if let Some(index) = indexes.get(&host) {
+                    self.readers[*index].observe(event.event, host, data, &all[*index], model);
+                }
+            }
+            (EventData::Node(Observation::SessionExpired { group }), _) => {
+                let own = self
+                    .readers
+                    .iter_mut()
+                    .filter(|reader| reader.planned.group.as_deref() == Some(&**group));
+                own.for_each(|reader| reader.session_expired_at = Some(event.at));
+            }
+            (EventData::Node(Observation::Tiered(tiered)), _) => {
+                if let (TieredChange::ReadFailed { client_id, timeout, .. }, Some(log)) =
+                    (&tiered.change, step.log)
+                {
+                    for (reader, progress) in self.readers.iter_mut().zip(all) {
+                        reader.on_failed_remote_read(log, client_id, *timeout, progress, model);
+                    }
+                }
+            }
+            (EventData::World(WorldEvent::Started { .. }), Some(host)) => {
+                if let Some(index) = indexes.get(&host) {
+                    self.readers[*index].on_restart(host, event.at);
+                }
+            }
+            (EventData::World(WorldEvent::FaultFired { id, n, kind, what, targets }), _)
+                if NETWORK_FAULTS.contains(kind)
+                    && model.config().outline.may_affect(id, Traffic::Clients) =>
+            {
+                self.faults.insert((id.clone(), *n), (targets.clone(), what.clone()));
+            }
+            (EventData::World(WorldEvent::FaultHealed { id, n }), _) => {
+                _ = self.faults.remove(&(id.clone(), *n))
+            }
+            _ => {}
+        }
+    }
+
+    /// Ends the run. A stall of a consumer without a group counts as a read outage of its partition.
+    pub fn finish(
+        mut self,
+        progress: &Readers,
+        measured: &mut Measurements,
+        symptoms: &mut Vec<Symptom>,
+        now: Instant,
+        model: &Model,
+    ) {
+        self.add_readers(progress);
+        for (reader, progress) in self.readers.into_iter().zip(&progress.all) {
+            if let Some(id) = reader.planned.group.clone() {
+                let group = measured.groups.entry(id).or_default();
+                symptoms.extend(reader.finish(progress, group, now, &self.faults, model));
+                continue;
+            }
+            let mut alone = Group::default();
+            reader.finish(progress, &mut alone, now, &self.faults, model);
+            for stall in alone.stalls {
+                let (time, known) =
+                    (stall.duration_us(), measured.availability.entry(stall.partition).or_default());
+                let is_same_outage = (known.unreadable_from_us
+                    ..known.unreadable_from_us + known.unreadable_us)
+                    .contains(&stall.from_us);
+                if time > known.unreadable_us {
+                    (known.unreadable_from_us, known.unreadable_us) = (stall.from_us, time);
+                    known.is_unreadable_at_end = !stall.is_resolved;
+                    known.unreadable_reason = stall.reason;
+                } else if is_same_outage
+                    && time > known.unreadable_us / 2
+                    && known.unreadable_reason.is_none()
+                {
+                    known.unreadable_reason = stall.reason;
+                }
+            }
+        }
+    }
+}
