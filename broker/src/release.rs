@@ -78,6 +78,7 @@ const OWN_CONFIGS: &[(&str, Release, &str)] = &[
     ("group.streams.", Release::KRaft, "only the classic group protocol exists"),
     ("group.share.", Release::KRaft, "there are no share groups"),
     ("errors.deadletterqueue.", Release::KRaft, "there are no share groups"),
+    ("follower.fetch.last.tiered.offset.enable", Release::KRaft, "a new follower copies the whole local log"),
     ("zookeeper.", Release::ZooKeeper, "broker.session.timeout.ms detects failed brokers"),
     ("controlled.shutdown.max.retries", Release::ZooKeeper, "a broker waits up to 5 minutes instead"),
     ("controlled.shutdown.retry.backoff.ms", Release::ZooKeeper, "a broker waits up to 5 minutes instead"),

@@ -616,4 +616,9 @@ pub enum Observation {
     // ---- tiered storage ----
     /// An event of a tiered partition (KIP-405).
     Tiered(Box<crate::tiered::TieredEvent>),
+
+    // ---- dead-letter topics ----
+    /// The leader of a topic that accepts dead letters has appended these batches (KIP-1191). It follows their
+    /// [`Observation::Appended`].
+    DeadLettersAppended { log: LogId, batches: bytes::Bytes },
 }

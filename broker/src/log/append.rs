@@ -316,6 +316,8 @@ impl PartitionLog {
         self.assign_epochs(&starts, disk)?;
         let write = self.sync.next_write();
         let mut markers = markers(&bytes, headers).into_iter();
+        let dead_letters =
+            (self.settings.accepts_dead_letters && role != AppendRole::Follower).then(|| bytes.clone());
         self.active_mut().append(bytes, headers, write, disk)?;
         for header in headers {
             let marker = if is_marker(header) { markers.next().flatten() } else { None };
@@ -327,6 +329,9 @@ impl PartitionLog {
                 let log = self.id.clone();
                 out.emit(Observation::TransactionAborted { log, producer_id, first_offset, last_offset });
             }
+        }
+        if let Some(batches) = dead_letters {
+            out.emit(Observation::DeadLettersAppended { log: self.id.clone(), batches });
         }
         self.emit_first_unstable_offset(out);
         Ok(())

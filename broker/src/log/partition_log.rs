@@ -60,6 +60,8 @@ pub struct LogSettings {
     pub wall_clock_lag: Duration,
     /// The settings of tiered storage, if the log uses it.
     pub tiering: Option<Tiering>,
+    /// `errors.deadletterqueue.group.enable`.
+    pub accepts_dead_letters: bool,
 }
 
 impl LogSettings {
@@ -90,6 +92,7 @@ impl Default for LogSettings {
             compaction: CompactionSettings::default(),
             wall_clock_lag: Duration::ZERO,
             tiering: None,
+            accepts_dead_letters: false,
         }
     }
 }

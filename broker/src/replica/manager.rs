@@ -138,8 +138,7 @@ impl ReplicaManager {
             cleaner: LogCleaner::default(),
             moves,
             assignments: AssignmentsManager::new(config.release()),
-            remote: (config.broker.has_tiered_storage && config.release() == Release::KRaft)
-                .then(|| Box::new(RemoteLogManager::new(seed))),
+            remote: config.broker.has_tiered_storage.then(|| Box::new(RemoteLogManager::new(seed))),
             lookups: DelayedLookups::default(),
         })
     }
@@ -210,6 +209,7 @@ impl ReplicaManager {
             return LeaderAndIsrResponse::default();
         }
         let response = self.reconciler().leader_and_isr(request, scope);
+        self.reconcile_remote(scope);
         self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
         self.send_fetches(scope.now, scope.out);
         self.process_events(scope);
@@ -229,6 +229,7 @@ impl ReplicaManager {
         scope: &mut Scope<'_>,
     ) -> StopReplicaResponse {
         let response = self.reconciler().stop_replicas(request, scope);
+        self.reconcile_remote(scope);
         self.process_events(scope);
         response
     }

@@ -489,6 +489,7 @@ fn log_settings(
     LogSettings {
         wall_clock_lag,
         tiering: topic.tiering().filter(|_| broker.has_tiered_storage),
+        accepts_dead_letters: topic.accepts_dead_letters,
         segment_bytes: topic.segment_bytes,
         max_message_bytes: topic.max_message_bytes,
         flush_messages: topic.flush_messages,

@@ -38,6 +38,7 @@ pub enum ShareChange {
         records: Vec<AcquiredRecords>,
         lock_duration: Duration,
         delivery_limit: i16,
+        max_record_locks: i64,
         is_read_committed: bool,
     },
     /// A member has renewed its locks (KIP-1222).

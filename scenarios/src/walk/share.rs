@@ -61,15 +61,13 @@ impl Walk<'_> {
     }
 }
 
-/// Returns whether a simulated client writes or reads a topic. Dead letters lack the ids by which checks follow records.
-fn has_clients(scenario: &Scenario, topic: &str) -> bool {
-    let mut used = (scenario.producers.iter().map(|one| &one.topic))
-        .chain(scenario.consumers.iter().map(|one| &one.topic))
-        .chain(scenario.transforms.iter().flat_map(|one| [&one.from, &one.to]))
-        .chain(scenario.groups.iter().flat_map(|one| &one.topics))
-        .chain(scenario.share_groups.iter().flat_map(|one| &one.topics))
+/// Returns whether a simulated client writes a topic, or derives output from it. Dead letters lack the ids by which checks
+/// follow records from input to output.
+fn needs_record_ids(scenario: &Scenario, topic: &str) -> bool {
+    let mut used = (scenario.producers.iter().map(|producer| &producer.topic))
+        .chain(scenario.transforms.iter().flat_map(|transform| [&transform.from, &transform.to]))
         .chain(scenario.stream_topics.keys());
-    used.any(|one| one == topic)
+    used.any(|name| name == topic)
 }
 
 /// Checks share groups against the cluster and the other groups, after the whole file has been read.
@@ -102,14 +100,14 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
             let message = format!("group `{id}` is already used by another kind of group");
             report("scn::duplicate_id", message, "give the share group an `id` of its own");
         }
-        if let Some(topic) = group.dead_letter_topic().filter(|topic| has_clients(scenario, topic)) {
-            let message =
-                format!("simulated clients cannot use `{topic}`, which has the dead letters of group `{id}`");
-            report(
-                "scn::config_conflict",
-                message,
-                "give the dead letters a topic of their own: the report counts them",
+        if let Some(topic) = group
+            .dead_letter_topic()
+            .filter(|topic| needs_record_ids(scenario, topic) || group.topics.iter().any(|own| own == topic))
+        {
+            let message = format!(
+                "only consumers and other groups can use `{topic}`, which has the dead letters of group `{id}`"
             );
+            report("scn::config_conflict", message, "give the dead letters a topic of their own");
         }
         let earlier = scenario.share_groups[..index].iter().filter(|other| other.id == *id);
         for (name, value) in earlier.flat_map(|other| &other.config) {

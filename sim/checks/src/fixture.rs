@@ -150,7 +150,11 @@ pub fn config() -> CheckerConfig {
         moved_producers: Vec::new(),
         has_compaction: false,
         has_tombstones: false,
-        settings: PlannedSettings { nodes: vec![BrokerConfig::default()], ..PlannedSettings::default() },
+        settings: PlannedSettings {
+            nodes: vec![BrokerConfig::default()],
+            brokers: (0..3).map(|host| (HostId(host), BrokerConfig::default())).collect(),
+            ..PlannedSettings::default()
+        },
         broker_session_timeout: Duration::from_secs(9),
         data: Default::default(),
         recovery_threads: 1,

@@ -173,7 +173,7 @@ impl Interest {
             | Observation::OffsetForgotten { .. } => Interest::GROUP,
             Observation::QuotaChecked { .. } => Interest::THROTTLED,
             Observation::Tiered(_) => Interest::TIERED,
-            Observation::Share(_) => Interest::SHARE,
+            Observation::Share(_) | Observation::DeadLettersAppended { .. } => Interest::SHARE,
             _ => Interest::OTHER_NODE,
         }
     }

@@ -99,6 +99,16 @@ impl PlannedShareGroup {
             .filter(|name| !name.is_empty())
     }
 
+    /// Returns `errors.deadletterqueue.copy.record.enable`.
+    pub fn copies_dead_letters(&self) -> bool {
+        self.value("errors.deadletterqueue.copy.record.enable", false)
+    }
+
+    /// Returns a group config that is a number or a flag, or else the broker's default.
+    pub fn value<T: std::str::FromStr>(&self, name: &str, default: T) -> T {
+        self.config.get(name).and_then(|text| text.trim().to_lowercase().parse().ok()).unwrap_or(default)
+    }
+
     /// Returns a group config in milliseconds, or else the broker's default.
     pub fn duration(&self, name: &str, default: Duration) -> Duration {
         self.config.get(name).and_then(|ms| ms.parse().ok()).map_or(default, Duration::from_millis)
@@ -128,6 +138,11 @@ impl Plan {
     /// Returns every member of a share group, with its group's id.
     pub fn share_members(&self) -> impl Iterator<Item = (&String, &PlannedShareMember)> {
         self.share_groups.iter().flat_map(|(id, group)| group.members.iter().map(move |member| (id, member)))
+    }
+
+    /// Returns whether the dead letters of some share group copy the records of a topic.
+    pub fn has_copying_dead_letters(&self, topic: &str) -> bool {
+        self.share_groups.values().any(|group| group.copies_dead_letters() && group.subscribes_to(topic))
     }
 
     /// Returns the group configs that are set before the topics are created, by group id.

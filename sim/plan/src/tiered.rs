@@ -3,7 +3,7 @@
 use broker::config::{TopicConfig, check_tiering};
 use broker::defects::TieringDefect;
 use broker::tiered::REMOTE_METADATA_TOPIC;
-use scenarios::model::{ConfigMap, Correction, FaultAction, Ppm, Scenario};
+use scenarios::model::{ConfigMap, Correction, FaultAction, Operation, Ppm, Scenario};
 
 use super::{Plan, PlanError, ReplicationKeys};
 
@@ -18,10 +18,39 @@ pub(super) fn controller_config(scenario: &Scenario) -> ConfigMap {
     config
 }
 
+/// The topic configs that Kafka 3.9 refuses with ZooKeeper (KIP-950) or does not have (KIP-1241).
+const KRAFT_ONLY: [&str; 4] = [
+    "remote.log.copy.disable",
+    "remote.log.delete.on.disable",
+    "remote.copy.lag.ms",
+    "remote.copy.lag.bytes",
+];
+
+/// Checks that no topic and no operator uses a config of tiered storage that needs KRaft.
+fn check_zookeeper_mode(scenario: &Scenario) -> Result<(), PlanError> {
+    let mut configs = Vec::from_iter(scenario.topics.iter().map(|topic| (&topic.config, topic.span)));
+    for fault in &scenario.faults {
+        if let FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } = &fault.action {
+            configs.push((config, fault.span));
+        }
+    }
+    for (config, span) in configs {
+        if let Some(name) =
+            KRAFT_ONLY.iter().find(|name| config.get(**name).is_some_and(|value| value != "false"))
+        {
+            let reason = format!(
+                "Kafka 3.9 with ZooKeeper refuses {name} with INVALID_CONFIG: remove it, or use KRaft"
+            );
+            return Err(PlanError::TieredStorage { reason, span: Some(span) });
+        }
+    }
+    Ok(())
+}
+
 impl Plan {
     /// Returns whether the brokers have tiered storage.
     pub fn has_tiered_storage(&self) -> bool {
-        self.first_broker_config().has_tiered_storage && !self.is_zookeeper_mode()
+        self.first_broker_config().has_tiered_storage
     }
 
     /// Returns the defects of Kafka 4.4.0 that the scenario corrects.
@@ -37,18 +66,13 @@ impl Plan {
     pub(super) fn check_tiered_storage(&self, scenario: &Scenario) -> Result<(), PlanError> {
         let refuse = |span, reason| Err(PlanError::TieredStorage { reason, span });
         let broker = self.first_broker_config();
+        if self.is_zookeeper_mode() {
+            check_zookeeper_mode(scenario)?;
+        }
         for topic in self.topics.iter().filter(|topic| topic.config.contains_key("remote.storage.enable")) {
             let (name, config) =
                 (&topic.name, TopicConfig::resolve(broker, &topic.config).unwrap_or_default());
             let span = scenario.topics.iter().find(|table| table.name == *name).map(|table| table.span);
-            if config.is_tiered && self.is_zookeeper_mode() {
-                return refuse(
-                    span,
-                    format!(
-                        "topic {name}: tiered storage is simulated only with KRaft; remove remote.storage.enable"
-                    ),
-                );
-            }
             check_tiering(&config, false, broker)
                 .or_else(|why| refuse(span, format!("topic {name} is refused with INVALID_CONFIG: {why}")))?;
         }
@@ -57,7 +81,7 @@ impl Plan {
         match self.has_tiered_storage() {
             false if fault.is_some() || scenario.chaos.object_store.is_some() => refuse(
                 fault.map(|fault| fault.span),
-                format!("an object_store fault needs KRaft and {SYSTEM_ENABLE} = true in [broker.config]"),
+                format!("an object_store fault needs {SYSTEM_ENABLE} = true in [broker.config]"),
             ),
             true if factor as usize > brokers => refuse(
                 None,

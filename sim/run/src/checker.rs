@@ -459,8 +459,11 @@ fn settings(plan: &Plan) -> PlannedSettings {
         Operation::Reassign { partition, throttle, .. } => Some((partition.topic.clone(), (*throttle)?)),
         _ => None,
     });
+    let brokers =
+        plan.brokers().into_iter().map(|host| (host, plan.hosts[host.0 as usize].config.typed().clone()));
     PlannedSettings {
         nodes,
+        brokers: brokers.collect(),
         topics: btree_map(internal.into_iter().chain(shares).chain(remote).chain(planned)),
         has_mirrored_topics: plan.has_other_clusters(),
         initial_min_isr: initial_min_isr(plan),

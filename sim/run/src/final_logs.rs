@@ -33,9 +33,9 @@ pub(super) fn logs(
             let is_leader = leader.is_some_and(|leader| view.host_of(leader) == Some(host));
             let committed = view.high_watermark(&partition, Some(host)).unwrap_or(0);
             if is_leader && !partition.topic.starts_with("__") {
-                let mut whole = plan
-                    .is_streamed(&partition.topic)
-                    .then(|| contents.entry(partition.clone()).or_default());
+                let mut whole = (plan.is_streamed(&partition.topic)
+                    || plan.has_copying_dead_letters(&partition.topic))
+                .then(|| contents.entry(partition.clone()).or_default());
                 let readable = match plan.is_streamed_uncommitted(&partition.topic) {
                     true => committed,
                     false => view.last_stable_offset(&partition, Some(host)).unwrap_or(0),

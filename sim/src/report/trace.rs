@@ -289,6 +289,9 @@ fn node(data: &Observation) -> (TraceLevel, String) {
             (Info, format!("group {group} keeps its assignment: {}", assignments(assignment)))
         }
         Observation::Tiered(event) => (tiered_level(&event.change), describe_tiered(event)),
+        Observation::DeadLettersAppended { log, .. } => {
+            (TraceLevel::Debug, format!("appends dead letters to {log}"))
+        }
         Observation::Share(event) => (share_level(&event.change), describe_share(event)),
         Observation::GroupTarget { group, group_epoch, assignment } => (
             Info,

@@ -32,6 +32,8 @@ pub struct TopicSpec {
 pub struct PlannedSettings {
     /// The distinct configurations of brokers and controllers.
     pub nodes: Vec<BrokerConfig>,
+    /// The configuration file of each broker.
+    pub brokers: BTreeMap<HostId, BrokerConfig>,
     /// The topic-level overrides of each topic, internal topics included.
     pub topics: BTreeMap<String, ConfigMap>,
     /// The values of `min.insync.replicas` with which a coordinator's topic may be created: any broker may create it,

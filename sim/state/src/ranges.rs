@@ -113,6 +113,11 @@ impl<T: Clone> RangeMap<T> {
         parts
     }
 
+    /// Returns the ranges that have a value, in ascending order.
+    pub fn entries(&self) -> impl Iterator<Item = (Range<i64>, &T)> {
+        self.ranges.iter().map(|(start, (end, value))| (*start..*end, value))
+    }
+
     /// Sets or removes the value of every number in a range.
     pub fn set(&mut self, range: Range<i64>, value: Option<T>) {
         while !range.is_empty()

@@ -102,7 +102,10 @@ impl RemoteLogManager {
         partitions: &mut Partitions,
         scope: &Scope<'_>,
     ) {
-        if let Some(topic) = scope.image.topic_by_name(REMOTE_METADATA_TOPIC) {
+        // In ZooKeeper mode a broker may know only some of the topic's partitions.
+        if let Some(topic) = scope.image.topic_by_name(REMOTE_METADATA_TOPIC)
+            && topic.partitions.len() >= partitions.config().remote_topic_partitions as usize
+        {
             partitions.remote.metadata.subscribe(key, topic);
         }
         let new = TieredReplica { leader: None, refresh_at: scope.now, usage: LocalUsage::default() };

@@ -20,9 +20,17 @@ pub(super) struct Acquisition<'a> {
 impl Acquisition<'_> {
     /// Returns the event for the records that the member has acquired.
     pub fn event(&self, records: &[AcquiredRecords]) -> ShareChange {
-        let ShareGroupConfig { lock_duration, delivery_limit, is_read_committed, .. } = *self.config;
+        let ShareGroupConfig { lock_duration, delivery_limit, max_record_locks, is_read_committed, .. } =
+            *self.config;
         let (member, records) = (self.lock.member.clone(), records.to_vec());
-        ShareChange::Acquired { member, records, lock_duration, delivery_limit, is_read_committed }
+        ShareChange::Acquired {
+            member,
+            records,
+            lock_duration,
+            delivery_limit,
+            max_record_locks,
+            is_read_committed,
+        }
     }
 
     /// Returns the delivery count from which records are delivered in ever smaller numbers, so that one which keeps

@@ -9,8 +9,9 @@ use super::fetch::read_while;
 use super::window::{Discarded, Span};
 use crate::config::{BrokerConfig, TopicConfig};
 use crate::ids::Offset;
-use crate::log::{Batch, BatchBuilder, HEADER_BYTES};
+use crate::log::{Batch, BatchBuilder, HEADER_BYTES, batches};
 use crate::share::{ShareGroupConfig, ShareKey};
+use crate::tiered::StoreOperation;
 
 /// An upper bound of the bytes that a record needs besides its key, its value and the texts of its headers.
 const RECORD_OVERHEAD: usize = 64;
@@ -94,11 +95,25 @@ impl Destination {
 }
 
 /// Reads the batches with the records of a span, as far as they are still in the log.
+///
+/// Differs from Kafka: a read from the object store takes no time.
 fn read_source(key: &ShareKey, span: Span, context: &LeaderContext<'_>) -> Vec<Batch> {
     let Ok(leader) = context.leader(&key.partition) else { return Vec::new() };
-    let range = (span.first.max(leader.log.local_log_start_offset()), leader.log.high_watermark());
-    read_while(&leader.log, range, context.disk, |_, next| next.header.base_offset <= span.last)
-        .unwrap_or_default()
+    let (mut read, mut next) = (Vec::new(), span.first.max(leader.log.log_start_offset()));
+    while next <= span.last
+        && leader.log.is_remote(next)
+        && context.disk.object_store().is_some_and(|store| store.admit(StoreOperation::Read).is_ok())
+        && let Some(remote) = context.replica.remote_log(&key.partition)
+        && let Ok(found) = remote.read(next, 0, true, context.disk)
+        && found.offsets.end > next
+    {
+        next = found.offsets.end;
+        read.extend(batches(found.records).map_while(Result::ok));
+    }
+    let range = (next.max(leader.log.local_log_start_offset()), leader.log.high_watermark());
+    let local = read_while(&leader.log, range, context.disk, |_, next| next.header.base_offset <= span.last);
+    read.extend(local.unwrap_or_default());
+    read
 }
 
 /// Returns the headers of a dead letter. Those of the record are never copied.

@@ -2,17 +2,16 @@
 
 use bytes::Bytes;
 
-use super::LeaderContext;
 use super::acquire::{Acquisition, count};
 use super::partitions::SharePartitions;
 use super::request::{FetchLimits, PendingRequest};
 use super::window::{Lock, Span, Window};
+use super::{LeaderContext, remote};
 use crate::ids::Offset;
 use crate::io::Disk;
 use crate::log::{AbortedTransaction, Batch, BatchHeader, LogError, PartitionLog, batches};
 use crate::replica::PartitionKey;
 use crate::share::{ShareGroupConfig, ShareKey};
-use crate::tiered::{RemoteLog, StoreOperation, TieredChange};
 use crate::wire::share::AcquiredRecords;
 
 /// The size of one read. A request's byte limit is usually far more than its records need.
@@ -75,28 +74,15 @@ fn read(
     (batches, bytes)
 }
 
-/// Like [`read`], for an offset that is only in the object store. Returns `None` if the read fails.
-///
-/// Differs from Kafka: the read takes no time, and the member sees no error.
-fn read_remote(
-    remote: RemoteLog<'_>,
-    offset: Offset,
-    (limits, at_least_one): (FetchLimits, bool),
-    disk: &dyn Disk,
-) -> Option<(Result<Vec<Batch>, LogError>, usize)> {
-    disk.object_store()?.admit(StoreOperation::Read).ok()?;
-    let records = remote.read(offset, limits.max_bytes, at_least_one, disk).ok()?.records;
-    Some((Ok(batches(records.clone()).map_while(Result::ok).collect()), records.len()))
-}
-
 /// Reads the partitions of a request in which records can be acquired. Those that this broker does not lead get an error.
+/// Returns `None` while the request waits for the object store.
 fn read_all(
     request: &mut PendingRequest,
     partitions: &mut SharePartitions,
     config: &ShareGroupConfig,
     context: &mut LeaderContext<'_>,
-) -> Vec<Read> {
-    let Some((limits, keys)) = request.fetch.clone() else { return Vec::new() };
+) -> Option<Vec<Read>> {
+    let (limits, keys) = request.fetch.clone()?;
     let mut positions = Vec::new();
     for key in keys {
         match partitions.get_or_load(&ShareKey::new(&request.member.group, key.0, key.1), context) {
@@ -105,6 +91,14 @@ fn read_all(
             Err(error) => request.fail_fetch(key, error),
         }
     }
+    if remote::must_wait(
+        request,
+        positions.iter().map(|(key, offset, _)| (*key, *offset)),
+        partitions,
+        context,
+    ) {
+        return None;
+    }
     let limits = FetchLimits { max_bytes: limits.max_bytes / positions.len().max(1), ..limits };
     let mut at_least_one = true;
     let reads = positions.into_iter().filter_map(|(key, offset, window_end)| {
@@ -112,21 +106,21 @@ fn read_all(
         let until = if config.is_read_committed { log.last_stable_offset() } else { log.high_watermark() };
         let (batches, available) = match log.is_remote(offset) {
             true => {
-                let remote = context.replica.remote_log(&key)?;
-                let read = read_remote(remote, offset, (limits, at_least_one), context.disk);
-                if read.is_none() {
-                    let client_id = request.member.group.clone();
-                    TieredChange::CallFailed(StoreOperation::Read).emit(log.id(), context.out);
-                    TieredChange::ReadFailed { client_id, offset, timeout: None }.emit(log.id(), context.out);
-                }
-                read?
+                let records = remote::read(
+                    request,
+                    (key, offset),
+                    (limits.max_bytes, at_least_one),
+                    partitions,
+                    context,
+                )?;
+                (Ok(batches(records.clone()).map_while(Result::ok).collect()), records.len())
             }
             false => read(log, (offset, until), window_end, (limits, at_least_one), context.disk),
         };
         at_least_one &= available == 0;
         Some(Read { key, offset, batches, available })
     });
-    reads.collect()
+    Some(reads.collect())
 }
 
 /// Ends the fetch of a request if there are enough bytes, nothing is left to wait for, or its time is up.
@@ -136,13 +130,16 @@ pub(super) fn try_fetch(
     context: &mut LeaderContext<'_>,
 ) {
     let config = partitions.config(&request.member.group, context.image);
-    let reads = read_all(request, partitions, &config, context);
+    let Some(reads) = read_all(request, partitions, &config, context) else { return };
     let Some((limits, keys)) = &request.fetch else { return };
     let bytes: usize = reads.iter().map(|read| read.available).sum();
     let has_enough =
         !reads.is_empty() && bytes >= limits.min_bytes || reads.iter().any(|read| read.batches.is_err());
-    if !has_enough && !keys.is_empty() && context.now < limits.deadline {
+    if !has_enough && !keys.is_empty() && request.remote_reads.is_empty() && context.now < limits.deadline {
         return;
+    }
+    for call in std::mem::take(&mut request.remote_reads).into_values() {
+        partitions.store.release(call);
     }
     let mut acquisition = Acquisition {
         lock: Lock { member: request.member.id.clone(), expires_at: context.now + config.lock_duration },

@@ -5,6 +5,7 @@
 //! | `request.rs` | validates requests and builds responses |
 //! | `sessions.rs` | share sessions |
 //! | `fetch.rs` | reads the log, and decides whether a fetch waits |
+//! | `remote.rs` | reads from the object store |
 //! | `partitions.rs` | loads share-partitions, stores their changes, and runs their lock timers |
 //! | `window.rs`, `acquire.rs` | the record states of one share-partition |
 //! | `dead_letters.rs` | builds dead letters |
@@ -15,6 +16,7 @@ mod acquire;
 mod dead_letters;
 mod fetch;
 mod partitions;
+mod remote;
 mod request;
 mod sessions;
 mod window;
@@ -136,6 +138,7 @@ impl SharePartitionManager {
             to,
             member,
             fetch: None,
+            remote_reads: VecMap::new(),
             writes: 0,
             read: Vec::new(),
             results,
@@ -295,8 +298,10 @@ impl SharePartitionManager {
         self.partitions.handle_timer(context);
         self.process_events(context);
         let now = context.now;
-        let due =
-            self.find(|request| request.fetch.as_ref().is_some_and(|(limits, _)| limits.deadline <= now));
+        let due = self.find(|request| {
+            request.fetch.as_ref().is_some_and(|(limits, _)| limits.deadline <= now)
+                || !request.remote_reads.is_empty() && remote::are_done(request, &self.partitions)
+        });
         due.into_iter().for_each(|id| self.try_complete(id, context));
     }
 }

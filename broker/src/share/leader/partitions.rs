@@ -18,6 +18,7 @@ use crate::share::{
     DeadLetterDrop, OffsetReset, PartitionState, RemoteOperation, RetryingClient, ShareChange,
     ShareGroupConfig, ShareKey, StateOperation, StateResult, Trigger, WireError,
 };
+use crate::tiered::StoreCalls;
 use crate::time::{Instant, TimerQueue, earliest};
 use crate::wire::ErrorCode;
 use crate::wire::share::acknowledge_type::RENEW;
@@ -75,7 +76,9 @@ enum Purpose {
 /// The share-partitions of a broker.
 #[derive(Debug)]
 pub(super) struct SharePartitions {
-    broker: BrokerConfig,
+    pub broker: BrokerConfig,
+    /// The reads from the object store.
+    pub store: StoreCalls,
     defects: DefectSet,
     loaded: VecMap<ShareKey, SharePartition>,
     coordinators: RetryingClient<Token>,
@@ -127,6 +130,14 @@ fn reset_offset(
         OffsetReset::ByDuration(age) => {
             let since_ms =
                 context.now.as_unix_ms().saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX));
+            if log.is_remote(log.log_start_offset()) {
+                let remote = context.replica.remote_log(key).ok_or(ErrorCode::ReplicaNotAvailable)?;
+                if let Some(segment) = remote.segment_for_timestamp(since_ms)
+                    && let Some((_, offset)) = remote.search(segment, since_ms, context.disk)?
+                {
+                    return Ok(offset);
+                }
+            }
             let found =
                 log.offset_for_timestamp(since_ms.max(0), context.disk).map_err(|error| error.code())?;
             found
@@ -141,6 +152,7 @@ impl SharePartitions {
     pub fn new(NodeConfig { broker, defects, .. }: &NodeConfig) -> SharePartitions {
         SharePartitions {
             broker: broker.clone(),
+            store: StoreCalls::default(),
             defects: defects.clone(),
             loaded: VecMap::new(),
             coordinators: RetryingClient::new(Caller::ShareState, broker.request_timeout),
@@ -441,7 +453,7 @@ impl SharePartitions {
     /// Returns when to call [`SharePartitions::handle_timer`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
         earliest(
-            self.expiries.next_deadline(),
+            earliest(self.expiries.next_deadline(), self.store.due),
             earliest(self.coordinators.next_deadline(), self.dead_letters.next_deadline()),
         )
     }
@@ -449,6 +461,9 @@ impl SharePartitions {
     /// Ends the locks that have expired, and retries calls.
     pub fn handle_timer(&mut self, context: &mut LeaderContext<'_>) {
         let (image, now) = (context.image, context.now);
+        if self.store.due.is_some_and(|at| at <= now) {
+            self.store.poll(&self.broker, now, context.disk, context.out);
+        }
         while let Some(key) = self.expiries.pop_due(now) {
             let config = self.config(&key.group, image);
             for span in self.with_window(&key, context, |window| window.expired(now)).unwrap_or_default() {

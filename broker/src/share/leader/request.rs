@@ -10,6 +10,7 @@ use crate::metadata::MetadataImage;
 use crate::records::InVersion;
 use crate::replica::PartitionKey;
 use crate::rpc::ReplyTo;
+use crate::tiered::CallId;
 use crate::time::{Duration, Instant};
 use crate::wire::share::acknowledge_type::{GAP, RENEW};
 use crate::wire::share::*;
@@ -120,6 +121,8 @@ pub(super) struct PendingRequest {
     pub member: Member,
     /// The limits and the partitions of the fetch, until it has ended.
     pub fetch: Option<(FetchLimits, Vec<PartitionKey>)>,
+    /// The reads from the object store that its fetch waits for.
+    pub remote_reads: VecMap<PartitionKey, CallId>,
     /// The number of unfinished writes of its acknowledgements.
     pub writes: usize,
     pub results: VecMap<PartitionKey, FetchedPartition>,

@@ -8,6 +8,10 @@ use crate::properties::share;
 
 const EVIDENCE: &[EvidenceKind] = &[Fault, Heal, Restart, Change, Share];
 
+fn has_dead_letters(config: &CheckerConfig) -> bool {
+    config.share_groups.values().any(|group| group.dead_letter_topic().is_some())
+}
+
 pub(super) const ROWS: &[CheckDefinition] = &[
     row::<share::DeliversAll>(
         "share-delivers-all",
@@ -28,7 +32,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<share::OneHolder>(
         "share-one-holder",
         CheckKind::State,
-        "a leader gives a record to one member at a time, and only that member can acknowledge it",
+        "a leader gives a record to one member at a time, for the lock duration, and only that member can acknowledge it",
         "KIP-932, KIP-1222",
         EVIDENCE,
         CheckerConfig::has_share_groups,
@@ -56,5 +60,37 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "KIP-932, KIP-98",
         EVIDENCE,
         CheckerConfig::has_share_groups,
+    ),
+    row::<share::SettingsApplied>(
+        "share-settings-applied",
+        CheckKind::State,
+        "a leader applies the group's lock duration, limits, isolation level and offset reset",
+        "KIP-932, KIP-1106",
+        EVIDENCE,
+        CheckerConfig::has_share_groups,
+    ),
+    row::<share::MembersAgree>(
+        "share-members-agree",
+        CheckKind::State,
+        "a member gets only what it has acquired, and each delivery ends as its application decided or for a true reason",
+        "KIP-932, KIP-1206, KIP-1222",
+        EVIDENCE,
+        CheckerConfig::has_share_groups,
+    ),
+    row::<share::Sessions>(
+        "share-sessions",
+        CheckKind::State,
+        "a member's session does not expire early, and each partition gets a running member within a bound derived from it",
+        "KIP-932",
+        EVIDENCE,
+        CheckerConfig::has_share_groups,
+    ),
+    row::<share::DeadLetters>(
+        "share-dead-letters",
+        CheckKind::State,
+        "a dead letter is committed in the group's topic, with the headers and the content of a record that was given up",
+        "KIP-1191",
+        EVIDENCE,
+        has_dead_letters,
     ),
 ];

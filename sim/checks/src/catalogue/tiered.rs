@@ -24,7 +24,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<tiered::LocalDeletionSafe>(
         "local-deletion-safe",
         CheckKind::State,
-        "local retention deletes only records that are in the object store",
+        "local retention deletes only records that are in the object store, and none too early",
         "KIP-405, KAFKA-15241",
         EVIDENCE,
         is_tiered,
@@ -40,7 +40,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<tiered::UploadsStable>(
         "uploads-stable",
         CheckKind::State,
-        "nothing at or above the last stable offset is uploaded",
+        "nothing at or above the last stable offset or within the copy lag is uploaded, and the metadata of an upload is true",
         "KIP-405",
         EVIDENCE,
         is_tiered,

@@ -159,6 +159,7 @@ impl Detector for Tiered {
                 causes.push(Blocking { is_permanent, ..block });
             }
             let groups = model.config().groups.keys().map(|name| Reader::Group(name.as_str().into()));
+            let groups = groups.chain(model.config().share_groups.keys().cloned().map(Reader::Group));
             for reader in groups.chain([Reader::Standalone]) {
                 all.extend(
                     causes.iter().map(|block| block.derive(Subject::Reads(index, reader.clone()).whole())),
@@ -203,7 +204,9 @@ impl TieredLog {
     ) {
         match change {
             TieredChange::UploadBegan(segment) => self.upload_end = self.upload_end.max(segment.offsets.end),
-            TieredChange::HighestUploaded { offset } => _ = self.highest.insert(host, *offset),
+            TieredChange::HighestUploaded { offset } => {
+                _ = self.highest.insert(host, (self.upload_end - 1).min(*offset))
+            }
             TieredChange::ReadFailed { timeout: Some(wait), .. } => {
                 self.timed_out = Some((observed.event.at, *wait))
             }
@@ -233,10 +236,10 @@ impl TieredLog {
         taints: &mut Taints,
     ) {
         let log = model.log(index);
-        let mut configs = model.past_topic_configs(&log.id.partition.topic).iter();
-        if !model.config().has_external_clients
-            && !configs.any(|one| !one.is_tiered && one.deletes_on_disable)
-        {
+        let topic = &log.id.partition.topic;
+        let is_requested = model.topic_configs(topic).iter().any(|config| !config.is_tiered)
+            && model.past_topic_configs(topic).iter().any(|config| config.deletes_on_disable);
+        if !model.config().has_external_clients && !is_requested {
             return;
         }
         if !self.unaware.remove(&host) {
@@ -305,6 +308,12 @@ impl TieredLog {
         let latency = Duration::from_micros(model.config().tiered_storage.as_ref()?.typical_latency().0);
         let (_, wait) =
             self.timed_out.filter(|(at, wait)| model.now() - *at < RECENT + *wait && latency >= *wait)?;
+        let settings = &model.config().settings;
+        let is_changed =
+            settings.changes.values().any(|(_, values)| values.contains_key("remote.fetch.max.wait.ms"));
+        if !is_changed && settings.brokers.values().all(|broker| broker.remote_fetch_max_wait != wait) {
+            return None;
+        }
         let setting = Misconfiguration {
             reason: format!("remote reads take longer than remote.fetch.max.wait.ms={}", wait.as_millis()),
             fix: Fix::Broker("remote.fetch.max.wait.ms", (3 * latency.as_millis()).to_string()),

@@ -3,8 +3,9 @@
 use std::ops::Range;
 
 use broker::collections::VecMap;
+use broker::config::{Tiering, TopicConfig};
 use broker::ids::{Offset, ProducerId};
-use broker::tiered::{PrefixSource, TieredChange};
+use broker::tiered::{PrefixSource, RemoteSegment, TieredChange};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
@@ -31,9 +32,69 @@ fn change<'a>(event: &'a TraceEvent, step: &Step, model: &'a Model) -> Option<(&
 
 fn anomaly(kind: AnomalyKind, log: usize, offsets: Range<Offset>, summary: String) -> Anomaly {
     let records = (offsets.end - offsets.start).unsigned_abs();
-    Anomaly::new(kind, [Subject::Remote(log).over(offsets.clone())], summary)
-        .at(log, offsets)
-        .with_record_count(records)
+    let anomaly = Anomaly::new(kind, [Subject::Remote(log).over(offsets.clone())], summary);
+    Anomaly { is_passed: true, ..anomaly.at(log, offsets).with_record_count(records) }
+}
+
+impl Place<'_> {
+    /// Returns whether the plan has the topic's settings, and the model has these batches as they are on the disk.
+    fn is_known_from(&self, offset: Offset, model: &Model) -> bool {
+        !model.config().has_external_clients
+            && self.replica.chain.is_anchored()
+            && offset >= self.log.summary.end.max(self.log.compacted.end).max(self.log.start)
+    }
+
+    /// Returns whether, by a configuration with uploads that may be in force, each batch in `offsets` has reached the age in
+    /// milliseconds, or is followed by the bytes, that `limits` selects. A limit of -1 is never reached.
+    fn has_reached(
+        &self,
+        offsets: &Range<Offset>,
+        model: &Model,
+        limits: impl Fn(Tiering) -> (i64, i64),
+    ) -> bool {
+        let (chain, now_ms) = (&self.replica.chain, model.max_wall_clock_ms(self.host));
+        let total: i64 =
+            self.log.batches(chain, offsets.start..chain.end()).map(|batch| i64::from(batch.bytes)).sum();
+        let configs =
+            model.topic_configs(&self.log.id.partition.topic).iter().filter_map(TopicConfig::tiering);
+        configs.filter(|tiering| tiering.copies).map(limits).any(|(ms, bytes)| {
+            let mut newer = total;
+            self.log.batches(chain, offsets.clone()).all(|batch| {
+                newer -= i64::from(batch.bytes);
+                (0..=(now_ms - batch.max_timestamp).max(0)).contains(&ms) || (0..=newer).contains(&bytes)
+            })
+        })
+    }
+
+    /// Describes why a segment may not be uploaded now or with this metadata, if that is so.
+    fn wrong_upload(&self, segment: &RemoteSegment, model: &Model) -> Option<String> {
+        let (Replica { chain, high_watermark, first_unstable_offset, .. }, offsets) =
+            (self.replica, &segment.offsets);
+        let stable = first_unstable_offset.unwrap_or(Offset::MAX).min(*high_watermark);
+        if offsets.end > stable {
+            return Some(format!("but its last stable offset is {stable}"));
+        }
+        if !self.is_known_from(offsets.start, model) {
+            return None;
+        }
+        let bytes: u64 = self.log.batches(chain, offsets.clone()).map(|batch| u64::from(batch.bytes)).sum();
+        let newest = self.log.batches(chain, offsets.clone()).map(|batch| batch.max_timestamp).max()?;
+        if (segment.bytes, segment.max_timestamp) != (bytes, newest) {
+            return Some(format!(
+                "as {} bytes up to timestamp {}, expected {bytes} bytes up to {newest}",
+                segment.bytes, segment.max_timestamp
+            ));
+        }
+        if agreeing(segment, chain) != *offsets {
+            return Some(format!("with the leader epochs {:?}, expected those of its log", segment.epochs));
+        }
+        // A timestamp in the future does not delay the upload.
+        let is_future = newest > model.now().as_unix_ms() - model.config().max_clock_skew.as_millis() as i64;
+        let lag =
+            |tiering: Tiering| (if is_future { 0 } else { tiering.copy_lag_ms }, tiering.copy_lag_bytes);
+        (!self.has_reached(offsets, model, lag))
+            .then(|| "expected no upload yet by remote.log.copy.disable and remote.copy.lag.*".to_owned())
+    }
 }
 
 /// Checks that every offset from the log start offset on is on the leader's disk or in a readable remote segment of
@@ -71,7 +132,10 @@ impl Check for LogComplete {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let has_deleted = matches!(change(event, step, model), Some((TieredChange::LocalDeleted { .. }, _)));
+        let has_deleted = matches!(
+            change(event, step, model),
+            Some((TieredChange::LocalDeleted { .. } | TieredChange::Removed(_), _))
+        );
         if let Some(index) = step.log.filter(|_| has_deleted || step.takeover.is_some()) {
             self.evaluate(index, model, findings);
         }
@@ -82,7 +146,8 @@ impl Check for LogComplete {
     }
 }
 
-/// Checks that local retention deletes only records that are in readable remote segments of the replica's history.
+/// Checks that local retention deletes only records that are in readable remote segments of the replica's history, and
+/// that breach `local.retention.ms` or `local.retention.bytes`.
 #[derive(Debug, Default)]
 pub struct LocalDeletionSafe;
 
@@ -94,6 +159,18 @@ impl Check for LocalDeletionSafe {
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let Some((TieredChange::LocalDeleted { offsets }, at)) = change(event, step, model) else { return };
         findings.count_comparison((offsets.end - offsets.start).unsigned_abs());
+        let retention = |tiering: Tiering| (tiering.local_retention_ms, tiering.local_retention_bytes);
+        if at.is_known_from(offsets.start, model) && !at.has_reached(offsets, model, retention) {
+            let summary = format!(
+                "{} deletes offsets {offsets:?} of {} from its disk, expected local.retention.ms and local.retention.bytes to keep them",
+                model.name(at.host),
+                at.log.id
+            );
+            findings.violation(
+                Violation::detected_at(event, model, step.log, summary)
+                    .with_offsets(offsets.start, offsets.end),
+            );
+        }
         for gap in at.log.not_uploaded(&at.replica.chain, offsets.clone()) {
             let summary = format!(
                 "{} deletes offsets {gap:?} of {} from its disk, but no remote segment has these records",
@@ -137,7 +214,8 @@ impl Check for ReadsMatch {
     }
 }
 
-/// Checks that a leader uploads only segments below its last stable offset.
+/// Checks that a leader uploads only segments below its last stable offset and past the copy lag, and that their
+/// metadata, on which remote retention and reads rely, describes their batches.
 #[derive(Debug, Default)]
 pub struct UploadsStable;
 
@@ -149,17 +227,13 @@ impl Check for UploadsStable {
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let Some((TieredChange::UploadBegan(segment), at)) = change(event, step, model) else { return };
         findings.count_comparison(1);
-        let stable = at.replica.first_unstable_offset.unwrap_or(Offset::MAX).min(at.replica.high_watermark);
-        if segment.offsets.end > stable {
-            let summary = format!(
-                "{} uploads offsets {:?} of {}, but its last stable offset is {stable}",
-                model.name(at.host),
-                segment.offsets,
-                at.log.id
-            );
+        if let Some(problem) = at.wrong_upload(segment, model) {
+            let offsets = &segment.offsets;
+            let summary =
+                format!("{} uploads offsets {offsets:?} of {}, {problem}", model.name(at.host), at.log.id);
             findings.violation(
                 Violation::detected_at(event, model, step.log, summary)
-                    .with_offsets(stable, segment.offsets.end),
+                    .with_offsets(offsets.start, offsets.end),
             );
         }
     }

@@ -107,7 +107,9 @@ impl ShareMeter {
             ShareMemberEvent::Processed { records, .. } => offset_runs(records)
                 .for_each(|offsets| own.in_progress.entry(member).or_default().set(offsets, None)),
             ShareMemberEvent::AcknowledgeFailed { count, .. } => own.failed_acknowledgements += count,
-            ShareMemberEvent::Assigned { .. } | ShareMemberEvent::Hidden { .. } => {}
+            ShareMemberEvent::Assigned { .. }
+            | ShareMemberEvent::Hidden { .. }
+            | ShareMemberEvent::Closing => {}
         }
     }
 

@@ -87,7 +87,7 @@ impl ShareMachine {
                 self.exit.get_or_insert_with(|| ExitReason::fatal(error_name(error)));
             }
             match self.exit {
-                Some(_) => self.consumer.close(now),
+                Some(_) => self.consumer.close(now, out),
                 None => self.poll(now, out),
             }
             if self.jobs.is_empty() {

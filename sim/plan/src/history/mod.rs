@@ -101,11 +101,14 @@ impl Value {
     }
 
     /// Extracts a record's id: from its first header if that is named `id`, otherwise from the first eight
-    /// bytes of its value (big-endian).
+    /// bytes of its value (big-endian). A dead letter has none, even if it copies a value.
     #[inline]
     pub fn of_record(record: &Record<'_>) -> Option<Value> {
-        let bytes =
-            record.headers.first().filter(|(name, _)| *name == b"id").map_or(record.value, |(_, id)| *id);
+        let bytes = match record.headers.first() {
+            Some((b"id", id)) => *id,
+            Some((b"__dlq.errors.topic", _)) => None,
+            _ => record.value,
+        };
         bytes?.first_chunk::<8>().map(|id| Value(u64::from_be_bytes(*id)))
     }
 

@@ -1,5 +1,7 @@
 //! The events that a member of a share group records in the history.
 
+use std::sync::Arc;
+
 use broker::ids::{LogId, Offset, TopicPartition};
 
 use super::Value;
@@ -7,8 +9,8 @@ use super::Value;
 /// One event of a member of a share group.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum ShareMemberEvent {
-    /// The member fetches from these partitions from now on.
-    Assigned { partitions: Vec<TopicPartition> },
+    /// The member with this id fetches from these partitions from now on.
+    Assigned { member: Arc<str>, partitions: Vec<TopicPartition> },
     /// A poll has returned these records.
     Polled { log: LogId, records: Vec<(Offset, Value)> },
     /// The application has finished with these records of a poll.
@@ -18,13 +20,15 @@ pub enum ShareMemberEvent {
     Hidden { log: LogId, offsets: (Offset, Offset) },
     /// The acknowledgements for this many offsets have failed with this error of Kafka, and are not sent again.
     AcknowledgeFailed { log: LogId, count: u64, error: String },
+    /// The application calls `close()`.
+    Closing,
 }
 
 impl ShareMemberEvent {
     /// Returns the partition that the event is about, if it is about one.
     pub fn log(&self) -> Option<&LogId> {
         match self {
-            Self::Assigned { .. } => None,
+            Self::Assigned { .. } | Self::Closing => None,
             Self::Polled { log, .. }
             | Self::Processed { log, .. }
             | Self::Hidden { log, .. }

@@ -97,12 +97,13 @@ pub fn describe_share(ShareEvent { group, log, change }: &ShareEvent) -> String 
 pub fn describe_share_member(event: &ShareMemberEvent) -> String {
     let runs = |records| list(offset_runs(records).map(|run| offsets(run.start, run.end - 1)));
     match event {
-        ShareMemberEvent::Assigned { partitions } if partitions.is_empty() => {
+        ShareMemberEvent::Assigned { partitions, .. } if partitions.is_empty() => {
             "is assigned no partition".to_owned()
         }
-        ShareMemberEvent::Assigned { partitions } => {
+        ShareMemberEvent::Assigned { partitions, .. } => {
             format!("is assigned {}", list(partitions.iter().map(ToString::to_string)))
         }
+        ShareMemberEvent::Closing => "closes its consumer".to_owned(),
         ShareMemberEvent::Polled { log, records } => {
             format!("receives {} of {}", runs(records), log.partition)
         }

@@ -199,6 +199,12 @@ impl HashChain {
         index.checked_sub(1).map_or(self.start, |index| self.links[index].end())
     }
 
+    /// Returns the first batch boundary above `offset`, and the hash of everything below it.
+    pub fn batch_end(&self, offset: Offset) -> Option<(Offset, u64)> {
+        let link = self.links.get(self.count_while(|link| link.end() <= offset))?;
+        Some((link.end(), link.hash))
+    }
+
     /// Returns the leader epoch of the batch that contains `offset`.
     pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         let index = self.count_while(|link| link.end() <= offset);

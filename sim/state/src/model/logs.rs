@@ -307,7 +307,11 @@ impl Model {
         if self.cluster.is_zookeeper_broker(host) {
             log.resume_epoch(host, epoch);
         }
-        let is_newest = epoch == log.newest_epoch && log.leaders.get(&epoch).copied() == node;
+        // A new ZooKeeper controller first sends the state that it has read, and then a new epoch for each dead
+        // follower. The leader of all these epochs takes over with the first.
+        let is_newest = (epoch == log.newest_epoch
+            || epoch < log.newest_epoch && self.cluster.is_zookeeper_broker(host))
+            && (epoch..=log.newest_epoch).all(|epoch| log.leaders.get(&epoch).copied() == node);
         let LogModel { replicas, committed, .. } = log;
         let Some(replica) = replicas.get(&host).filter(|_| is_newest) else { return };
         let loss = (!replica.chain.contains(committed)).then(|| {

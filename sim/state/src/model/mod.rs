@@ -28,6 +28,7 @@ mod cluster;
 mod commits;
 mod compacted;
 mod data_work;
+mod dead_letters;
 mod dependencies;
 mod disturbances;
 mod dropped_connections;
@@ -73,6 +74,7 @@ pub use chain::HashChain;
 pub use commits::{Commit, GroupPartition};
 pub use compacted::{Compacted, RecordStatus};
 pub use data_work::ThrottledFollower;
+pub use dead_letters::DeadLetter;
 pub use evidence::{ContributingEvent, EvidenceStep, StepState};
 pub use external::{Affected, GroupProgress};
 pub use migration::ElectionBlock;
@@ -85,11 +87,11 @@ pub use replica::{
     UncleanShutdown,
 };
 pub use resent_writes::ResentWrite;
-pub use shares::{Acknowledgement, InFlight, ShareKey, SharePartition, batch_offsets};
+pub use shares::{Acknowledgement, InFlight, Lock, ShareKey, SharePartition, batch_offsets};
 pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, Step};
 pub use summary::{SUMMARISED, Summary};
 pub use throttles::is_throttle_config;
-pub use tiers::agreeing;
+pub use tiers::{KnownSegment, agreeing};
 pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, TopicDeletion};
 pub use zookeeper::UnnoticedRestart;
 

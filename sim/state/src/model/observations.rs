@@ -47,6 +47,8 @@ impl Model {
                 if *reason != TruncationReason::Recovery {
                     step.high_watermark_before_truncation =
                         self.logs[index].replica(host).map(|replica| replica.high_watermark);
+                    step.first_truncated =
+                        self.logs[index].replica(host).and_then(|replica| replica.chain.batch_end(*to));
                     self.on_truncation(index, host, *to, *reason);
                     self.logs[index].replica_mut(host).rebuilt_event = event.event;
                     if *reason == TruncationReason::OutOfRange {
@@ -79,6 +81,7 @@ impl Model {
                 self.logs[index].max_high_watermark = self.logs[index].max_high_watermark.max(*to);
                 if let Some(view) = leader {
                     self.committed(index, host, *to, view, step);
+                    self.commit_dead_letters(index, host);
                     if step.is_current_leader && self.logs[index].uses_old_min_isr(view) {
                         let description =
                             format!("{} has not yet applied a larger min.insync.replicas", self.name(host));
@@ -221,6 +224,14 @@ impl Model {
                 }
             }
             Observation::Tiered(tiered) => self.on_tiered_event(event, host, tiered, step),
+            Observation::DeadLettersAppended { log, batches } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                for batch in broker::log::batches(batches.clone()).map_while(Result::ok) {
+                    let letters = self.dead_letters_in(index, &batch);
+                    self.shares.uncommitted_letters.extend(letters);
+                }
+            }
             Observation::Share(share) => self.on_share_event(event, host, share),
             Observation::QuorumStatePersisted { .. }
             | Observation::VoteGranted { .. }

@@ -5,6 +5,7 @@ use broker::collections::VecMap;
 use broker::config::TopicConfig;
 use broker::time::{Duration, Instant};
 use broker::trace::{ConfigResource, MetadataEvent, Observation};
+use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use scenarios::model::{AlterTarget, ConfigMap};
@@ -232,6 +233,25 @@ impl Model {
     /// changes.
     pub fn topic_configs(&self, topic: &str) -> &[TopicConfig] {
         self.settings.current.of(topic)
+    }
+
+    /// Returns whether every node must have applied all changes of settings, and the plan has them all.
+    pub fn are_settings_applied(&self) -> bool {
+        self.settings.pending.is_empty() && !self.config.has_external_clients
+    }
+
+    /// Returns the configuration of a topic on one broker, without the changes that it may not have
+    /// [applied](Self::are_settings_applied). It is unknown for a topic that a client has created.
+    pub fn topic_config_on(&self, host: HostId, topic: &str) -> Option<TopicConfig> {
+        let applied = &self.settings.applied;
+        let own = applied.by_broker.get(&self.node_of(host)?.0.unsigned_abs());
+        let broker = self
+            .config
+            .settings
+            .brokers
+            .get(&host)?
+            .with_overrides([&applied.brokers].into_iter().chain(own));
+        TopicConfig::resolve(&broker, applied.topics.get(topic)?).ok()
     }
 
     /// Returns every configuration that a topic may have had so far, for effects that show long after their

@@ -12,8 +12,11 @@ use plan::history::{Outcome, ShareMemberEvent};
 use plan::trace::{TraceEvent, offset_runs};
 use plan::{HostId, PlannedShareMember};
 
-use super::Model;
+use super::{DeadLetter, LogModel, Model};
 use crate::ranges::{RangeMap, RangeSet};
+
+/// After a disturbance, the time for the requests of members and leaders to time out and to be retried. Source: ours.
+const RECOVERY: Duration = Duration::from_secs(120);
 
 /// A share-partition: the group id, and the index of the log.
 pub type ShareKey = (Arc<str>, usize);
@@ -45,8 +48,10 @@ pub struct Load {
     pub event: u64,
     pub leader_epoch: LeaderEpoch,
     pub start: Offset,
+    /// The offset after the last stored batch that it has read.
+    pub stored_end: Offset,
     pub acquired: RangeSet,
-    records: RangeMap<InFlight>,
+    pub records: RangeMap<InFlight>,
 }
 
 /// The records that their holder has accepted or rejected in one request.
@@ -99,7 +104,7 @@ pub struct SharePartition {
     pub exhausted: RangeSet,
     /// The number of deliveries whose locks have expired.
     pub expired_locks: u64,
-    /// The offsets whose dead letters were written.
+    /// The offsets whose dead letters were committed to their topic.
     pub dead_letters: RangeSet,
     /// The offsets that a poll has returned.
     pub polled: RangeSet,
@@ -121,6 +126,8 @@ pub struct Shares {
     pub processed_values: VecMap<Arc<str>, RangeSet>,
     /// The effect of the last event of a leader.
     pub step: ShareStep,
+    /// The dead letters that a leader has appended and not committed.
+    pub(super) uncommitted_letters: Vec<DeadLetter>,
     /// The committed end of each log, by its index, when the first member of a group started.
     ends_at_start: VecMap<Arc<str>, Vec<Offset>>,
     /// The number of partitions that a topic had when a group first loaded one of them.
@@ -208,6 +215,7 @@ impl SharePartition {
                     event: event.event,
                     leader_epoch: *leader_epoch,
                     start: *start,
+                    stored_end: batches.last().map_or(*start, |batch| batch.last_offset + 1),
                     ..Load::default()
                 };
                 for batch @ &StateBatch { state, delivery_count, .. } in batches {
@@ -242,9 +250,6 @@ impl SharePartition {
                 }
             }
             ShareChange::StartAdvanced { to, .. } => self.max_start = self.max_start.max(*to),
-            ShareChange::DeadLettered { offsets: (first, last), dropped: None } => {
-                self.dead_letters.insert_range(*first, last + 1)
-            }
             ShareChange::NoStartOffset { .. }
             | ShareChange::Renewed { .. }
             | ShareChange::DeadLettered { .. } => {}
@@ -313,6 +318,16 @@ impl Model {
     /// Returns the index of the log that stores the state of a share-partition.
     pub fn share_state_log(&self, (group, log): &ShareKey) -> Option<usize> {
         self.coordinator_log(SHARE_STATE_TOPIC, &coordinator_key(group, &self.log(*log).id))
+    }
+
+    /// Returns whether no recent fault or leader change can make a request of these members, or one that a leader sends
+    /// for them, fail or wait.
+    pub fn do_share_requests_succeed(&self, members: &[HostId]) -> bool {
+        let is_stable = |log: &LogModel| {
+            self.is_writable(log) && (log.newest_epoch == 0 || self.now - log.changed_at > RECOVERY)
+        };
+        self.is_fault_free_for(RECOVERY, members)
+            && self.logs().all(|(_, log)| log.id.is_metadata() || is_stable(log))
     }
 
     /// Returns whether a partition was added to its topic after a share group had begun to read that.

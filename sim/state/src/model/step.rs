@@ -104,6 +104,8 @@ pub struct Step {
     pub appended_at: Option<(Offset, Option<LeaderEpoch>)>,
     /// The replica's high watermark before a truncation.
     pub high_watermark_before_truncation: Option<Offset>,
+    /// The end offset of the first batch that a truncation removed, and the hash of the log up to there.
+    pub first_truncated: Option<(Offset, u64)>,
     /// The deletion, if the log start offset advanced beyond that of every replica.
     pub deletion: Option<LogStartAdvance>,
     /// The records that a log cleaner removed.

@@ -20,6 +20,8 @@ pub struct KnownSegment {
     pub is_stored: bool,
     /// The event at which its upload began; `None` if that was before the run.
     pub began: Option<u64>,
+    /// Whether another upload has had some of its offsets. Kafka may then forget it, and never delete it.
+    pub is_overlapped: bool,
 }
 
 /// The remote segments of one log.
@@ -32,6 +34,13 @@ pub struct RemoteTier {
     pub(super) recovered_start: Option<Offset>,
 }
 
+impl KnownSegment {
+    /// Returns whether brokers can find and read it.
+    pub fn is_readable(&self) -> bool {
+        self.state == SegmentState::CopyFinished && self.is_stored
+    }
+}
+
 impl RemoteTier {
     fn entry(&mut self, segment: &Arc<RemoteSegment>) -> &mut KnownSegment {
         let new = KnownSegment {
@@ -39,8 +48,22 @@ impl RemoteTier {
             state: SegmentState::CopyStarted,
             is_stored: false,
             began: None,
+            is_overlapped: false,
         };
         self.segments.entry(segment.id).or_insert(new)
+    }
+
+    fn store(&mut self, segment: &Arc<RemoteSegment>) {
+        let mut is_overlapped = false;
+        for other in self.segments.values_mut().filter(|other| other.is_stored) {
+            if other.segment.offsets.start < segment.offsets.end
+                && segment.offsets.start < other.segment.offsets.end
+            {
+                (other.is_overlapped, is_overlapped) = (true, true);
+            }
+        }
+        let known = self.entry(segment);
+        (known.is_stored, known.is_overlapped) = (true, is_overlapped);
     }
 
     /// Applies a state, and returns whether it ends the time in which the segment could be read.
@@ -76,11 +99,7 @@ pub fn agreeing(segment: &RemoteSegment, chain: &HashChain) -> Range<Offset> {
 impl LogModel {
     /// Returns the parts of `offsets` above the log start offset whose records in `chain` no readable segment has.
     pub fn not_uploaded(&self, chain: &HashChain, offsets: Range<Offset>) -> Vec<Range<Offset>> {
-        let readable = self
-            .remote
-            .segments
-            .values()
-            .filter(|one| one.state == SegmentState::CopyFinished && one.is_stored);
+        let readable = self.remote.segments.values().filter(|known| known.is_readable());
         let mut covered =
             Vec::from_iter(readable.map(|one| agreeing(&one.segment, chain)).filter(|own| !own.is_empty()));
         sort_by_key(&mut covered, |own| own.start);
@@ -120,7 +139,7 @@ impl Model {
         let log = &mut self.logs[index];
         match &tiered.change {
             TieredChange::UploadBegan(segment) => log.remote.entry(segment).began = Some(event.event),
-            TieredChange::Stored(segment) => log.remote.entry(segment).is_stored = true,
+            TieredChange::Stored(segment) => log.remote.store(segment),
             TieredChange::Removed(segment) => log.remote.entry(segment).is_stored = false,
             TieredChange::Recorded(segment, state) => {
                 step.is_remote_deletion = log.remote.record(segment, *state)

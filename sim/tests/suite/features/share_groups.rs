@@ -27,7 +27,11 @@ fn a_mistake_is_reported_with_its_remedy() {
             "cannot set `isolation.level`",
             "`share.isolation.level`",
         ),
-        ("config.errors.deadletterqueue.topic.name = 't'", "clients cannot use `t`", "a topic of their own"),
+        (
+            "config.errors.deadletterqueue.topic.name = 't'",
+            "other groups can use `t`",
+            "a topic of their own",
+        ),
         ("config.share.record.lock.duration.ms = 2000", "INVALID_CONFIG", "group.share.min.record.lock"),
         ("[[fault]]\nat = '1s'\ncrash = 'coordinator(share:g)'", "needs a partition", "share:g:orders/0"),
         ("[[fault]]\nwhen = 'group_size(g) > 1'\ncrash = 'clients'", "is a share group", "`lag`"),

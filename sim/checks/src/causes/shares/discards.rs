@@ -4,10 +4,11 @@
 use std::ops::Range;
 
 use broker::collections::VecMap;
-use broker::ids::{LogId, Offset};
+use broker::ids::{LogId, Offset, TopicPartition};
 use broker::metadata::SHARE_VERSION;
 use broker::share::{DeadLetterDrop, ShareChange, Trigger};
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
+use broker::wire::ErrorCode;
 use broker::wire::share::RecordState;
 use plan::HostId;
 use plan::history::{Outcome, ShareMemberEvent};
@@ -31,6 +32,8 @@ struct Failures {
     exhausted: Vec<Taint>,
     /// The causes for the dead letters that were dropped.
     dropped: Vec<Taint>,
+    /// When each record was first given up.
+    discarded_at: VecMap<Offset, Instant>,
 }
 
 /// The time and the records of a poll.
@@ -96,6 +99,9 @@ impl Discards {
                     .filter(|(trigger, one)| is_discard(*trigger) && one.state > RecordState::Acquired)
                 {
                     let failures = self.partitions.get_or_insert_with(key, Failures::default);
+                    for offset in batch_offsets(batch) {
+                        failures.discarded_at.entry(offset).or_insert(observed.event.at);
+                    }
                     if *trigger != Trigger::Reject && batch.delivery_count >= *limit {
                         failures.add_exhausted(key, batch_offsets(batch), (*trigger, *limit), observed);
                     }
@@ -104,11 +110,13 @@ impl Discards {
                     }
                 }
             }
-            ShareChange::DeadLettered { offsets: (first, last), dropped: drop @ Some(_) } => {
-                self.partitions
-                    .get_or_insert_with(key, Failures::default)
-                    .dropped
-                    .extend(dropped(*first..last + 1, *drop));
+            ShareChange::DeadLettered { offsets: (first, last), dropped: Some(drop) } => {
+                let failures = self.partitions.get_or_insert_with(key, Failures::default);
+                if let Some(since) = failures.discarded_at.get(last)
+                    && is_true(*drop, key, (*last, *since), observed) == Some(true)
+                {
+                    failures.dropped.extend(dropped(*first..last + 1, Some(*drop)));
+                }
             }
             _ => {}
         }
@@ -136,6 +144,59 @@ impl Discards {
             }
         }
     }
+}
+
+/// The time in which a leader makes its five attempts to reach a dead-letter partition, less rounding. Source:
+/// `ShareGroupDLQStateManager`.
+const RETRY_TIME: Duration = Duration::from_secs(29);
+/// An upper bound of the bytes that a dead letter has besides the key and the value of its record.
+const DEAD_LETTER_BYTES: u32 = 1_000;
+
+/// Returns whether the plan and the logs confirm the reason that a leader states for dropping dead letters, up to offset `last`,
+/// of records that were given up at `since`.
+fn is_true(
+    drop: DeadLetterDrop,
+    (id, log): &ShareKey,
+    (last, since): (Offset, Instant),
+    Observed { event, model, .. }: Observed<'_>,
+) -> Option<bool> {
+    let (config, host, log) = (model.config(), event.host?, model.log(*log));
+    let (group, broker) = (config.share_groups.get(id)?, config.settings.brokers.get(&host)?);
+    let topic = group.dead_letter_topic()?;
+    let mut configs = model.past_topic_configs(topic).iter();
+    let was_deleted = model.deleted_logs(&TopicPartition::new(topic, 0)).next().is_some();
+    let is_disturbed =
+        was_deleted || model.partition_count(topic) == 0 || !model.do_share_requests_succeed(&[]);
+    Some(match drop {
+        DeadLetterDrop::InvalidTopic => {
+            let is_created = broker.dead_letter_auto_create && !config.topics.contains_key(topic);
+            !topic.starts_with(&broker.dead_letter_prefix)
+                || was_deleted
+                || !is_created && configs.any(|own| !own.accepts_dead_letters)
+        }
+        DeadLetterDrop::Truncated => {
+            log.replica(host).is_none_or(|leader| leader.chain.end() <= last || leader.led_until != u64::MAX)
+        }
+        DeadLetterDrop::Failed(error) => match error.error() {
+            ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => {
+                let copied =
+                    if group.copies_dead_letters() { log.batch_at(&log.committed, last)?.bytes } else { 0 };
+                configs.any(|own| {
+                    own.segment_bytes < own.max_message_bytes
+                        || own.max_message_bytes.unsigned_abs() < copied + DEAD_LETTER_BYTES
+                })
+            }
+            ErrorCode::InvalidRecord => configs.any(|own| own.cleanup_policy.compacts),
+            // `rejections-legal` verifies these.
+            ErrorCode::NotEnoughReplicas | ErrorCode::InvalidTimestamp => true,
+            ErrorCode::LeaderNotAvailable => is_disturbed && model.elapsed_on(host, since) >= RETRY_TIME,
+            // These are retried.
+            ErrorCode::NotLeaderOrFollower
+            | ErrorCode::UnknownTopicOrPartition
+            | ErrorCode::UnknownTopicId => false,
+            _ => is_disturbed,
+        },
+    })
 }
 
 fn taint(
@@ -166,15 +227,15 @@ impl Failures {
     ) {
         let partition = &observed.model.shares().partitions[key];
         let reasons = Vec::from_iter(offsets.map(|offset| {
-            let attempts = match () {
-                () if partition.poison.contains(offset) => FailedAttempts::Poison,
-                () if self.with_poison.contains(offset) => FailedAttempts::WithPoison,
-                () if self.hidden.contains(offset) && !partition.polled.contains(offset) => {
+            let attempts = match trigger {
+                _ if partition.poison.contains(offset) => FailedAttempts::Poison,
+                _ if self.with_poison.contains(offset) => FailedAttempts::WithPoison,
+                _ if self.hidden.contains(offset) && !partition.polled.contains(offset) => {
                     FailedAttempts::Hidden
                 }
-                () if matches!(trigger, Trigger::Expiry | Trigger::FailedWrite) => FailedAttempts::Expired,
-                () if trigger == Trigger::SessionClosed => FailedAttempts::Closed,
-                () => FailedAttempts::Released,
+                Trigger::Expiry | Trigger::FailedWrite => FailedAttempts::Expired,
+                Trigger::SessionClosed => FailedAttempts::Closed,
+                _ => FailedAttempts::Released,
             };
             (offset, attempts)
         }));

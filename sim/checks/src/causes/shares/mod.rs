@@ -149,13 +149,18 @@ impl Behaviour for ShareCause {
         },
         CauseRow {
             kind: CauseKind::DeadLetterDropped,
-            recorded_when: "A leader gives up a dead letter, because the topic is invalid or the write has failed; or \
+            recorded_when: "A leader gives up a dead letter, for a reason that the plan and the logs confirm; or \
                 `share.version` is 1.",
             scope: "That record, unless another attempt has written its dead letter.",
             closes: "Never.",
             explains: "Lost records",
             source: "KIP-1191",
         },
+    ];
+
+    const LIMITS: &[&str] = &[
+        "Any loss of committed records in its partition of `__consumer_offsets` explains why a share group is \
+        not found or is initialized again. Within two minutes of a fault, any lock may run out and any share session may close.",
     ];
 
     fn kind(&self) -> CauseKind {

@@ -25,18 +25,24 @@ fn segment(end: Offset) -> Arc<RemoteSegment> {
 }
 
 impl TraceBuilder {
-    fn tiered(&mut self, host: u32, change: TieredChange) -> &mut TraceBuilder {
+    pub(crate) fn tiered(&mut self, host: u32, change: TieredChange) -> &mut TraceBuilder {
         self.node(host, Observation::Tiered(Box::new(TieredEvent { log: log(), change })))
     }
 }
 
 /// Returns a trace in which broker 0 has uploaded offsets 0..4, and the others have only 0..2.
-fn uploaded(corrected: Option<Correction>) -> TraceBuilder {
+fn uploaded(corrected: Option<Correction>, is_tiered: bool) -> TraceBuilder {
     let mut config = config().with_unclean_elections();
     config.tiered_storage =
         Some(TieredStorage { corrected: Vec::from_iter(corrected), ..TieredStorage::default() });
     let own = config.settings.topics.entry(log().partition.topic.to_string()).or_default();
     own.insert("remote.log.delete.on.disable".into(), "true".into());
+    if is_tiered {
+        own.extend([
+            ("remote.storage.enable".into(), "true".into()),
+            ("local.retention.ms".into(), "0".into()),
+        ]);
+    }
     let mut trace = TraceBuilder::started(config);
     trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(0), 0, &[0]).write(0, &[], batch(2, 2, 0, 2));
     trace.commit(0, 0, 0, 4).tiered(0, UploadBegan(segment(4))).tiered(0, Stored(segment(4)));
@@ -48,7 +54,7 @@ fn uploaded(corrected: Option<Correction>) -> TraceBuilder {
 
 /// `Outside`: offsets that were never uploaded are deleted too. `After`: the defect is corrected.
 pub(super) fn tiering_reenabled(case: Case) -> Finding {
-    let mut trace = uploaded((case == After).then_some(Correction::TieringReenabled));
+    let mut trace = uploaded((case == After).then_some(Correction::TieringReenabled), false);
     trace.tiered(0, Disabled).tiered(0, Recorded(segment(4), SegmentState::DeleteStarted));
     trace.write(0, &[], batch(4, 2, 0, 3)).commit(0, 0, 4, 6);
     trace.tiered(0, LocalDeleted { offsets: 0..if case == Outside { 6 } else { 4 } });
@@ -57,7 +63,7 @@ pub(super) fn tiering_reenabled(case: Case) -> Finding {
 
 /// `Outside`: the read begins on the discarded branch. `After`: the defect is corrected.
 pub(super) fn divergent_remote_read(case: Case) -> Finding {
-    let mut trace = uploaded((case == After).then_some(Correction::DivergentRemoteRead));
+    let mut trace = uploaded((case == After).then_some(Correction::DivergentRemoteRead), true);
     trace.elect_unclean(2).write(1, &[], batch(2, 4, 1, 3)).commit(1, 1, 2, 6);
     trace.tiered(1, Read { segment: segment(4), offsets: if case == Outside { 2..4 } else { 0..4 } });
     trace.verdict("remote-reads-match")
@@ -65,7 +71,7 @@ pub(super) fn divergent_remote_read(case: Case) -> Finding {
 
 /// `Outside`: offsets above the highest uploaded one are deleted too. `After`: the replica has restarted.
 pub(super) fn stale_upload_offset(case: Case) -> Finding {
-    let mut trace = uploaded(None);
+    let mut trace = uploaded(None, true);
     trace.elect(Some(1), 1, &[1]).lead(1, 1, 2).truncate(0, 4, 2);
     if case == After {
         trace.crash(0, CrashMode::Process).open(0, 1, &[batch(0, 2, 0, 1)]);

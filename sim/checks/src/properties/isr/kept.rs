@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
-use broker::collections::VecSet;
-use broker::ids::NodeId;
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LeaderEpoch, NodeId};
 use broker::time::Instant;
-use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
-use plan::trace::{EventData, TraceEvent};
+use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{EndOfRun, LogModel, Model, PartitionStep, Step};
 
 use crate::{Check, Findings, Interest, Violation};
@@ -15,6 +16,9 @@ use crate::{Check, Findings, Interest, Violation};
 /// An unclean election is the last resort: it happens only if no member of the ISR and no eligible leader
 /// replica can lead. While the ISR is smaller than `min.insync.replicas`, its former members and the eligible
 /// leader replicas stay eligible. Source: CTL-5, ELR-1; KIP-966, `PartitionChangeBuilder`.
+///
+/// A leader that lacks committed records is the first one in the assignment that can be elected, and after an unclean election
+/// it is alone in the ISR. The controller removes a member of the ISR only if its broker has failed or the leader asks for it.
 ///
 /// The record that fences or registers a broker can follow the partition changes that it causes. A change is
 /// therefore decided after the other records of its batch, which are committed at the same instant.
@@ -32,12 +36,21 @@ pub struct CandidatesKept {
     /// or of a feature (ELR-5); `None` stands for all topics.
     cleared: Vec<Option<String>>,
     pending_violations: Vec<(NodeId, Omission, Violation)>,
+    /// The members of an ISR, by log, whose brokers have registered again since they joined it.
+    removable: VecSet<(usize, NodeId)>,
+    /// The members whose removal a leader has proposed, with its leader epoch.
+    proposed: VecMap<(usize, NodeId), LeaderEpoch>,
+    /// The brokers that are shutting down, or have a failed log directory.
+    failing: VecSet<HostId>,
 }
 
 #[derive(Debug)]
 enum Omission {
-    NotElected,
-    NotEligible { topic: Arc<str> },
+    /// It was not elected, or not kept in the ISR.
+    NotUsed,
+    NotEligible {
+        topic: Arc<str>,
+    },
 }
 
 /// Returns whether the controller has no reason to keep this replica from leading.
@@ -45,7 +58,29 @@ fn can_lead(node: NodeId, log: &LogModel, model: &Model) -> bool {
     let replica = model.host_of(node).and_then(|host| log.replica(host));
     model.is_serving(node)
         && model.cluster().broker(node).is_some_and(|broker| !broker.is_shutting_down)
-        && replica.is_some_and(|replica| !replica.is_offline && replica.unclean_shutdown.is_none())
+        && replica.is_some_and(|replica| !replica.is_offline)
+}
+
+/// Returns the replica that should have been elected in place of a new leader that lacks committed records.
+fn skipped_replica(
+    before: &PartitionSnapshot,
+    now: &PartitionSnapshot,
+    log: &LogModel,
+    model: &Model,
+) -> Option<NodeId> {
+    let leader =
+        now.leader.filter(|leader| before.leader != Some(*leader) && before.last_known_elr != [*leader])?;
+    let replica = |node| log.replica(model.host_of(node)?);
+    let held = |node| {
+        replica(node).map_or(0, |replica| replica.chain.divergence_offset(&log.committed)).max(log.start)
+    };
+    let mut earlier = now.replicas.iter().copied().take_while(|node| *node != leader);
+    earlier.find(|node| {
+        (now.isr.contains(node) || !is_candidate(before, leader))
+            && !now.removing.contains(node)
+            && can_lead(*node, log, model)
+            && held(*node) > held(leader)
+    })
 }
 
 impl CandidatesKept {
@@ -58,38 +93,99 @@ impl CandidatesKept {
     ) {
         let log = model.log(change.log);
         let (Some(before), Some(now)) = (&change.before, &log.partition) else { return };
-        let candidates =
-            before.isr.iter().chain(&before.elr).copied().filter(|node| now.replicas.contains(node));
-        let is_unclean = |leader: &NodeId| now.is_recovering && !is_candidate(before, *leader);
-        let unclean_leader = now.leader.filter(is_unclean);
-        let is_too_small = (now.isr.len() as i32) < now.min_isr.min(now.replicas.len() as i32);
-        if unclean_leader.is_none() && !(is_too_small && model.cluster().has_elr()) {
-            return;
-        }
         findings.count_comparison(1);
-        for node in candidates {
-            let (omission, description) = match unclean_leader {
-                Some(leader) if can_lead(node, log, model) => (
-                    Omission::NotElected,
+        let violation = |text: String| {
+            Violation::detected_at(event, model, Some(change.log), format!("{}: {text}", log.id))
+        };
+        let unclean_leader = now.leader.filter(|leader| {
+            change.election == Election::Unclean || now.is_recovering && !is_candidate(before, *leader)
+        });
+        if let Some(leader) = unclean_leader
+            && now.isr != [leader]
+        {
+            findings.violation(violation(format!(
+                "the ISR has {} members after an unclean election, expected only broker {leader}",
+                now.isr.len()
+            )));
+        }
+        let is_failing = |node| model.host_of(node).is_none_or(|host| self.failing.contains(&host));
+        if let Some(node) = skipped_replica(before, now, log, model)
+            && !is_failing(node)
+        {
+            let text = format!(
+                "the new leader lacks committed records, expected broker {node}, which comes first and has more"
+            );
+            self.pending_violations.push((node, Omission::NotUsed, violation(text)));
+        }
+        let is_too_small = (now.isr.len() as i32) < now.min_isr.min(now.replicas.len() as i32);
+        for &node in before.isr.iter().chain(&before.elr).filter(|node| now.replicas.contains(node)) {
+            let key = (change.log, node);
+            let replica = model.host_of(node).and_then(|host| log.replica(host));
+            let works = can_lead(node, log, model)
+                && replica.is_some_and(|replica| replica.unclean_shutdown.is_none());
+            let may_leave = !works
+                || is_failing(node)
+                || self.removable.contains(&key)
+                || self.proposed.get(&key) == Some(&before.leader_epoch)
+                || now.removing.contains(&node)
+                || now.adding.contains(&node);
+            let (omission, text) = match unclean_leader {
+                Some(leader) if works => (
+                    Omission::NotUsed,
                     format!(
                         "broker {leader} is elected uncleanly, expected a clean election of broker {node}"
                     ),
                 ),
-                None if !is_candidate(now, node) => (
+                None if is_too_small && model.cluster().has_elr() && !is_candidate(now, node) => (
                     Omission::NotEligible { topic: log.id.partition.topic.clone() },
                     format!(
                         "the ISR is below min.insync.replicas={}, expected broker {node} to be an eligible leader replica",
                         now.min_isr
                     ),
                 ),
+                None if !may_leave && before.isr.contains(&node) && !now.isr.contains(&node) => (
+                    Omission::NotUsed,
+                    format!(
+                        "the controller removes broker {node} from the ISR, expected a working replica to stay"
+                    ),
+                ),
                 _ => continue,
             };
-            let summary = format!("{}: {description}", log.id);
-            self.pending_violations.push((
-                node,
-                omission,
-                Violation::detected_at(event, model, Some(change.log), summary),
-            ));
+            self.pending_violations.push((node, omission, violation(text)));
+        }
+        for node in before.isr.iter().filter(|node| !now.isr.contains(node)) {
+            self.removable.remove(&(change.log, *node));
+        }
+    }
+
+    /// Notes why replicas may leave their ISRs. The ZooKeeper controller can act on a reason much later.
+    fn track_reasons(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+        match &event.data {
+            EventData::World(WorldEvent::Started { .. }) => {
+                self.failing.retain(|host| Some(*host) != event.host)
+            }
+            EventData::Node(
+                Observation::BrokerState { state: broker::node::SHUTTING_DOWN }
+                | Observation::LogDirFailed { .. },
+            ) => self.failing.extend(event.host),
+            EventData::Node(Observation::IsrProposed { leader_epoch, from, to, .. })
+                if let Some(log) = step.log =>
+            {
+                for node in from.iter().filter(|node| !to.contains(node)) {
+                    let epoch = self.proposed.entry((log, *node)).or_default();
+                    *epoch = (*epoch).max(*leader_epoch);
+                }
+            }
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::BrokerRegistered { broker, .. },
+                ..
+            }) if step.is_new_metadata => {
+                let logs = model.logs().filter(|(_, log)| {
+                    log.partition.as_ref().is_some_and(|state| state.isr.contains(broker))
+                });
+                self.removable.extend(logs.map(|(index, _)| (index, *broker)));
+            }
+            _ => {}
         }
     }
 
@@ -97,7 +193,7 @@ impl CandidatesKept {
     fn report_pending(&mut self, findings: &mut Findings) {
         for (node, omission, violation) in self.pending_violations.drain(..) {
             let is_justified = match omission {
-                Omission::NotElected => self.stopped.contains(&node),
+                Omission::NotUsed => self.stopped.contains(&node),
                 Omission::NotEligible { topic } => {
                     self.cleared.iter().any(|one| one.as_deref().is_none_or(|one| *one == *topic))
                 }
@@ -115,10 +211,15 @@ fn is_candidate(state: &PartitionSnapshot, node: NodeId) -> bool {
 
 impl Check for CandidatesKept {
     fn interest(&self) -> Interest {
-        Interest::METADATA.and(Interest::TICK)
+        Interest::METADATA
+            .and(Interest::ISR_PROPOSED)
+            .and(Interest::OTHER_NODE)
+            .and(Interest::STARTED)
+            .and(Interest::TICK)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        self.track_reasons(event, step, model);
         let (EventData::Node(Observation::MetadataCommitted { record, .. }), true) =
             (&event.data, step.is_new_metadata)
         else {
@@ -126,7 +227,8 @@ impl Check for CandidatesKept {
         };
         if event.at > self.at {
             self.report_pending(findings);
-            *self = CandidatesKept { at: event.at, ..CandidatesKept::default() };
+            self.at = event.at;
+            (self.stopped, self.registered, self.cleared) = Default::default();
         }
         match record {
             MetadataEvent::BrokerFenced { broker } | MetadataEvent::BrokerShuttingDown { broker } => {
@@ -178,11 +280,42 @@ mod tests {
         trace.outcome("candidates-kept")
     }
 
+    /// Shrinks the ISR at the request of broker 0.
+    fn propose_isr(trace: &mut TraceBuilder, isr: &[i32]) {
+        trace.node(
+            0,
+            Observation::IsrProposed { log: log(), leader_epoch: 0, from: nodes(&[0, 1, 2]), to: nodes(isr) },
+        );
+        trace.elect(Some(0), 0, isr);
+    }
+
+    #[test]
+    fn an_election_keeps_the_working_members_of_the_isr() {
+        for (isr, expected) in [(&[1, 2][..], Held), (&[1], Violated)] {
+            let elect =
+                |state: &mut PartitionSnapshot| (state.leader, state.isr) = (Some(NodeId(1)), nodes(isr));
+            let fenced = MetadataEvent::BrokerFenced { broker: NodeId(0) };
+            assert_eq!(outcome(TraceBuilder::started(config()), elect, fenced), expected);
+        }
+    }
+
+    #[test]
+    fn an_unclean_election_does_not_skip_a_replica_that_has_more() {
+        for (follower, expected) in [(2, Held), (1, Violated)] {
+            let mut trace = TraceBuilder::started(config());
+            propose_isr(&mut trace, &[0]);
+            trace.write(0, &[follower], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) }).elect(Some(2), 1, &[2]);
+            run_quorum(&mut trace, 0..2);
+            assert_eq!(trace.outcome("candidates-kept"), expected);
+        }
+    }
+
     #[test]
     fn an_unclean_election_needs_every_member_of_the_isr_to_be_unavailable() {
         for (isr, expected) in [(&[0][..], Held), (&[0, 1], Violated)] {
             let mut trace = TraceBuilder::started(config());
-            trace.elect(Some(0), 0, isr);
+            propose_isr(&mut trace, isr);
             let elect = |state: &mut PartitionSnapshot| {
                 (state.leader, state.isr, state.is_recovering) = (Some(NodeId(2)), nodes(&[2]), true);
                 state.leader_epoch += 1;
@@ -211,7 +344,7 @@ mod tests {
             (&[], MetadataEvent::BrokerRegistered { broker, broker_epoch: 99 }, Held),
         ] {
             let mut trace = TraceBuilder::started(config());
-            trace.feature("eligible.leader.replicas.version", 1).elect(Some(0), 0, &[0, 1]);
+            propose_isr(trace.feature("eligible.leader.replicas.version", 1), &[0, 1]);
             let shrink = |state: &mut PartitionSnapshot| (state.isr, state.elr) = (nodes(&[0]), nodes(elr));
             assert_eq!(outcome(trace, shrink, record), expected, "{elr:?}");
         }

@@ -175,10 +175,10 @@ impl NoDuplicates {
         });
         let log = model.log_of(partition);
         let summarised = log.map_or(0, |log| model.log(log).summary.end);
-        // The values of external clients are not ids, and may be equal.
+        // The values of external clients and of dead letters are not ids, and may be equal.
         let config = model.config();
         let is_id = |value: &Value| {
-            !(config.has_external_clients || config.settings.has_mirrored_topics)
+            !(config.has_external_clients || config.settings.has_mirrored_topics || config.has_share_groups())
                 || config.producer_of(*value).is_some()
         };
         for (offset, value) in records.filter(|(_, value)| is_id(value)) {

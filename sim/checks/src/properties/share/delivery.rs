@@ -2,11 +2,12 @@
 
 use std::ops::Range;
 
+use broker::collections::VecMap;
 use broker::ids::Offset;
 use broker::share::ShareChange;
 use plan::PlannedShareGroup;
 use plan::trace::TraceEvent;
-use state::ranges::RangeSet;
+use state::ranges::{RangeMap, RangeSet};
 use state::{EndOfRun, Model, ShareKey, SharePartition, Step};
 
 use super::Changed;
@@ -85,7 +86,10 @@ impl Check for ReadsCommitted {
 /// dead letter if the group has a topic for them. A processed record gets no dead letter for reaching the limit. Source:
 /// KIP-932, KIP-1191.
 #[derive(Debug, Default)]
-pub struct DeliversAll;
+pub struct DeliversAll {
+    /// The event at which the start offset passed records that no member had processed by then.
+    passed: VecMap<ShareKey, RangeMap<u64>>,
+}
 
 /// Returns the offsets that need nothing further.
 fn handled(key: &ShareKey, partition: &SharePartition, end: &EndOfRun, model: &Model) -> RangeSet {
@@ -93,6 +97,7 @@ fn handled(key: &ShareKey, partition: &SharePartition, end: &EndOfRun, model: &M
     // After a truncation, an offset that was processed may hold another record.
     if let Some((log, values)) =
         end.logs.get(&model.log(key.1).id.partition).zip(model.shares().processed_values.get(&key.0))
+        && !model.log(key.1).is_deleted
     {
         let unprocessed = log.iter().filter(|record| !values.contains(record.value.0 as i64));
         unprocessed.for_each(|record| _ = other_record.insert(record.offset));
@@ -106,7 +111,7 @@ fn handled(key: &ShareKey, partition: &SharePartition, end: &EndOfRun, model: &M
 }
 
 impl DeliversAll {
-    fn check(key @ (group, index): &ShareKey, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+    fn check(&self, key @ (group, index): &ShareKey, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let (log, none) = (model.log(*index), SharePartition::default());
         let partition = model.shares().partitions.get(key).unwrap_or(&none);
         let is_read_committed = model.config().share_groups[group].is_read_committed();
@@ -124,24 +129,37 @@ impl DeliversAll {
                 .counting_readable(is_read_committed)
                 .since(0)
         };
+        let times = self.passed.get(key).cloned().unwrap_or_default();
         let handled = handled(key, partition, end, model);
         // A member may still process records that the start offset has passed, unless the run has waited for it.
         let is_final = |offsets: &(Offset, Offset)| {
             end.is_drained || partition.polled.overlaps(offsets.0, offsets.1).is_empty()
         };
         for (range, is_passed) in [(from..passed, true), (from.max(passed)..to, false)] {
-            for (from, to) in handled.gaps(range.start, range.end).into_iter().filter(is_final) {
+            let gaps = handled.gaps(range.start, range.end).into_iter().filter(is_final);
+            for (Range { start: from, end: to }, occurred_at) in
+                gaps.flat_map(|(from, to)| times.parts(from..to))
+            {
+                if log.is_deleted && occurred_at.is_none() {
+                    continue;
+                }
                 let Some(first) = log.first_readable(from, to, is_read_committed) else { continue };
                 let text = match is_passed {
                     true => {
-                        format!("the start offset reached {passed}, but no member processed offset {first}")
+                        format!(
+                            "the start offset reached {passed}, but no member processed offset {first}, and it has no dead letter"
+                        )
                     }
                     false => format!(
                         "delivery stopped at offset {first}, expected it to reach the high watermark {}",
                         range.end
                     ),
                 };
-                findings.anomaly(Anomaly { is_passed, ..anomaly(AnomalyKind::Unread, first..to, &text) });
+                findings.anomaly(Anomaly {
+                    is_passed,
+                    occurred_at,
+                    ..anomaly(AnomalyKind::Unread, first..to, &text)
+                });
             }
         }
         let exhausted = partition
@@ -158,7 +176,20 @@ impl DeliversAll {
 
 impl Check for DeliversAll {
     fn interest(&self) -> Interest {
-        Interest::NOTHING
+        Interest::SHARE
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+        let Some(changed @ Changed { partition, .. }) = &Changed::of(event, model) else { return };
+        let Some(group) = model.config().share_groups.get(&changed.key.0) else { return };
+        let end = partition.max_start.min(changed.log().committed.end());
+        for (from, to) in partition.processed.gaps(model.shares().step.max_start, end) {
+            if let Some(first) = changed.log().first_readable(from, to, group.is_read_committed()) {
+                self.passed
+                    .get_or_insert_with(&changed.key, RangeMap::default)
+                    .set(first..to, Some(event.event));
+            }
+        }
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
@@ -169,8 +200,8 @@ impl Check for DeliversAll {
             {
                 findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");
             }
-            for (log, _) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
-                Self::check(&(group.clone(), log), end, model, findings);
+            for (log, _) in model.all_logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
+                self.check(&(group.clone(), log), end, model, findings);
             }
         }
     }

@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
-use broker::ids::Offset;
+use broker::ids::{LogId, Offset, TopicId, TopicPartition};
+use broker::log::{BatchBuilder, BatchHeader};
 use broker::share::{DeadLetterDrop, ShareChange, ShareEvent, Trigger, WireError};
 use broker::time::Duration;
-use broker::trace::Observation;
+use broker::trace::{AppendRole, LeaderView, Observation};
 use broker::wire::ErrorCode;
 use broker::wire::share::{AcquiredRecords, RecordState, StateBatch};
 use plan::history::{HistoryEvent, Outcome, ShareMemberEvent};
@@ -44,7 +45,11 @@ impl Trace {
         };
         let (host, topics) = (HostId(CONSUMER), vec!["orders".to_owned()]);
         let group = PlannedShareGroup {
-            config: settings.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect(),
+            config: [("share.delivery.count.limit", "2")]
+                .iter()
+                .chain(settings)
+                .map(|(name, value)| (name.to_string(), value.to_string()))
+                .collect(),
             members: vec![PlannedShareMember { host, topics, work, config: Default::default() }],
         };
         let mut config = config().with_unclean_elections();
@@ -85,6 +90,8 @@ impl Trace {
             records: vec![AcquiredRecords { first_offset, last_offset, delivery_count }],
             lock_duration: LOCK,
             delivery_limit: LIMIT,
+            max_record_locks: self.0.model().config().share_groups["jobs"]
+                .value("share.partition.max.record.locks", 2000),
             is_read_committed: self.0.model().config().share_groups["jobs"].is_read_committed(),
         })
     }
@@ -119,6 +126,40 @@ impl Trace {
 
     pub fn dead_letter(&mut self, offset: Offset, dropped: Option<DeadLetterDrop>) -> &mut Trace {
         self.emit(ShareChange::DeadLettered { offsets: (offset, offset), dropped })
+    }
+
+    /// Appends the dead letter of offset 0 to a new topic, and commits it.
+    pub fn write_letter(&mut self, topic: &str, delivery_count: &str, value: Option<&[u8]>) -> &mut Trace {
+        let headers = [
+            ("topic", "orders"),
+            ("partition", "0"),
+            ("offset", "0"),
+            ("group", "jobs"),
+            ("delivery.count", delivery_count),
+        ];
+        let headers = headers.map(|(name, value)| (format!("__dlq.errors.{name}"), value));
+        let mut builder = BatchBuilder::new();
+        builder.push(
+            0,
+            None,
+            value,
+            &headers.each_ref().map(|(name, value)| (name.as_bytes(), Some(value.as_bytes()))),
+        );
+        let batches = builder.build();
+        let leader_epoch = BatchHeader::parse(&batches).unwrap().leader_epoch;
+        let log = LogId { partition: TopicPartition::new(topic, 0), topic_id: TopicId::from_u128(1191) };
+        let (role, batch) = (AppendRole::Leader(leader_epoch), batch(0, 1, leader_epoch, 1));
+        let leader = Some(LeaderView { leader_epoch, isr: Vec::new(), maximal_isr: Vec::new(), min_isr: 0 });
+        self.0.node(0, Observation::Appended { log: log.clone(), role, batch });
+        self.0.node(0, Observation::DeadLettersAppended { log: log.clone(), batches });
+        self.0.node(0, Observation::HighWatermark { log, from: 0, to: 1, log_start: 0, log_end: 1, leader });
+        self
+    }
+
+    /// Reports an event of the only member.
+    pub fn member(&mut self, event: ShareMemberEvent) -> &mut Trace {
+        self.0.client(CONSUMER, HistoryEvent::Share(event));
+        self
     }
 
     pub fn advance(&mut self, to: Offset) -> &mut Trace {

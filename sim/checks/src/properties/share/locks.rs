@@ -1,21 +1,52 @@
 //! `share-one-holder`, `share-delivery-counts`: the locks and counts within one load of a share-partition.
 
+use broker::collections::VecMap;
+use broker::ids::Offset;
 use broker::share::{ShareChange, Trigger};
-use broker::time::Duration;
-use broker::wire::share::{RecordState, StateBatch};
-use plan::trace::TraceEvent;
-use state::{InFlight, Model, Step, batch_offsets};
+use broker::time::{Duration, Instant};
+use broker::wire::share::{AcquiredRecords, RecordState, StateBatch};
+use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
+use state::ranges::RangeMap;
+use state::{InFlight, Model, ShareKey, Step, batch_offsets};
 
 use super::{ALL, Changed};
 use crate::{Check, Findings, Interest};
 
 /// The rounding error of a clock that runs at another speed.
 const CLOCK_ROUNDING: Duration = Duration::from_millis(1);
+/// How late a timer may fire, and how long a write of the state may take without a fault. Source: ours.
+const TIMER_SLACK: Duration = Duration::from_secs(1);
 
 /// A record has at most one holder: it is acquired only while it is available and no change of it is being stored, only its
-/// holder acknowledges or renews it, and its lock does not expire early. Source: KIP-932, KAFKA-18084.
+/// holder acknowledges or renews it, and its lock expires neither early nor late. Source: KIP-932, KAFKA-18084.
 #[derive(Debug, Default)]
-pub struct OneHolder;
+pub struct OneHolder {
+    /// When each broker was last resumed.
+    resumed_at: VecMap<HostId, Instant>,
+}
+
+impl OneHolder {
+    /// Reports a lock that has outlived its duration, at an event that shows that the leader still has its locks.
+    fn check_expired(&self, changed: &Changed<'_>, findings: &mut Findings) {
+        let Some(load) = changed.partition.loads.get(&changed.broker) else { return };
+        let resumed_at = self.resumed_at.get(&changed.broker).copied().unwrap_or_default();
+        let before = changed.before(ALL).filter_map(|(offsets, record)| Some((offsets, record?)));
+        for (offsets, record) in before.chain(load.records.entries()) {
+            let InFlight { lock: Some(lock), write: None, .. } = record else { continue };
+            let due = resumed_at.max(lock.since + lock.duration);
+            if changed.event.at > due + changed.model.nodes_clock_loss() + TIMER_SLACK {
+                let held = (changed.event.at - lock.since).as_millis();
+                let text = format!(
+                    "offset {} is still locked after {held} ms, expected {} ms",
+                    offsets.start,
+                    lock.duration.as_millis()
+                );
+                return findings.violation(changed.violation(offsets, &text));
+            }
+        }
+    }
+}
 
 fn holder(record: Option<&InFlight>) -> Option<&str> {
     Some(&record.filter(|record| record.state == RecordState::Acquired)?.lock.as_ref()?.member)
@@ -36,11 +67,20 @@ fn early_expiry(changed: &Changed<'_>, record: Option<&InFlight>) -> Option<Stri
 
 impl Check for OneHolder {
     fn interest(&self) -> Interest {
-        Interest::SHARE
+        Interest::SHARE.and(Interest::PAUSED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        if let (EventData::World(_), Some(host)) = (&event.data, event.host) {
+            self.resumed_at.insert(host, event.at);
+        }
         let Some(changed) = Changed::of(event, model) else { return };
+        // The timers of `serve` depend on the load of a real machine.
+        if changed.planned().is_some()
+            && matches!(changed.change, ShareChange::Acquired { .. } | ShareChange::Changed { .. })
+        {
+            self.check_expired(&changed, findings);
+        }
         for (offsets, record) in changed.before(ALL) {
             let (first, holder) = (offsets.start, holder(record));
             let problem = match changed.change {
@@ -63,33 +103,132 @@ impl Check for OneHolder {
                 _ => return,
             };
             findings.count_comparison((offsets.end - first) as u64);
-            problem
-                .into_iter()
-                .for_each(|text| findings.violation(changed.violation(offsets.clone(), &text)));
+            if let Some(text) = problem {
+                findings.violation(changed.violation(offsets, &text));
+            }
         }
     }
 }
 
-/// A delivery count rises by one from the last or the stored one, and never exceeds the limit. A failed delivery archives a
-/// record exactly when it has reached the limit, and only such records and rejected ones get dead letters. Source: KIP-932,
-/// KIP-1191.
+/// A delivery count rises by one from the last or the stored one, and never exceeds the limit. Above a limit of 2, the last
+/// delivery is of one record alone. A failed delivery archives a record exactly when it has reached the limit. The stored count
+/// is that of the last failed delivery. Source: KIP-932.
 #[derive(Debug, Default)]
-pub struct DeliveryCounts;
+pub struct DeliveryCounts {
+    /// The failed deliveries after which a record was available again.
+    failures: VecMap<ShareKey, RangeMap<Failure>>,
+}
+
+/// The failed delivery of a record with the highest count.
+#[derive(Debug, Clone, Copy)]
+struct Failure {
+    delivery_count: i16,
+    /// When it failed, if nothing could keep that from being stored.
+    stored_from: Option<Instant>,
+}
 
 impl DeliveryCounts {
-    /// Checks the new state of records whose delivery has failed. Records below the start offset were deleted.
-    fn check_release(changed: &Changed<'_>, batch: &StateBatch, limit: i16, findings: &mut Findings) {
+    fn check_acquired(
+        changed: &Changed<'_>,
+        records: &[AcquiredRecords],
+        limit: i16,
+        findings: &mut Findings,
+    ) {
+        let total: i64 = records.iter().map(|range| range.last_offset + 1 - range.first_offset).sum();
+        for range in records {
+            for (offsets, record) in changed.before(range.first_offset..range.last_offset + 1) {
+                findings.count_comparison((offsets.end - offsets.start) as u64);
+                let (count, next) =
+                    (range.delivery_count, record.map_or(1, |record| record.delivery_count + 1));
+                let expected = if count != next {
+                    next.to_string()
+                // Without the initialization, an earlier and higher limit is unknown.
+                } else if count > changed.partition.max_limit && changed.partition.state_epoch.is_some() {
+                    format!("at most {}", changed.partition.max_limit)
+                } else if count == limit && limit > 2 && total > 1 {
+                    format!("its last delivery to be alone, not one of {total} records")
+                } else {
+                    continue;
+                };
+                let text =
+                    format!("offset {} is delivered with count {count}, expected {expected}", offsets.start);
+                findings.violation(changed.violation(offsets, &text));
+            }
+        }
+    }
+
+    /// Checks the new state of records. Those below the start offset were deleted.
+    fn check_changed(
+        changed: &Changed<'_>,
+        (trigger, batch): &(Trigger, StateBatch),
+        limit: i16,
+        findings: &mut Findings,
+    ) {
+        use RecordState::*;
         let start = changed.partition.loads.get(&changed.broker).map_or(0, |load| load.start);
-        let (first, count, is_kept) =
-            (batch.first_offset, batch.delivery_count, batch.state == RecordState::Available);
-        findings.count_comparison(1);
-        if first >= start && is_kept != (count < limit) {
-            let (seen, expected) =
-                if is_kept { ("is available", "archived") } else { ("is archived", "available") };
-            let text = format!(
-                "offset {first} {seen} after {count} of {limit} deliveries, expected it to be {expected}"
-            );
-            findings.violation(changed.violation(batch_offsets(batch), &text));
+        for (offsets, record) in changed.before(batch_offsets(batch)) {
+            findings.count_comparison(1);
+            let count = record.map_or(batch.delivery_count, |record| record.delivery_count);
+            let discarded = if batch.state == Archiving { Archiving } else { Archived };
+            let expected = match trigger {
+                Trigger::Accept => Acknowledged,
+                Trigger::Gap => Archived,
+                Trigger::Reject => discarded,
+                Trigger::FailedWrite if batch.state == Acquired => Acquired,
+                _ if batch.first_offset < start => Archived,
+                _ if count < limit => Available,
+                _ => discarded,
+            };
+            if (batch.state, batch.delivery_count) != (expected, count) {
+                let text = format!(
+                    "offset {} is {:?} with count {} after {trigger}, expected {expected:?} after {count} of {limit} deliveries",
+                    offsets.start, batch.state, batch.delivery_count
+                );
+                findings.violation(changed.violation(offsets, &text));
+            }
+        }
+    }
+
+    fn on_failure(&mut self, changed: &Changed<'_>, batch: &StateBatch) {
+        let failures = self.failures.get_or_insert_with(&changed.key, RangeMap::default);
+        let stored_from = changed.model.do_share_requests_succeed(&[]).then_some(changed.event.at);
+        for (offsets, known) in failures.parts(batch_offsets(batch)) {
+            if known.is_none_or(|known| known.delivery_count < batch.delivery_count) {
+                failures.set(offsets, Some(Failure { delivery_count: batch.delivery_count, stored_from }));
+            }
+        }
+    }
+
+    /// Compares the counts that a leader has loaded with those of the failed deliveries.
+    fn check_loaded(&mut self, changed: &Changed<'_>, findings: &mut Findings) {
+        let (model, now) = (changed.model, changed.event.at);
+        let Some(load) = changed.partition.loads.get(&changed.broker) else { return };
+        let failures = self.failures.get_or_insert_with(&changed.key, RangeMap::default);
+        let is_intact = model.share_state_log(&changed.key).is_none_or(|log| model.log(log).forks.is_empty());
+        let is_stored = |failure: &Failure| {
+            is_intact
+                && failure.stored_from.is_some_and(|at| {
+                    now - at
+                        > model.disturbed_for(now - at, &[]).unwrap_or_default()
+                            + model.config().round_trip * 4
+                            + TIMER_SLACK
+                })
+        };
+        for (offsets, record) in load.records.parts(load.start..Offset::MAX) {
+            if record.as_ref().is_some_and(|record| record.state != RecordState::Available) {
+                continue;
+            }
+            let loaded = record.map_or(0, |record| record.delivery_count);
+            for (offsets, failure) in failures.parts(offsets) {
+                let count = failure.map_or(0, |failure| failure.delivery_count);
+                if loaded > count || loaded < count && failure.as_ref().is_some_and(is_stored) {
+                    let text = format!(
+                        "offset {} is stored with delivery count {loaded}, expected {count}",
+                        offsets.start
+                    );
+                    findings.violation(changed.violation(offsets, &text));
+                }
+            }
         }
     }
 }
@@ -100,46 +239,27 @@ impl Check for DeliveryCounts {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
-        let Some(changed @ Changed { partition, .. }) = Changed::of(event, model) else { return };
+        let Some(changed) = Changed::of(event, model) else { return };
         match changed.change {
-            ShareChange::Acquired { records, .. } => {
-                for range in records {
-                    for (offsets, record) in changed.before(range.first_offset..range.last_offset + 1) {
-                        findings.count_comparison((offsets.end - offsets.start) as u64);
-                        let (first, count, limit) =
-                            (offsets.start, range.delivery_count, partition.max_limit);
-                        let next = record.map_or(1, |record| record.delivery_count + 1);
-                        // Without the initialization, an earlier and higher limit is unknown.
-                        if count != next || count > limit && partition.state_epoch.is_some() {
-                            let expected =
-                                if count == next { format!("at most {limit}") } else { next.to_string() };
-                            let text = format!(
-                                "offset {first} is delivered with count {count}, expected {expected}"
-                            );
-                            findings.violation(changed.violation(offsets, &text));
-                        }
+            ShareChange::Acquired { records, delivery_limit, .. } => {
+                Self::check_acquired(&changed, records, *delivery_limit, findings)
+            }
+            ShareChange::Changed { records, delivery_limit, .. } => {
+                for change @ (_, batch) in records {
+                    Self::check_changed(&changed, change, *delivery_limit, findings);
+                    if batch.state == RecordState::Available && changed.planned().is_some() {
+                        self.on_failure(&changed, batch);
                     }
                 }
             }
-            ShareChange::Changed { records, delivery_limit, .. } => {
-                let is_release = |(trigger, batch): &&(Trigger, StateBatch)| {
-                    !matches!(trigger, Trigger::Accept | Trigger::Reject | Trigger::Gap)
-                        && batch.state != RecordState::Acquired
-                };
-                for (_, batch) in records.iter().filter(is_release) {
-                    Self::check_release(&changed, batch, *delivery_limit, findings);
-                }
+            ShareChange::Loaded { .. } if changed.planned().is_some() => {
+                self.check_loaded(&changed, findings)
             }
-            ShareChange::DeadLettered { offsets: (first, last), dropped: None }
-                if partition.state_epoch.is_some() =>
-            {
-                findings.count_comparison(1);
-                if let Some(&(from, to)) = partition.completed.gaps(*first, last + 1).first() {
-                    let text = format!(
-                        "offset {from} gets a dead letter, expected it to be rejected or at the limit first"
-                    );
-                    findings.violation(changed.violation(from..to, &text));
-                }
+            ShareChange::Initialized { .. } if let Some(failures) = self.failures.get_mut(&changed.key) => {
+                failures.retain(|_, failure| {
+                    failure.stored_from = None;
+                    true
+                });
             }
             _ => {}
         }

@@ -1,17 +1,25 @@
-//! Checks of share groups (KIP-932). All but `share-delivers-all` need only the events of brokers, and so also apply to
+//! Checks of share groups (KIP-932). What needs neither the plan nor the events of members also applies to
 //! external clients. Order is not checked: redelivered records come after later ones.
 //!
 //! | file | checks |
 //! |---|---|
 //! | `locks.rs` | `share-one-holder`, `share-delivery-counts` |
 //! | `progress.rs` | `share-acknowledged-once`, `share-start-offset` |
+//! | `settings.rs` | `share-settings-applied` |
+//! | `members.rs` | `share-members-agree` |
+//! | `sessions.rs` | `share-sessions` |
+//! | `dead_letters.rs` | `share-dead-letters` |
 //! | `delivery.rs` | `share-reads-committed`, `share-delivers-all` |
 
+mod dead_letters;
 mod delivery;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod locks;
+mod members;
 mod progress;
+mod sessions;
+mod settings;
 #[cfg(test)]
 mod tests;
 
@@ -20,14 +28,18 @@ use std::ops::Range;
 use broker::ids::Offset;
 use broker::share::ShareChange;
 use broker::trace::Observation;
-use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
+use plan::{HostId, PlannedShareGroup};
 
+pub use dead_letters::DeadLetters;
 pub use delivery::{DeliversAll, ReadsCommitted};
 pub use locks::{DeliveryCounts, OneHolder};
+pub use members::MembersAgree;
 pub use progress::{AcknowledgedOnce, StartOffset};
+pub use sessions::Sessions;
+pub use settings::SettingsApplied;
 
-use state::{InFlight, Model, ShareKey, SharePartition};
+use state::{InFlight, LogModel, Model, ShareKey, SharePartition};
 
 use crate::Violation;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope};
@@ -60,6 +72,16 @@ impl<'a> Changed<'a> {
         let first = all.partition_point(|(offsets, _)| offsets.end <= within.start);
         let own = all[first..].iter().take_while(move |(offsets, _)| offsets.start < within.end);
         own.map(|(offsets, record)| (offsets.clone(), record.as_ref()))
+    }
+
+    /// Returns the group in the plan, unless external clients may change its settings or join it.
+    fn planned(&self) -> Option<&'a PlannedShareGroup> {
+        let config = self.model.config();
+        if config.has_external_clients { None } else { config.share_groups.get(&self.key.0) }
+    }
+
+    fn log(&self) -> &'a LogModel {
+        self.model.log(self.key.1)
     }
 
     fn summary(&self, text: &str) -> String {

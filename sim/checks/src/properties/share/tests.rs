@@ -1,9 +1,11 @@
-use broker::share::{ShareChange, Trigger};
+use broker::share::{DeadLetterDrop, ShareChange, Trigger, WireError};
 use broker::wire::ErrorCode;
 use broker::wire::share::RecordState;
+use plan::history::{Outcome, ShareMemberEvent};
 use reports::model::CauseKind;
 
 use super::fixture::*;
+use crate::fixture::{batch, log, partition, values};
 
 fn held_by_a() -> Trace {
     let mut trace = Trace::new(&[EARLIEST]);
@@ -21,6 +23,7 @@ fn a_record_has_one_holder_until_its_lock_expires() {
     held_by_a()
         .accept("b", 2..3)
         .violates(CHECK, "b acknowledges offset 2, expected an error, because a holds it");
+    held_by_a().expire(32_000, available()).violates(CHECK, "still locked after 32001 ms");
     held_by_a().expire(29_000, available()).violates(CHECK, "expires after 29001 ms, expected 30000 ms");
     held_by_a().begin("a", Trigger::Release, available()).acquire("b", 0..5, 2).violates(CHECK, "is stored");
 }
@@ -52,9 +55,13 @@ fn a_delivery_count_rises_by_one_up_to_the_limit() {
         .violates(CHECK, "count 3, expected at most 2");
     held_by_a()
         .expire(30_000, state(0..5, RecordState::Archived, 1))
-        .violates(CHECK, "archived after 1 of 2");
-    Trace::new(&[]).exhaust(0..5, RecordState::Available).violates(CHECK, "available after 2 of 2");
-    held_by_a().dead_letter(3, None).violates(CHECK, "offset 3 gets a dead letter");
+        .violates(CHECK, "expected Available after 1 of 2");
+    Trace::new(&[]).exhaust(0..5, RecordState::Available).violates(CHECK, "expected Archived after 2 of 2");
+    held_by_a().begin("a", Trigger::Accept, available(1)).violates(CHECK, "expected Acknowledged");
+    held_by_a().expire(30_000, available(0)).violates(CHECK, "with count 0");
+    let mut released = held_by_a();
+    released.expire(30_000, available(1)).0.wait(5_000);
+    released.load(0, 0, &[]).violates(CHECK, "stored with delivery count 0, expected 1");
 }
 
 #[test]
@@ -132,6 +139,69 @@ fn a_rejected_record_needs_its_dead_letter() {
         trace.reject(0..1).complete(1..10);
         trace
     };
-    rejected().dead_letter(0, None).advance(10).holds(DELIVERS_ALL);
+    const CHECK: &str = "share-dead-letters";
+    for check in [CHECK, DELIVERS_ALL] {
+        rejected().write_letter("dlq.jobs", "1", None).dead_letter(0, None).advance(10).holds(check);
+        rejected().dead_letter(0, None).advance(10).violates(check, "offset 0");
+    }
+    rejected().write_letter("dlq.other", "1", None).violates(CHECK, "is in dlq.other/0");
+    rejected().write_letter("dlq.jobs", "2", None).violates(CHECK, "has delivery count 2");
+    rejected().write_letter("dlq.jobs", "1", Some(b"secret")).violates(CHECK, "has a key or a value");
+    let without_retries = DeadLetterDrop::Failed(WireError(ErrorCode::LeaderNotAvailable.code()));
+    for untrue in [DeadLetterDrop::Truncated, without_retries] {
+        rejected().dead_letter(0, Some(untrue)).advance(10).violates(DELIVERS_ALL, "offset 0");
+    }
     rejected().advance(10).violates(DELIVERS_ALL, "offset 0");
+}
+
+#[test]
+fn a_leader_applies_the_settings_of_the_plan() {
+    const CHECK: &str = "share-settings-applied";
+    held_by_a().holds(CHECK);
+    for name in ["share.delivery.count.limit", "share.record.lock.duration.ms"] {
+        Trace::new(&[(name, "7")]).acquire("a", 0..5, 1).violates(CHECK, "expected 7");
+    }
+    for (policy, start) in
+        [("earliest", 0), ("latest", 10), ("by_duration:PT1H", 0), ("by_duration:PT0S", 10)]
+    {
+        let trace = || Trace::new(&[("share.auto.offset.reset", policy)]);
+        trace().reset(start).holds(CHECK);
+        trace().reset(10 - start).violates(CHECK, policy);
+    }
+    let window = || {
+        let mut trace = Trace::new(&[("share.partition.max.record.locks", "5")]);
+        trace.0.write(0, &[1, 2], batch(10, 1, 0, 2)).commit(0, 0, 10, 11);
+        trace
+    };
+    window().acquire("a", 0..10, 1).holds(CHECK);
+    window().acquire("a", 0..11, 1).violates(CHECK, "offset 10 is acquired");
+}
+
+#[test]
+fn a_delivery_ends_as_the_application_decides() {
+    const CHECK: &str = "share-members-agree";
+    let available = state(0..5, RecordState::Available, 1);
+    let polled = |count| {
+        let mut trace = Trace::new(&[EARLIEST]);
+        trace.member(ShareMemberEvent::Assigned { member: "a".into(), partitions: vec![partition()] });
+        trace
+            .acquire("a", 0..5, 1)
+            .member(ShareMemberEvent::Polled { log: log(), records: (0..).zip(values(0..count)).collect() });
+        trace
+    };
+    polled(6).violates(CHECK, "receives offset 5");
+    polled(5).process(0..5, Outcome::Released).begin("a", Trigger::Release, available).holds(CHECK);
+    polled(5)
+        .process(0..5, Outcome::Accepted)
+        .begin("a", Trigger::Release, available)
+        .violates(CHECK, "RELEASE");
+    polled(5).begin("a", Trigger::Gap, state(0..5, RecordState::Archived, 1)).violates(CHECK, "GAP");
+    polled(5).expire(30_000, available).holds(CHECK);
+    polled(5).process(0..5, Outcome::Accepted).expire(30_000, available).violates(CHECK, "processed nothing");
+    polled(5)
+        .member(ShareMemberEvent::Closing)
+        .expire(30_000, available)
+        .violates(CHECK, "processed nothing");
+    polled(5).member(ShareMemberEvent::Closing).begin("a", Trigger::SessionClosed, available).holds(CHECK);
+    polled(5).begin("a", Trigger::SessionClosed, available).violates(CHECK, "to stay open");
 }

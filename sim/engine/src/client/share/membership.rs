@@ -173,6 +173,7 @@ impl Membership {
         if known != self.assignment || self.target.is_none() && known.is_empty() {
             record(
                 ShareMemberEvent::Assigned {
+                    member: self.id.clone(),
                     partitions: known.iter().map(|log| log.partition.clone()).collect(),
                 },
                 out,

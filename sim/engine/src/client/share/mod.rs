@@ -114,8 +114,11 @@ impl ShareConsumer {
     }
 
     /// Begins to send the last acknowledgements, close the sessions, which releases all other records, and leave the group.
-    pub fn close(&mut self, now: Instant) {
-        self.close_deadline.get_or_insert(now + CLOSE_TIMEOUT);
+    pub fn close(&mut self, now: Instant, out: &mut Outputs) {
+        if self.close_deadline.is_none() {
+            self.close_deadline = Some(now + CLOSE_TIMEOUT);
+            record(ShareMemberEvent::Closing, out);
+        }
         self.fetcher.close();
     }
 

@@ -46,7 +46,9 @@ impl ClusterView {
                 self.progress_count += 1;
                 self.resolved(host, records.len() as u64);
             }
-            ShareMemberEvent::Hidden { .. } | ShareMemberEvent::AcknowledgeFailed { .. } => {
+            ShareMemberEvent::Closing
+            | ShareMemberEvent::Hidden { .. }
+            | ShareMemberEvent::AcknowledgeFailed { .. } => {
                 return Change::NONE;
             }
         }
