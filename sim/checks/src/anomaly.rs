@@ -151,9 +151,8 @@ pub enum Subject {
     /// The response that a client is receiving.
     /// It is affected as a whole, so [`Scope::range`] does not apply.
     Response(HostId),
-    /// Trace event numbers during which this stream application processed the input of a result. A cause at
-    /// any of these events can affect the result.
-    Results(Arc<str>),
+    /// Offsets of input that this stream application processes again, or of changelog rows that it has missed.
+    Results(usize, Arc<str>),
     /// Offsets of a changelog up to which a store was restored.
     Store(usize),
     /// The output rows of a SQL query that differ from the reference evaluation for this reason.

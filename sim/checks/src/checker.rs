@@ -303,6 +303,7 @@ impl Checker {
             return self.finish_stopped(end);
         }
         self.model.finish_external_clients();
+        self.model.finish_stream_records(end);
         self.causes.finish(end, &self.model);
         let last = end.as_event();
         let summary = "no controller was ever elected".to_owned();

@@ -272,6 +272,7 @@ fn transform_load(
         to: Arc::from(transform.to.as_str()),
         creates_topic: plan.is_created_on_demand(&transform.to),
         keys: transform.keys.map_or(workload::Keys::None, keys),
+        copies_records: plan.members.iter().any(|other| other.stream.is_some()),
         transactional_id: transform.transactional_id.clone(),
         // librdkafka always sends AddPartitionsToTxn, whatever the cluster supports (KIP-890).
         transaction_version: transaction_version(plan, member),

@@ -95,7 +95,7 @@ pub fn worst_exit_code(codes: impl IntoIterator<Item = u8>) -> u8 {
 /// Decides the verdict of a run.
 ///
 /// A violation always counts, whatever evidence is missing. So does an unexpected permitted anomaly in a run
-/// that completed. Otherwise any missing evidence makes the run inconclusive, so that it cannot pass by luck.
+/// that completed and that the checks could verify. Otherwise any missing evidence makes the run inconclusive, so that it cannot pass by luck.
 pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
     let is_error_level = |finding: &&Finding| finding.level == Level::Error;
     let error_level = || evidence.findings.iter().filter(is_error_level);
@@ -113,6 +113,7 @@ pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
         .collect();
     reasons.extend(violated.iter().map(|finding| describe(finding, "is violated")));
     let is_conclusive = !permitted.is_empty()
+        && error_level().all(|finding| finding.unverified.is_empty())
         && evidence.expect.verdict == ExpectedVerdict::Pass
         && evidence.end_reason == EndReason::Settled;
     let verdict = if !reasons.is_empty() {
@@ -174,13 +175,11 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     let is_idle =
         |finding: &Finding| finding.check == "writes-succeed" && finding.result == CheckResult::Vacuous;
     // A scenario that accepts unfired faults also accepts clients that make no progress.
-    if !evidence.expect.accepts_unfired {
-        if evidence.findings.iter().any(is_idle) {
-            missing.push("no record was written: no producer ever received a response".to_owned());
-        }
-        let error_level = evidence.findings.iter().filter(|finding| finding.level == Level::Error);
-        missing.extend(error_level.flat_map(|finding| &finding.unverified).cloned());
+    if !evidence.expect.accepts_unfired && evidence.findings.iter().any(is_idle) {
+        missing.push("no record was written: no producer ever received a response".to_owned());
     }
+    let error_level = evidence.findings.iter().filter(|finding| finding.level == Level::Error);
+    missing.extend(error_level.flat_map(|finding| &finding.unverified).cloned());
     for name in evidence.named_checks {
         if !evidence.findings.iter().any(|finding| finding.check == *name) {
             missing

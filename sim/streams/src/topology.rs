@@ -4,6 +4,7 @@
 //! always repartitioned before it is aggregated. Internal topics are named
 //! `APPLICATION-RELATION-STEP-repartition` and `...-changelog`.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use crate::expression::Expr;
@@ -121,6 +122,8 @@ pub struct Topology {
     pub aggregations: Vec<Option<Aggregation>>,
     /// For each query on tables, the store of each join's result, or of its source if it has no join.
     pub table_stores: Vec<Vec<TopicId>>,
+    /// The repartition topics and changelogs of each query, in the order in which its records pass them.
+    pub internal_topics: Vec<Range<TopicId>>,
     /// The tables that every instance reads completely (KIP-99). They belong to no sub-topology.
     pub global_tables: Vec<TopicId>,
     /// The processors, with parents before their children.
@@ -151,7 +154,9 @@ impl Topology {
             let is_first = !builder.built.topics[query.into].is_written;
             let name = format!("{application}-{}", script.relations[query.into].name);
             builder.prefix = if is_first { name } else { format!("{name}-{n}") };
+            let first = builder.built.topics.len();
             builder.query(&script, query);
+            builder.built.internal_topics.push(first..builder.built.topics.len());
         }
         Topology { script, ..builder.built }
     }

@@ -245,15 +245,13 @@ impl Taints {
 }
 
 /// Returns the part of `whole` that a taint covered at an event, through one scope of an anomaly. A scope in
-/// another unit than the first counts only if it is covered entirely, but for [`Subject::Results`] any
-/// overlap is enough.
+/// another unit than the first counts only if it is covered entirely.
 fn covered(taint: &Taint, event: u64, scope: &Scope, whole: &Range<i64>) -> Option<Range<i64>> {
     let is_newer = scope.epoch.zip(taint.scope.epoch).is_some_and(|(epoch, newest)| epoch > newest);
     let own = taint.range_at(event);
     let common = scope.range.start.max(own.start)..scope.range.end.min(own.end);
     match () {
         () if is_newer || common.is_empty() => None,
-        () if matches!(scope.subject, Subject::Results(_)) => Some(whole.clone()),
         () if scope.range == *whole => Some(common),
         () => (common == scope.range).then(|| whole.clone()),
     }

@@ -12,7 +12,9 @@ use reports::model::CauseKind;
 use state::{ContributingEvent, EndOfRun, EventView, GroupPartition, LogModel, Model};
 
 use crate::anomaly::{AnomalyKind, Reader, Subject};
-use crate::causes::behaviour::{CauseDescription, DUPLICATED, Explains, NO_PROGRESS, REORDERED, plain, text};
+use crate::causes::behaviour::{
+    CauseDescription, DUPLICATED, Explains, LOST, NO_PROGRESS, REORDERED, plain, text,
+};
 use crate::causes::deleted_by_request::DeletedTopic;
 use crate::causes::repartitioned::repartition;
 use crate::causes::scopes::{group_reads, input_from};
@@ -55,7 +57,15 @@ impl Behaviour for ReplacedTopic {
         use AnomalyKind::*;
         match self.1 {
             Carryover::PartitionCount => &[&[(Reordered, REORDERED), (Conflict, None)]],
-            _ => &[&[(Duplicate, DUPLICATED), (Skipped, None), (OutputNotDelivered, None)], NO_PROGRESS],
+            _ => &[
+                &[
+                    (Duplicate, DUPLICATED),
+                    (ChangedResult, LOST),
+                    (Skipped, None),
+                    (OutputNotDelivered, None),
+                ],
+                NO_PROGRESS,
+            ],
         }
     }
 

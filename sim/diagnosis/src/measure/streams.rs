@@ -107,5 +107,5 @@ fn records_in_open_windows(name: &str, spec: &StreamSpec, end: &EndOfRun, model:
     let logs: Vec<Vec<Vec<Entry>>> = (0..spec.topology.topics.len())
         .map(|topic| partitions(spec, topic, end).map(entries).collect())
         .collect();
-    finals.map(|query| compare(&spec.topology, &logs, query.into).in_open_windows).sum()
+    finals.map(|query| compare(&spec.topology, &logs, &logs, query.into).in_open_windows).sum()
 }

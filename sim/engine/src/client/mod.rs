@@ -55,6 +55,7 @@ pub use reactions::measured_errors;
 pub use share::{ShareConsumer, ShareRecords};
 pub use slow_records::SlowRecordsSeen;
 pub(crate) use slow_records::{offset_of, records_of};
+pub(crate) use streams::decode_polled;
 pub use streams::{
     Application, PullClient, PullClientConfig, QueryAccess, StreamInstance, StreamsConfig, ThreadSpec,
 };

@@ -122,6 +122,11 @@ impl RollingRestart {
                     }
                     Stage::Down(now + self.down)
                 }
+                Stage::Stopping => {
+                    // If the end of another fault started the machine as it stops, it would never be seen down.
+                    active_faults.cancel_pending_restart(host);
+                    return false;
+                }
                 Stage::Down(until) if now >= until => {
                     control.start(host);
                     Stage::Starting(now)

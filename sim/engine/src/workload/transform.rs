@@ -1,6 +1,6 @@
 //! A workload that writes one output record for each input record, exactly once (KIP-98, KIP-447).
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use broker::idle::IdleTimers;
@@ -11,12 +11,13 @@ use plan::history::{HistoryEvent, Value};
 use plan::sample;
 use plan::seed::{ChaCha8Rng, Seed};
 use scenarios::model::{OnFailure, Processing};
+use streams::format::RawRecord;
 
 use super::application::crash_at;
 use super::keys::{KeySampler, Keys};
 use crate::client::{
-    ConsumerConfig, GroupConsumer, GroupMember, Polled, Producer, ProducerConfig, SlowRecordsSeen,
-    TransactionStage,
+    ConsumerConfig, GroupConsumer, GroupMember, NewRecord, Polled, Producer, ProducerConfig, SlowRecordsSeen,
+    TransactionStage, decode_polled,
 };
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::world::StartError;
@@ -36,7 +37,7 @@ const FATAL: &str = "librdkafka's fatal _FENCED, which also follows transaction.
 /// processing.
 ///
 /// An output value is the record's own id in eight bytes, followed by the partition (four bytes), offset
-/// (eight bytes) and topic of the input record, all big-endian.
+/// (eight bytes) and topic of the input record, all big-endian, unless it [copies records](Self::copies_records).
 #[derive(Debug, Clone)]
 pub struct TransformLoad {
     /// The member's identity in its group.
@@ -55,6 +56,8 @@ pub struct TransformLoad {
     pub creates_topic: bool,
     /// The distribution of the output records' keys.
     pub keys: Keys,
+    /// Whether an output record has the value of its input record, and its key unless `keys` gives one.
+    pub copies_records: bool,
     /// `transactional.id`.
     pub transactional_id: String,
     /// The cluster's `transaction.version`.
@@ -102,6 +105,8 @@ struct Work {
     /// The unprocessed records, each with the time at which its processing finishes, and the reaction if
     /// it fails.
     inputs: VecDeque<(Instant, TopicPartition, Offset, Option<OnFailure>)>,
+    /// The contents of the records, if they are copied.
+    contents: BTreeMap<(TopicPartition, Offset), RawRecord>,
     /// The offsets to commit with the transaction.
     positions: Vec<(TopicPartition, (Offset, LeaderEpoch))>,
 }
@@ -213,9 +218,18 @@ impl TransformMachine {
             (done_at, partition, offset, poison.filter(is_poison).map(|(.., reaction)| reaction))
         });
         let inputs = inputs.collect();
-        let position = |one: Polled| (one.partition, (one.next, one.leader_epoch));
+        let positions =
+            polled.iter().map(|part| (part.partition.clone(), (part.next, part.leader_epoch))).collect();
+        let mut contents = BTreeMap::new();
+        if load.copies_records {
+            for (partition, records) in decode_polled(polled, events) {
+                contents.extend(
+                    records.into_iter().map(|((next, _), content)| ((partition.clone(), next - 1), content)),
+                );
+            }
+        }
         let done_at = now + Duration::from_micros(extra_us.saturating_add(poll_us));
-        Work { done_at, inputs, positions: polled.into_iter().map(position).collect() }
+        Work { done_at, inputs, contents, positions }
     }
 
     /// Sends the output records that are ready, and commits after the last one.
@@ -247,7 +261,12 @@ impl TransformMachine {
             let id = Value::new(self.number, self.count);
             let value = value(id, partition, *offset);
             let key = self.keys.next(&mut self.rng);
-            if self.producer.send(now, &self.load.to, key.as_deref(), &value, id, out).is_err() {
+            let (key, value) = match work.contents.get(&(partition.clone(), *offset)) {
+                Some(input) => (key.as_deref().or(input.key.as_deref()), input.value.as_deref()),
+                None => (key.as_deref(), Some(&value[..])),
+            };
+            let record = NewRecord { id, timestamp_ms: now.as_unix_ms(), key, value, headers: None };
+            if self.producer.send_record(now, &self.load.to, record, out).is_err() {
                 // Blocked until buffer space or metadata is available.
                 self.producer.pump(now, out);
                 return false;

@@ -69,7 +69,9 @@ pub use in_flight::InFlightRecords;
 pub use mirror::{CopiedRecord, MirrorEvent};
 pub use share::{Outcome, ShareMemberEvent};
 pub use stale_assignments::{STALE_ASSIGNMENT, StaleAssignments};
-pub use stream::{BlockingCall, PullFailure, ServedQuery, StoreRole, StreamEvent, raw, task_name};
+pub use stream::{
+    BlockingCall, PullFailure, ServedQuery, StoreRole, StreamEvent, TaskOutput, raw, task_name,
+};
 
 /// The (cause, remedy) text reported when a partition stays paused after a rebalance.
 pub const STAYS_PAUSED: (&str, &str) =

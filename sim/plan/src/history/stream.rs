@@ -8,6 +8,7 @@ use broker::time::Duration;
 use serde::{Deserialize, Serialize};
 use streams::assignor::TaskId;
 use streams::format::RawRecord;
+use streams::topology::TopicId;
 use streams::value::Value;
 
 use crate::HostId;
@@ -50,6 +51,19 @@ pub enum StreamEvent {
     PullAnswered { id: u64, query: usize, waited: Duration, from: Vec<(u32, HostId)> },
     /// The client has no result of a pull query for a partition.
     PullFailed { query: usize, waited: Duration, partition: u32, failure: PullFailure },
+    /// The contents of the records that the thread has just polled, or has read for a global table.
+    Received { partition: TopicPartition, records: Vec<(Offset, RawRecord)> },
+    /// The contents of the records that the thread has just passed to its producer, with their identities.
+    Written(Vec<(super::Value, TaskOutput)>),
+}
+
+/// A record that a task emits.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct TaskOutput {
+    pub task: TaskId,
+    /// The index of the sink, repartition topic or changelog in the topology.
+    pub topic: TopicId,
+    pub content: RawRecord,
 }
 
 /// The rows that one store has for a pull query.
@@ -207,6 +221,10 @@ impl fmt::Display for StreamEvent {
             Self::PullFailed { query, partition, failure, .. } => {
                 write!(f, "gets no result of pull query {} for partition {partition}: {failure}", query + 1)
             }
+            Self::Received { partition, records } => {
+                write!(f, "records decoded from {partition}: {}", records.len())
+            }
+            Self::Written(records) => write!(f, "records emitted by tasks: {}", records.len()),
             Self::Holds { changelog, offset, .. } => write!(f, "has restored {changelog} below {offset}"),
         }
     }

@@ -13,6 +13,11 @@ use super::{
 use crate::{Model, Step};
 
 impl LogModel {
+    /// Returns whether a committed record at this offset was ever discarded.
+    pub fn was_discarded(&self, offset: Offset) -> bool {
+        self.forks.iter().any(|fork| fork.offsets.contains(&offset))
+    }
+
     /// Notes a replica that an earlier run has left, whose local log begins at `local_start`.
     fn inherit(&mut self, local_start: Offset, batches: &[BatchSummary]) {
         // Only committed records are deleted from a disk.

@@ -20,7 +20,6 @@ use plan::{HostId, MetadataQuorum};
 
 mod aborted;
 mod acks;
-mod activity;
 mod broker_lists;
 mod chain;
 mod clients;
@@ -52,6 +51,7 @@ mod shares;
 pub mod sites;
 mod step;
 mod stray_logs;
+mod stream_records;
 mod summary;
 mod throttles;
 mod tiers;
@@ -61,7 +61,6 @@ mod unclean;
 mod zookeeper;
 
 use crate::CheckerConfig;
-use activity::Activities;
 use clients::Clients;
 use commits::Commits;
 use faults::Faults;
@@ -89,6 +88,7 @@ pub use replica::{
 pub use resent_writes::ResentWrite;
 pub use shares::{Acknowledgement, InFlight, Lock, ShareKey, SharePartition, batch_offsets};
 pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, Step};
+pub use stream_records::{InputStage, ReceivedRecord, StreamRecords, WrittenRecord};
 pub use summary::{SUMMARISED, Summary};
 pub use throttles::is_throttle_config;
 pub use tiers::{KnownSegment, agreeing};
@@ -135,7 +135,7 @@ pub struct Model {
     clients: Clients,
     commits: Commits,
     offset_resets: offset_resets::OffsetResets,
-    activities: Activities,
+    stream_records: VecMap<String, StreamRecords>,
     shares: shares::Shares,
     transactional_ids: transaction_owners::TransactionalIds,
     zookeeper_mode: zookeeper::ZooKeeperMode,
@@ -185,7 +185,7 @@ impl Model {
             clients: Clients::new(count),
             commits: Commits::default(),
             offset_resets: offset_resets::OffsetResets::default(),
-            activities: Activities::default(),
+            stream_records: VecMap::new(),
             shares: Default::default(),
             transactional_ids: VecMap::new(),
             zookeeper_mode: Default::default(),
@@ -564,7 +564,7 @@ impl Model {
             (EventData::Node(_) | EventData::Client(_), None) => {}
         }
         if self.config.has_streams() {
-            self.record_activity(event, step);
+            self.track_stream_records(event);
         }
         if self.config.has_external_clients {
             self.track_external_clients(event, step);

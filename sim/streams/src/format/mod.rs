@@ -45,7 +45,7 @@ pub struct TimestampColumn {
 }
 
 /// A serialized record, as stored in Kafka.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RawRecord {
     pub key: Option<Vec<u8>>,
     pub value: Option<Vec<u8>>,

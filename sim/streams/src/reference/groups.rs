@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use bigdecimal::BigDecimal;
 
@@ -18,7 +19,9 @@ pub(super) struct Groups<'a> {
     grouping: &'a Grouping,
     pub rows: BTreeMap<Key, Vec<Value>>,
     /// The timestamps of the records of each key.
-    pub timestamps: BTreeMap<Key, Vec<Millis>>,
+    timestamps: BTreeMap<Key, Vec<Millis>>,
+    /// With `EMIT FINAL`, the values that the stream time of each partition has had.
+    stream_times: Vec<BTreeSet<Millis>>,
     /// The number of records that were late for a window.
     pub late: i64,
     /// The number of records that are in at least one open window.
@@ -50,6 +53,7 @@ impl<'a> Groups<'a> {
             grouping,
             rows,
             timestamps,
+            stream_times: Vec::new(),
             late: 0,
             in_open_windows: 0,
             open,
@@ -108,6 +112,25 @@ impl<'a> Groups<'a> {
                 }
             }
         }
+        self.stream_times.push(stream_times);
+    }
+
+    /// Returns the timestamps of the records that can have affected a group: those of its key within its window, and
+    /// the one that closed the window if its result is final.
+    pub fn timestamps_of(&self, key: &Key) -> BTreeSet<Millis> {
+        let of_key = |key: &Key| BTreeSet::from_iter(self.timestamps.get(key).into_iter().flatten().copied());
+        let Some((windows, (start, end))) = self.grouping.windows.zip(key.window) else { return of_key(key) };
+        let mut times = of_key(&key.value.clone().into());
+        let (bounds, gap) = match windows {
+            Windows::Hopping { .. } => (start..=end - 1, 0),
+            // A sliding window starts with the aggregate of its predecessor, and a session with those that it merges.
+            Windows::Sliding { size } => (connected(&times, (start, end), size + 1), 0),
+            Windows::Session { gap } => (connected(&times, (start, end), gap), gap),
+        };
+        times.retain(|at| bounds.contains(at));
+        let closes = end + gap + self.grouping.grace;
+        times.extend(self.stream_times.iter().filter_map(|partition| partition.range(closes..).next()));
+        times
     }
 
     fn add_unwindowed(&mut self, records: impl Iterator<Item = Record>) {
@@ -238,6 +261,21 @@ impl<'a> Groups<'a> {
         }
         cause
     }
+}
+
+/// Extends a window over the timestamps that steps of at most `reach` lead to.
+fn connected(
+    times: &BTreeSet<Millis>,
+    (mut start, mut end): Window,
+    reach: Millis,
+) -> RangeInclusive<Millis> {
+    while let Some(earlier) = times.range(start - reach..start).next() {
+        start = *earlier;
+    }
+    while let Some(later) = times.range(end + 1..end + 1 + reach).next_back() {
+        end = *later;
+    }
+    start..=end
 }
 
 /// Evaluates an aggregate over all values of a group, in the order of their arrival.

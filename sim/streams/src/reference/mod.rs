@@ -6,21 +6,24 @@
 //! |---|---|
 //! | `rows.rs` | `FROM`, `JOIN`, `WHERE`: which rows are required and which are allowed |
 //! | `groups.rs` | `GROUP BY` and `WINDOW` |
+//! | `lineage.rs` | which records a result is computed from |
 //! | `pulls.rs` | pull queries on the changelog of a store |
 //!
 //! Whether a record is late depends on the order in which the aggregation received it. That order is taken
 //! from the repartition topic, which is first checked against the expected rows.
 
 mod groups;
+mod lineage;
 mod pulls;
 mod rows;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::groups::Groups;
+pub use self::lineage::Lineage;
 pub use self::pulls::StoreHistory;
 use self::rows::{Choice, Requirement};
-use crate::query::{Query, table};
+use crate::query::{Query, Windows, table};
 use crate::topology::{Aggregation, TopicId, Topology};
 use crate::value::{Key, Millis, Position, Record, Value};
 
@@ -62,15 +65,14 @@ pub struct Difference {
     /// The number of records that the output contains or has aggregated, minus the expected number: positive
     /// for duplicates, negative for losses. It is 0 if the count is right or unknown.
     pub surplus: i64,
-    /// Whether the input is an unwindowed stream, so that reprocessing records can make the output count too
+    /// Whether the input is an unwindowed stream without `HAVING`, so that reprocessing records can make the output count too
     /// many records but never too few.
     pub only_grows: bool,
     pub cause: Option<DifferenceCause>,
     /// The key of the affected row or record, if the difference concerns one.
     pub key: Option<Value>,
-    /// The timestamps of the input, changelog and output records involved. `None` if the result also depends
-    /// on other records, through a join, a table or a window.
-    pub timestamps: Option<BTreeSet<Millis>>,
+    /// The records that can have affected the result.
+    pub lineage: Lineage,
     /// A one-sentence description of the difference.
     pub what: String,
 }
@@ -86,12 +88,12 @@ pub struct Comparison {
 }
 
 /// Compares the output topic of a stream or table with the result of evaluating its queries directly over
-/// their whole input. All input must have been processed.
-pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison {
-    let (mut comparison, retained) =
-        (compare_with(topology, logs, relation, &[]), retained_rows(topology, logs, relation));
+/// the records that the application has `received` and processed. `written` has its committed output.
+pub fn compare(topology: &Topology, received: &Logs, written: &Logs, relation: usize) -> Comparison {
+    let mut comparison = compare_with(topology, (received, written), relation, &[]);
+    let retained = retained_rows(topology, (received, written), relation);
     if !retained.is_empty() {
-        let others = compare_with(topology, logs, relation, &retained).differences;
+        let others = compare_with(topology, (received, written), relation, &retained).differences;
         let explained =
             comparison.differences.iter_mut().filter(|one| others.iter().all(|other| other.key != one.key));
         explained.for_each(|one| _ = one.cause.get_or_insert(DifferenceCause::Overtaken));
@@ -100,12 +102,12 @@ pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison 
 }
 
 /// Returns the rows in the store of a table's inner foreign-key join whose keys should have none.
-fn retained_rows(topology: &Topology, logs: &Logs, relation: usize) -> Vec<Record> {
+fn retained_rows(topology: &Topology, (logs, written): (&Logs, &Logs), relation: usize) -> Vec<Record> {
     let mut queries = topology.script.queries.iter().zip(&topology.table_stores);
     let Some((query, stores)) = queries.find(|(query, _)| query.into == relation) else { return Vec::new() };
     let is_inner = query.joins.first().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
     let Some(store) = stores.first().filter(|_| is_inner) else { return Vec::new() };
-    let mut stored = table(records(&logs[*store]));
+    let mut stored = table(records(&written[*store]));
     for choice in rows::joined_rows(&topology.script, query.from, &query.joins[..1], logs, &[]) {
         choice.options.iter().for_each(|row| _ = stored.remove(&row.key));
     }
@@ -113,8 +115,13 @@ fn retained_rows(topology: &Topology, logs: &Logs, relation: usize) -> Vec<Recor
 }
 
 /// Like [`compare`], but expects the first join to yield the `retained` rows too.
-fn compare_with(topology: &Topology, logs: &Logs, relation: usize, retained: &[Record]) -> Comparison {
-    let mut comparer = Comparer { topology, logs, retained, found: Comparison::default() };
+fn compare_with(
+    topology: &Topology,
+    (logs, written): (&Logs, &Logs),
+    relation: usize,
+    retained: &[Record],
+) -> Comparison {
+    let mut comparer = Comparer { topology, logs, written, relation, retained, found: Comparison::default() };
     let (script, mut events) = (&topology.script, Vec::new());
     let (mut scattered, mut keeps_keys) = (BTreeSet::new(), true);
     for (query, aggregation) in
@@ -131,8 +138,10 @@ fn compare_with(topology: &Topology, logs: &Logs, relation: usize, retained: &[R
             ),
         }
         if aggregation.is_none() && script.relations[relation].is_table {
-            comparer.table(query, table(events.drain(..).flat_map(|one| one.options)), |_, _| {
-                RowDetails::default()
+            comparer.table(query, table(events.drain(..).flat_map(|one| one.options)), |key, _| RowDetails {
+                lineage: Lineage::of_table(topology, query, key, logs),
+                surplus: 0,
+                cause: None,
             });
         }
     }
@@ -145,9 +154,11 @@ fn compare_with(topology: &Topology, logs: &Logs, relation: usize, retained: &[R
     for difference in comparer.found.differences.iter_mut().filter(|one| is_affected(&one.key)) {
         difference.cause.get_or_insert(DifferenceCause::Scattered);
     }
-    let has_join = script.queries.iter().any(|query| query.into == relation && !query.joins.is_empty());
-    if has_join || script.relations[relation].schema.timestamp.is_some() {
-        comparer.found.differences.iter_mut().for_each(|difference| difference.timestamps = None);
+    // Such a result does not have the timestamp of its input.
+    if script.relations[relation].schema.timestamp.is_some() && !script.relations[relation].is_table {
+        for difference in &mut comparer.found.differences {
+            difference.lineage = std::mem::take(&mut difference.lineage).always();
+        }
     }
     comparer.found
 }
@@ -194,7 +205,7 @@ impl Occurrences {
         self.may += 1;
     }
 
-    fn difference(&self, topic: TopicId, at: Millis, subject: impl FnOnce() -> String) -> Option<Difference> {
+    fn difference(&self, topic: TopicId, subject: impl FnOnce() -> String) -> Option<Difference> {
         let (found, due) = (self.found, self.found.clamp(self.should, self.may));
         let cause = (self.must..self.should).contains(&found).then_some(DifferenceCause::Late);
         let what = (found != due)
@@ -205,23 +216,25 @@ impl Occurrences {
             only_grows: true,
             cause,
             key: None,
-            timestamps: Some([at].into()),
+            lineage: Lineage::default(),
             what,
         })
     }
 }
 
 /// An aggregation's details about a mismatched row: the fields of [`Difference`] with the same names.
-#[derive(Default)]
 struct RowDetails {
     surplus: i64,
     cause: Option<DifferenceCause>,
-    timestamps: Option<BTreeSet<Millis>>,
+    lineage: Lineage,
 }
 
 struct Comparer<'a> {
     topology: &'a Topology,
+    /// The input.
     logs: &'a Logs,
+    written: &'a Logs,
+    relation: usize,
     retained: &'a [Record],
     found: Comparison,
 }
@@ -236,7 +249,7 @@ impl Comparer<'_> {
     }
 
     fn written(&self, topic: TopicId) -> impl Iterator<Item = Record> {
-        self.logs[topic]
+        self.written[topic]
             .iter()
             .flatten()
             .filter(|entry| entry.is_from_application)
@@ -261,16 +274,22 @@ impl Comparer<'_> {
             by_record.entry(record).or_default().found += 1;
         }
         self.found.examined += by_record.len() as u64;
+        let traced = |difference: Difference, at: Millis| Difference {
+            lineage: Lineage::of_stream(self.topology, (self.relation, topic), at, difference.surplus > 0),
+            ..difference
+        };
         for (Record { key, value, timestamp, .. }, occurrences) in by_record {
-            if let Some(difference) = occurrences.difference(topic, timestamp, || {
-                format!("record {key} (value {value}, timestamp {timestamp})")
-            }) {
+            if let Some(difference) = occurrences
+                .difference(topic, || format!("record {key} (value {value}, timestamp {timestamp})"))
+            {
                 by_time.remove(&timestamp);
-                self.found.differences.push(Difference { key: Some(key.value), ..difference });
+                self.found
+                    .differences
+                    .push(Difference { key: Some(key.value), ..traced(difference, timestamp) });
             }
         }
         let others = by_time.iter().filter_map(|(at, occurrences)| {
-            occurrences.difference(topic, *at, || format!("records with timestamp {at}"))
+            Some(traced(occurrences.difference(topic, || format!("records with timestamp {at}"))?, *at))
         });
         self.found.differences.extend(others);
     }
@@ -304,25 +323,22 @@ impl Comparer<'_> {
             logs[input].iter().for_each(|log| groups.add(log.iter().map(row)));
         }
         self.found.in_open_windows += groups.in_open_windows;
-        let stored = table(records(&logs[store]));
+        let stored = table(records(&self.written[store]));
         let passed: Vec<Record> = if from.is_table { records(&logs[input]).collect() } else { Vec::new() };
         let expected =
             table(groups.results(&stored, &passed, from.is_table).filter_map(|row| self.result(query, row)));
-        let mut timestamps = std::mem::take(&mut groups.timestamps);
-        // These are read only if a row differs.
-        let mut written =
-            [store, query.into].into_iter().flat_map(|topic| logs[topic].iter().flatten()).fuse();
+        let topology = self.topology;
+        let counts_records = matches!(grouping.windows, None | Some(Windows::Hopping { .. }));
         self.table(query, expected, |key, is_missing| {
-            for Entry { record, .. } in &mut written {
-                timestamps.entry(record.key.clone()).or_default().push(record.timestamp);
-            }
             let counted = stored.get(key).and_then(|row| row.field(0).int()).unwrap_or(0);
             let surplus = counted - groups.rows.get(key).map_or(0, Vec::len) as i64;
-            RowDetails {
-                surplus,
-                cause: groups.cause(key, is_missing),
-                timestamps: timestamps.remove(key).map(BTreeSet::from_iter),
-            }
+            let lineage = if from.is_table {
+                Lineage::of_table(topology, query, key, logs)
+            } else {
+                Lineage { counts_records, ..Lineage::of_aggregation(topology, query.into, input) }
+                    .at(groups.timestamps_of(key))
+            };
+            RowDetails { surplus, cause: groups.cause(key, is_missing), lineage }
         });
         if groups.late > 0 {
             let (what, cause) = (
@@ -335,7 +351,7 @@ impl Comparer<'_> {
                 only_grows: false,
                 cause,
                 key: None,
-                timestamps: None,
+                lineage: Lineage::default(),
                 what,
             });
         }
@@ -357,10 +373,11 @@ impl Comparer<'_> {
             if due == has {
                 continue;
             }
-            let RowDetails { surplus, cause, timestamps } = explain(key, has.is_null());
+            let RowDetails { surplus, cause, lineage } = explain(key, has.is_null());
             let what =
                 format!("row {key} is {}, expected {}", schema.value_json(has), schema.value_json(due));
-            let only_grows = !reads_table && !schema.is_windowed;
+            let has_having = query.grouping.as_ref().is_some_and(|grouping| grouping.having.is_some());
+            let only_grows = !reads_table && !schema.is_windowed && !has_having;
             // Late records are reported once as a count, not for each row that lacks them.
             if cause != Some(DifferenceCause::Late) {
                 self.found.differences.push(Difference {
@@ -369,7 +386,7 @@ impl Comparer<'_> {
                     only_grows,
                     cause,
                     key: Some(key.value.clone()),
-                    timestamps: timestamps.filter(|_| only_grows),
+                    lineage,
                     what,
                 });
             }

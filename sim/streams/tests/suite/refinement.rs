@@ -100,7 +100,7 @@ fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
 }
 
 fn differences(topology: &Topology, logs: &Logs) -> Vec<Difference> {
-    compare(topology, logs, RESULT).differences
+    compare(topology, logs, logs, RESULT).differences
 }
 
 #[test]
@@ -180,6 +180,20 @@ fn an_extra_contribution_is_counted() {
         logs[0][0].iter().position(|one| !one.record.key.value.is_null() && !one.record.value.is_null());
     logs[0][0].remove(counted.unwrap());
     assert!(matches!(differences(&topology, &logs)[..], [Difference { surplus: 1, cause: None, .. }]));
+}
+
+#[test]
+fn the_lineage_of_a_window_has_only_the_records_of_its_key_and_bounds() {
+    let topology = topology("k, COUNT(*) FROM a WINDOW TUMBLING (SIZE 10 SECONDS) GROUP BY k");
+    let mut logs = run(&topology, 1, 0);
+    let key = logs[RESULT][0][0].record.key.clone();
+    remove_key(&mut logs, RESULT, &key);
+    let (start, end) = key.window.unwrap();
+    let input = logs[0][0].iter().map(|entry| &entry.record).filter(|record| record.key.value == key.value);
+    let expected =
+        BTreeSet::from_iter(input.map(|record| record.timestamp).filter(|at| (start..end).contains(at)));
+    let lineage = differences(&topology, &logs).remove(0).lineage;
+    assert_eq!(lineage.timestamps, Vec::from_iter(expected.into_iter().map(|at| at..=at)));
 }
 
 /// Removes all records of a key from a topic.

@@ -32,8 +32,12 @@ pub struct Failure {
 
 #[derive(Debug, Default)]
 pub struct StreamTimeouts {
-    /// The first timeout of each task since it was opened or restored.
-    first_timeouts: VecMap<(HostId, TaskId), Instant>,
+    /// The first timeout of each task in its current call, since it was opened or restored or has emitted a record.
+    first_timeouts: VecMap<(HostId, TaskId), (BlockingCall, Instant)>,
+    /// When each thread last passed a record to its producer.
+    last_sends: VecMap<HostId, Instant>,
+    /// When each thread sent the oldest record that has failed in its current transaction.
+    failed_sends: VecMap<HostId, Instant>,
     /// The legitimate failures, oldest first.
     pub failures: Vec<Failure>,
     /// The hosts that have been the target of a shutdown or a rolling restart since they started.
@@ -45,7 +49,7 @@ impl StreamTimeouts {
     /// failure.
     pub fn observe(
         &mut self,
-        Observed { event, model, .. }: Observed<'_>,
+        Observed { event, step, model }: Observed<'_>,
         outages: &Outages,
     ) -> Option<Taint> {
         if let EventData::World(WorldEvent::FaultFired { kind, targets, .. }) = &event.data
@@ -59,8 +63,17 @@ impl StreamTimeouts {
                 StreamEvent::Opened { task } | StreamEvent::Running { task, .. } => {
                     self.first_timeouts.remove(&(host, task));
                 }
-                StreamEvent::TimedOut { task: Some(task), .. } => {
-                    self.first_timeouts.entry((host, task)).or_insert(event.at);
+                StreamEvent::Written(ref records) => {
+                    self.last_sends.insert(host, event.at);
+                    for (_, output) in records {
+                        self.first_timeouts.remove(&(host, output.task));
+                    }
+                }
+                StreamEvent::TimedOut { task: Some(task), call } => {
+                    let first = self.first_timeouts.entry((host, task)).or_insert((call, event.at));
+                    if first.0 != call {
+                        *first = (call, event.at);
+                    }
                 }
                 StreamEvent::ThreadFailed { task, call, is_replaced } => {
                     let failure = self.explain(host, (task, call), outages, model)?;
@@ -68,6 +81,12 @@ impl StreamTimeouts {
                 }
                 _ => {}
             },
+            EventData::Client(HistoryEvent::TransactionBegun) => _ = self.failed_sends.remove(&host),
+            EventData::Client(HistoryEvent::Failed { .. }) => {
+                let sent_at = step.sent_at?;
+                let oldest = self.failed_sends.entry(host).or_insert(sent_at);
+                *oldest = sent_at.min(*oldest);
+            }
             EventData::World(WorldEvent::Started { .. }) => {
                 self.told_to_stop.remove(&host);
                 self.failures.iter_mut().rfind(|one| one.host == host)?.restarted_at.get_or_insert(event.at);
@@ -96,9 +115,17 @@ impl StreamTimeouts {
     ) -> Option<Failure> {
         let limits = model.config().outline.instance_limits.get(&host)?;
         let (config, mut waited) = call_timeout(call, limits);
+        let began = match call {
+            BlockingCall::Delivery => Some(self.failed_sends.get(&host)?),
+            BlockingCall::Metadata => self.last_sends.get(&host),
+            _ => None,
+        };
+        if began.is_some_and(|began| model.elapsed_on(host, *began) < waited) {
+            return None;
+        }
         let (name, what) = match task {
             Some(task) => {
-                let first = *self.first_timeouts.get(&(host, task))?;
+                let (_, first) = *self.first_timeouts.get(&(host, task))?;
                 let limit = limits.task_timeout.unwrap_or_default();
                 (model.elapsed_on(host, first) >= limit).then_some(())?;
                 waited = waited.saturating_add(limit);

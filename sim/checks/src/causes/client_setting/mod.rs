@@ -38,7 +38,7 @@ pub enum ClientSetting {
     ReadUncommitted,
     /// `processing.guarantee=at_least_once`, and input was processed again.
     AtLeastOnce,
-    /// `processing.guarantee=at_least_once`, and a zombie instance may have written after its successor.
+    /// `processing.guarantee=at_least_once`, and a zombie instance has written after its successor.
     /// `is_in_changelog` is set if it wrote to a changelog.
     ZombieWrite { is_in_changelog: bool },
     /// Two producers of one topic hash keys differently: the name and the hash of each.
@@ -123,10 +123,10 @@ impl Behaviour for ClientSetting {
         CauseRow {
             kind: CauseKind::ClientSetting,
             recorded_when: "An `at_least_once` stream application reads input again.",
-            scope: "The results that were being computed then.",
-            closes: "Never.",
+            scope: "The results that are computed from those records.",
+            closes: "With that poll.",
             explains: "Duplicates and results that depend on order. Stale or missing updates only if a task's \
-                previous owner may have written after its new owner",
+                previous owner has written that row after its new owner",
             source: "`processing.guarantee`",
         },
         CauseRow {
@@ -173,9 +173,11 @@ impl Behaviour for ClientSetting {
             ClientSetting::AtLeastOnce | ClientSetting::Rewound => {
                 &[&[(Duplicate, DUPLICATED), (ChangedResult, LOST)]]
             }
-            ClientSetting::ZombieWrite { is_in_changelog: false } => &[&[(StaleResult, LOST)]],
+            ClientSetting::ZombieWrite { is_in_changelog: false } => {
+                &[&[(StaleResult, LOST), (ChangedResult, LOST)]]
+            }
             ClientSetting::ZombieWrite { is_in_changelog: true } => {
-                &[&[(StaleResult, LOST), (MissingResult, LOST)]]
+                &[&[(StaleResult, LOST), (ChangedResult, LOST), (MissingResult, LOST)]]
             }
         }
     }

@@ -359,7 +359,7 @@ fn disk_damaged(case: Case) -> Finding {
 }
 
 /// An application writes no output for its only input record, which is malformed except in `Outside`. The
-/// taint lasts for the whole run. `After`: the application never receives the record.
+/// taint lasts for the whole run. `After`: the application never commits the record.
 fn query_semantics(case: Case) -> Finding {
     const SQL: &str = "CREATE STREAM orders (amount BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');
         CREATE STREAM copies AS SELECT amount FROM orders;";
@@ -373,14 +373,15 @@ fn query_semantics(case: Case) -> Finding {
     let mut trace =
         TraceBuilder::started(CheckerConfig { streams: [(GROUP.to_owned(), spec)].into(), ..group_config() });
     trace.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1).positioned(0);
+    trace.poll(0, values(0..1));
     if case != After {
-        trace.poll(0, values(0..1)).commit_acked(1);
+        trace.commit_acked(1);
     }
     let value = if case == Outside { r#"{"amount":1}"# } else { "not JSON" };
     let mut contents = StreamContents::new();
     contents.insert(
         partition(),
-        vec![(0, None, RawRecord { key: None, value: Some(value.into()), timestamp: 1 })],
+        vec![(0, Some(values(0..1)[0]), RawRecord { key: None, value: Some(value.into()), timestamp: 1 })],
     );
     let end = EndOfRun { contents: Arc::new(contents), ..trace.end() };
     trace.verdict_at(&end, "stream-results")

@@ -4,21 +4,19 @@
 //! |---|---|
 //! | `results.rs` | the results match the queries |
 //! | `global_tables.rs` | tasks start only after the global tables are restored |
-//! | `history.rs` | when an incorrect result was computed |
 //! | `pull_queries.rs` | the results and the availability of pull queries |
 //! | `pull_tracker.rs` | what the client of pull queries has received |
-//! | `skips.rs` | the input that the comparison leaves out |
+//! | `records.rs` | the input and the output that are compared |
 //! | `standbys.rs` | a streams group has standby tasks only if it is configured to |
 //! | `stores.rs` | restored stores and standbys match their changelogs |
 //! | `tasks.rs` | each task has one owner, and tasks are balanced at the end |
 //! | `threads.rs` | one thread of an instance runs a task, and polls in time |
 
 mod global_tables;
-mod history;
 mod pull_queries;
 mod pull_tracker;
+mod records;
 mod results;
-mod skips;
 mod standbys;
 mod stores;
 mod tasks;

@@ -4,12 +4,14 @@ use std::collections::VecDeque;
 
 use broker::time::Instant;
 use plan::config::KeyHash;
-use plan::history::Value;
+use plan::history::{StreamEvent, TaskOutput, Value};
+use streams::assignor::TaskId;
 use streams::format::{Codec, RawRecord, key_bytes};
 use streams::topology::TopicId;
 use streams::value::Record;
 
 use super::Application;
+use super::tasks::record_event;
 use crate::client::{NewRecord, Producer, SendError};
 use crate::host::Outputs;
 
@@ -19,7 +21,7 @@ const CONNECTIONS: u64 = 1 << 60;
 pub(super) struct RecordCollector {
     pub producer: Producer,
     /// The buffered records, each with its partition unless the producer chooses it.
-    waiting: VecDeque<(TopicId, Option<i32>, RawRecord)>,
+    waiting: VecDeque<(Option<i32>, TaskOutput)>,
     /// Since when the first buffered record has lacked metadata because the producer knows no broker.
     ///
     /// Differs from Kafka: a send to a missing topic, or into a full buffer, blocks without a limit.
@@ -51,18 +53,18 @@ impl RecordCollector {
         }
     }
 
-    /// Buffers a record emitted by the task of this partition and returns its encoded form.
+    /// Buffers a record emitted by a task and returns its encoded form.
     pub fn collect(
         &mut self,
         application: &Application,
-        partition: u32,
+        task: TaskId,
         topic: TopicId,
         record: &Record,
     ) -> &RawRecord {
         let codec = &application.topology.topics[topic].codec;
         let raw = codec.encode(record);
         let partition = match codec {
-            Codec::Changelog => Some(partition),
+            Codec::Changelog => Some(task.1),
             // The producer would hash the encoded key, which may include a window or the quotes of JSON.
             _ => key_bytes(&record.key.value)
                 .filter(|key| {
@@ -70,8 +72,9 @@ impl RecordCollector {
                 })
                 .map(|key| KeyHash::Murmur2.of(&key) % application.partitions[topic]),
         };
-        self.waiting.push_back((topic, partition.map(|number| number as i32), raw));
-        &self.waiting[self.waiting.len() - 1].2
+        self.waiting
+            .push_back((partition.map(|number| number as i32), TaskOutput { task, topic, content: raw }));
+        &self.waiting[self.waiting.len() - 1].1.content
     }
 
     /// Drops the buffered records.
@@ -91,7 +94,9 @@ impl RecordCollector {
         now: Instant,
         out: &mut Outputs,
     ) -> Result<(), SendError> {
-        while let Some((topic, partition, RawRecord { key, value, timestamp })) = self.waiting.front() {
+        let (mut written, mut result) = (Vec::new(), Ok(()));
+        while let Some((partition, TaskOutput { topic, content, .. })) = self.waiting.front() {
+            let RawRecord { key, value, timestamp } = content;
             self.producer.begin(out);
             let record = NewRecord {
                 headers: None,
@@ -109,10 +114,16 @@ impl RecordCollector {
             );
             let is_cut_off = sent == Err(SendError::NoMetadata) && !self.producer.knows_brokers();
             self.lacks_brokers_since = is_cut_off.then(|| self.lacks_brokers_since.unwrap_or(now));
-            sent?;
+            if let Err(error) = sent {
+                result = Err(error);
+                break;
+            }
+            written.extend(self.waiting.pop_front().map(|(_, output)| (self.next_id, output)));
             self.next_id.0 += 1;
-            self.waiting.pop_front();
         }
-        Ok(())
+        if !written.is_empty() {
+            record_event(StreamEvent::Written(written), out);
+        }
+        result
     }
 }

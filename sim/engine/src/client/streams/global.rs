@@ -18,6 +18,7 @@ use streams::value::Position;
 
 use super::Application;
 use super::changelogs::ChangelogReader;
+use super::inputs::received;
 use super::tasks::{REPORT_INTERVAL, record_event};
 use crate::host::Outputs;
 
@@ -78,7 +79,9 @@ impl GlobalThread {
             self.reader.follow(one.topic, partition.partition, Some(0));
             read.retain(|(other, _)| *other != partition);
         }
-        for (partition, rows) in read {
+        for delivery in read {
+            record_event(received(&delivery), out);
+            let (partition, rows) = delivery;
             rows.iter().for_each(|((next, _), row)| self.apply(&partition, *next, row, stores));
         }
         self.report(now, stores, out);

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::log::batches;
-use plan::history::{HistoryEvent, raw};
+use plan::history::{HistoryEvent, StreamEvent, raw};
 use streams::format::RawRecord;
 use streams::topology::TopicId;
 use streams::value::{Position, Record};
@@ -19,7 +19,7 @@ pub(super) type Delivery = (TopicPartition, Vec<(OffsetAndEpoch, RawRecord)>);
 
 /// Decodes the polled records. `events` is the poll's history, which says which records of the batches were
 /// delivered.
-pub(super) fn decode_polled(polled: Vec<Polled>, events: &[HistoryEvent]) -> Vec<Delivery> {
+pub(crate) fn decode_polled(polled: Vec<Polled>, events: &[HistoryEvent]) -> Vec<Delivery> {
     let delivered = events.iter().filter_map(|event| {
         if let HistoryEvent::Polled { records, .. } = event { Some(records) } else { None }
     });
@@ -37,6 +37,12 @@ pub(super) fn decode_polled(polled: Vec<Polled>, events: &[HistoryEvent]) -> Vec
         (polled.partition, records)
     };
     polled.into_iter().zip(delivered).map(delivery).collect()
+}
+
+/// Returns the event that gives the checker the contents of a delivery.
+pub(super) fn received((partition, records): &Delivery) -> StreamEvent {
+    let records = records.iter().map(|((next, _), content)| (next - 1, content.clone()));
+    StreamEvent::Received { partition: partition.clone(), records: records.collect() }
 }
 
 /// The buffer of one source partition of a task.

@@ -42,6 +42,7 @@ mod thread;
 mod timer;
 
 pub use config::{Application, QueryAccess};
+pub(crate) use inputs::decode_polled;
 pub use instance::{StreamInstance, ThreadSpec};
 pub use plan::config::StreamsConfig;
 pub use pull_client::{PullClient, PullClientConfig};

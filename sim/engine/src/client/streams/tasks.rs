@@ -604,7 +604,7 @@ impl LocalTask {
 
     fn emit(&mut self, application: &Application, collector: &mut RecordCollector) {
         for (topic, record) in std::mem::take(&mut self.state.task.output) {
-            let raw = collector.collect(application, self.id.1, topic, &record);
+            let raw = collector.collect(application, self.id, topic, &record);
             if application.topology.topics[topic].codec == Codec::Changelog {
                 self.state.buffer_update(topic, raw);
                 if let Some(commit) = &mut self.last_commit {

@@ -17,7 +17,7 @@ use self::rounds::Rounds;
 use super::assignment::{Assignment, PendingAssignment, Subscription, decode_user_data, encode_user_data};
 use super::changelogs::ChangelogReader;
 use super::collector::RecordCollector;
-use super::inputs::decode_polled;
+use super::inputs::{decode_polled, received};
 use super::instance::{Shared, ThreadSpec};
 use super::tasks::{TaskManager, record_event};
 use super::{Application, protocol};
@@ -338,9 +338,10 @@ impl StreamThread {
         let polled = self.consumer.poll(self.now, out);
         let has_polled = !polled.is_empty();
         self.rounds.on_poll(&self.application, &polled, &out.history[history_len..], self.now);
-        decode_polled(polled, &out.history[history_len..])
-            .into_iter()
-            .for_each(|delivery| self.tasks.add(delivery));
+        for delivery in decode_polled(polled, &out.history[history_len..]) {
+            record_event(received(&delivery), out);
+            self.tasks.add(delivery);
+        }
         let has_worked = match self.application.processing {
             Some(_) => self.begin_round(shared, out),
             None => {
