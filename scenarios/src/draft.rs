@@ -107,6 +107,9 @@ impl Draft {
             }
         }
         draft.remove("params");
+        if let Val::Table(root) = &mut draft.root.value {
+            crate::walk::sites::order_clusters(root);
+        }
         draft
     }
 

@@ -135,7 +135,10 @@ fn cluster_events(report: &Report) -> Vec<Entry> {
         report.faults.iter().filter(|fault| fault.kind == "restart").map(|fault| fault.fired_at_us).collect();
     entries.retain(|entry| entry.priority != Priority::Healing || !restarts.contains(&entry.t_us));
     // Skip the initial controller election.
-    entries.extend(report.elections.controller.iter().skip(1).map(|election| Entry {
+    // Each of several clusters has a first election.
+    let start = report.mirroring.as_ref().and(report.time.phases.first()).map_or(0, |phase| phase.end_us);
+    let elections = report.elections.controller.iter().skip(1).filter(|election| election.t_us >= start);
+    entries.extend(elections.map(|election| Entry {
         t_us: election.t_us,
         event: election.event,
         priority: Priority::Election,

@@ -277,6 +277,7 @@ table! {
         client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the members' consumers and producers.
         config: ConfigMap = transform_config(&client) as Config(Section::Transform), "{}", ConfigMap::new();
+        also ON_CLUSTER;
         not_yet batch;
         not_yet abort_ratio;
         not_yet zombie_ratio;

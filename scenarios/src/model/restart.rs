@@ -1,5 +1,6 @@
 //! Restart policies and liveness probes: what a process supervisor such as Kubernetes or systemd does.
 
+use super::mirror::ON_CLUSTER;
 use super::{Micros, Target};
 use crate::table::table;
 
@@ -21,6 +22,7 @@ table! {
         grace_period: Option<Micros> = duration() as Duration, "no limit";
         /// A liveness probe that kills the process.
         probe: Option<Probe> = table(&PROBE) as Table(&PROBE.spec), "none";
+        also ON_CLUSTER;
     }
 }
 

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::client::{CLIENTS_MAX, SLOW_RECORD, SlowRecord};
+use super::mirror::ON_CLUSTER;
 use super::{ConfigMap, Distribution, Micros, Ppm, Value};
 use crate::catalogue::Section;
 use crate::table::table;
@@ -40,6 +41,7 @@ table! {
         commit_sync: bool = boolean() as Bool, "false", false;
         /// Kafka configs of the members, and group configs, which are set before the topics are created.
         config: ConfigMap = share_config() as Config(Section::ShareGroup), "{}", ConfigMap::new();
+        also ON_CLUSTER;
         rule share_group_rules(&config, &poison);
         ..span
     }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::client::{SLOW_RECORD, SlowRecord};
+use super::mirror::ON_CLUSTER;
 use super::{ConfigMap, Distribution, Micros, Processing, Rate, Value};
 use crate::catalogue::Section;
 use crate::table::table;
@@ -37,6 +38,7 @@ table! {
         pull_queries: Option<PullQueries> = table(&PULL_QUERIES) as Table(&PULL_QUERIES.spec), "none";
         /// Kafka configs of Kafka Streams and, without a prefix, of its consumers and producer.
         config: ConfigMap = stream_config() as Config(Section::Stream), "{}", ConfigMap::new();
+        also ON_CLUSTER;
         ..span
     }
 }

@@ -57,7 +57,7 @@ mod params;
 mod phase;
 mod root;
 mod share;
-mod sites;
+pub(crate) mod sites;
 mod stream;
 mod values;
 

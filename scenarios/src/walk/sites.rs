@@ -7,11 +7,15 @@ use crate::overrides::element_name;
 use crate::syntax::tree::{Entry, Node, Table, Val};
 
 /// The lists whose tables may name their cluster, each with the key that has a default by position.
-const DIVIDED: [(&str, Option<&str>); 5] = [
+const DIVIDED: [(&str, Option<&str>); 9] = [
     ("topic", None),
     ("producer", Some("name")),
     ("consumer", Some("name")),
     ("group", None),
+    ("share_group", None),
+    ("transform", Some("name")),
+    ("stream", None),
+    ("restart_policy", None),
     ("fault", Some("id")),
 ];
 /// The top-level keys that every cluster reads. The first cluster reads the others.
@@ -23,6 +27,8 @@ pub(super) struct SiteNames {
     pub clusters: Vec<String>,
     topics: Vec<String>,
     pub groups: Vec<String>,
+    /// The name and size of each client table that a failover can move.
+    pub movable_clients: Vec<(String, u32)>,
 }
 
 impl SiteNames {
@@ -42,11 +48,51 @@ fn list<'t>(root: &'t Table, key: &str) -> &'t [Node] {
 }
 
 fn text<'t>(node: &'t Node, key: &str) -> Option<&'t str> {
-    node.as_table()?.get(key)?.node.as_str()
+    child(node, key)?.as_str()
+}
+
+/// Sorts the `[[cluster]]` tables, so that their order in the file has no effect on a run. The first stays in place if
+/// another table belongs to it by default.
+pub(crate) fn order_clusters(root: &mut Table) {
+    let Some(declared) = list(root, "cluster").first() else { return };
+    let first = if uses_default_cluster(root) { text(declared, "name") } else { cluster_of_clients(root) };
+    let first = first.map(str::to_owned);
+    for entry in root.entries.iter_mut().filter(|entry| entry.key == "cluster") {
+        if let Val::Array(clusters) = &mut entry.node.value {
+            clusters.sort_by_key(|cluster| {
+                let name = text(cluster, "name").map(str::to_owned);
+                (name != first, name)
+            });
+        }
+    }
+}
+
+fn child<'t>(node: &'t Node, key: &str) -> Option<&'t Node> {
+    Some(&node.as_table()?.get(key)?.node)
+}
+
+/// Returns whether any table refers to the first cluster without naming it.
+fn uses_default_cluster(root: &Table) -> bool {
+    let keys = ["cluster", "lose_site", "partition_sites", "failover"];
+    let mut tables = DIVIDED.iter().flat_map(|(key, _)| list(root, key));
+    tables.any(|table| keys.iter().all(|key| child(table, key).is_none()))
+        || list(root, "phase").iter().any(|phase| child(phase, "until").is_some())
+        || root.get("network").is_some_and(|network| child(&network.node, "link").is_some())
+        || root.get("application").is_some()
+}
+
+/// Returns the cluster that the first failover leaves or, without one, the cluster of the first topic.
+fn cluster_of_clients(root: &Table) -> Option<&str> {
+    let target = list(root, "fault").iter().find_map(|fault| text(child(fault, "failover")?, "to"));
+    match list(root, "mirror").iter().find(|mirror| text(mirror, "to") == target) {
+        Some(mirror) => text(mirror, "from"),
+        None => text(list(root, "topic").first()?, "cluster"),
+    }
 }
 
 /// Returns the tree of each cluster, as a file with only that cluster would have it. There is at least one.
-pub(super) fn split(walk: &mut Walk<'_>, root: Table) -> Vec<Table> {
+pub(super) fn split(walk: &mut Walk<'_>, mut root: Table) -> Vec<Table> {
+    order_clusters(&mut root);
     let clusters = list(&root, "cluster");
     if clusters.is_empty() {
         return vec![root];
@@ -65,6 +111,7 @@ pub(super) fn split(walk: &mut Walk<'_>, root: Table) -> Vec<Table> {
         clusters: names("cluster", "name"),
         topics: names("topic", "name"),
         groups: names("group", "id"),
+        movable_clients: Vec::new(),
     };
     let known = &walk.sites.clusters;
     clusters.iter().enumerate().map(|(index, cluster)| tree_of(&root, cluster, index == 0, known)).collect()
@@ -128,6 +175,7 @@ pub(super) fn add_cluster(walk: &mut Walk<'_>, first: &mut Scenario, mut other: 
     }
     (other.network, other.disk) = (first.network.clone(), first.disk.clone());
     (other.chaos, other.swarm) = (first.chaos.clone(), first.swarm.clone());
+    other.tiered_storage = first.tiered_storage.clone();
     other.network.links.clear();
     for (own, phase) in other.phases.iter_mut().zip(&first.phases) {
         own.heal.clone_from(&phase.heal);

@@ -145,9 +145,8 @@ pub fn config() -> CheckerConfig {
         group_operations: BTreeMap::new(),
         quotas: BTreeMap::new(),
         has_external_clients: false,
-        may_have_foreign_groups: false,
         has_mirrors: false,
-        moved_producers: Vec::new(),
+        moved_clients: Vec::new(),
         has_compaction: false,
         has_tombstones: false,
         settings: PlannedSettings {

@@ -114,7 +114,7 @@ impl Diagnoser {
         measured.groups = self.groups.finish(&mut symptoms, end.at, model);
         self.wait_reasons.finish(&meter.readers, measured, &mut symptoms, end.at, model);
         // These measurements see only simulated members.
-        measured.groups.retain(|id, _| !model.is_mixed_group(id) && !model.moved_groups.contains_key(id));
+        measured.groups.retain(|id, _| !model.is_mixed_group(id) && !model.has_been_away(id));
         if let Some(sites) = &end.sites {
             mirrors::end_groups_of_lost_site(sites, measured);
         }

@@ -28,7 +28,7 @@ impl Plan {
         self.topics.iter().find(|one| one.name == topic && is_constant).map(|one| one.partitions as i32)
     }
 
-    fn operations(&self) -> impl Iterator<Item = &Operation> {
+    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
         self.faults.iter().filter_map(|fault| match &fault.action {
             FaultAction::Operate { operation, .. } => Some(operation),
             _ => None,

@@ -79,6 +79,9 @@ impl Plan {
         if !scenario.sites.is_empty() {
             plan.add_sites(scenario)?;
         }
+        if scenario.cluster.name.is_some() {
+            plan.clusters().try_for_each(Plan::check_topics)?;
+        }
         Ok(plan)
     }
 
@@ -109,6 +112,13 @@ impl Plan {
             brokers,
         }
         .add(scenario, seed)?;
+        for member in &mut members {
+            if let Some(transform) = &mut member.transform {
+                transform.number += first_producer - 1;
+            } else if let Some(stream) = &mut member.stream {
+                stream.number += first_producer - 1;
+            }
+        }
         let applications = super::own_code::applications(scenario, seed, &mut hosts);
         let limits = chaos::limits(scenario, &topics, seed);
         let clients_lag_us =
@@ -121,6 +131,9 @@ impl Plan {
             defects: defects(scenario)?,
             hosts,
             foreign_hosts: 0,
+            first_host: 0,
+            moved_clients: Vec::new(),
+            copies: Vec::new(),
             sites: None,
             racks: BTreeMap::new(),
             topics,
@@ -391,6 +404,8 @@ pub(super) fn known_topic(scenario: &Scenario, client: &str, topic: &str) -> Res
     match scenario.topic(topic) {
         Some(_) => Ok(()),
         None if scenario.stream_topics.contains_key(topic) => Ok(()),
+        // It may be a copy, which `check_topics` decides when all clusters are planned.
+        None if scenario.cluster.name.is_some() => Ok(()),
         None => Err(PlanError::UnknownTopic { client: client.into(), topic: topic.into() }),
     }
 }

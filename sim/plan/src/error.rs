@@ -51,6 +51,9 @@ pub enum PlanError {
     /// A MirrorMaker flow cannot run between the sampled clusters.
     #[error("mirror {flow}: {reason}")]
     Mirror { flow: String, reason: String, span: Span },
+    /// A failover cannot be simulated.
+    #[error("failover to {to}: {reason}")]
+    Failover { to: String, reason: String, span: Span },
     /// A config value is invalid.
     #[error("{place}: {source}")]
     Config {
@@ -66,7 +69,7 @@ impl PlanError {
     pub fn span(&self) -> Option<Span> {
         match self {
             PlanError::TieredStorage { span, .. } => *span,
-            PlanError::Mirror { span, .. } => Some(*span),
+            PlanError::Mirror { span, .. } | PlanError::Failover { span, .. } => Some(*span),
             _ => None,
         }
     }

@@ -32,9 +32,18 @@ pub struct Plan {
     /// All machines, indexed by [`HostId`]: brokers first, then ZooKeeper servers, then dedicated
     /// controllers, then clients.
     pub hosts: Vec<PlannedHost>,
-    /// The number of hosts, at the end of `hosts`, that belong to other clusters or that a failover starts.
+    /// The number of hosts, at the end of `hosts`, that belong to other clusters.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub foreign_hosts: u32,
+    /// The id that the first of `hosts` has in the world.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub first_host: u32,
+    /// The producers and group members that stay down until a failover moves their originals to this cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub moved_clients: Vec<HostId>,
+    /// The topics to which MirrorMaker copies the records of applications.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<String>,
     /// The other clusters, in the plan of the first of several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sites: Option<Box<super::Sites>>,
@@ -551,7 +560,7 @@ impl Plan {
             }
             Target::Zookeeper(n) => self.zookeepers().get(*n as usize).copied().into_iter().collect(),
             Target::Zookeepers => self.zookeepers(),
-            Target::Client(name) => self.client(name).into_iter().collect(),
+            Target::Client(name) => self.client(name).into_iter().chain(self.moved_client(name)).collect(),
             Target::Rack(name) => self.racks.get(name).cloned().unwrap_or_default(),
             Target::Brokers => self.brokers(),
             Target::Controllers => self.controller_targets(),

@@ -4,20 +4,18 @@
 //! [foreign hosts](Plan::foreign_hosts), so a cluster's host ids are a rotation of the world's ([`HostIds`]). The
 //! first cluster's ids are the world's. Its plan has the [`Sites`], and MirrorMaker's nodes are among its clients.
 
-use std::collections::BTreeSet;
+mod failover;
 
 use broker::group::OFFSETS_TOPIC;
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use scenarios::model::{FaultAction, Micros, Mirror, PhaseEnd, Ppm, Processing, Scenario, SiteAction, Span};
+use scenarios::model::{Micros, Mirror, PhaseEnd, Scenario, Span};
 use serde::{Deserialize, Serialize};
 
 use super::build::{parse_configs, push_client};
 use super::sample::sample_value;
-use super::{
-    HostId, Plan, PlanError, PlannedLink, PlannedMember, PlannedProducer, PlannedTopic, ProducerExit,
-};
-use crate::config::{Configs, FromConfigMap, MirrorConfig};
+use super::{HostId, Plan, PlanError, PlannedLink, PlannedMember, PlannedProducer, ProducerExit};
+use crate::config::{Configs, MirrorConfig};
 use crate::seed::Seed;
 
 /// The default of `metadata.max.age.ms` and `max.poll.interval.ms`, the longest waits of a client.
@@ -28,7 +26,7 @@ const RECOVERY_TIME: Duration = Duration::from_secs(180);
 /// The clusters of a run, and what connects them. Clusters are given by index, and hosts by the world's ids.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Sites {
-    /// The site of each cluster, in file order.
+    /// The site of each cluster, the first cluster first.
     pub all: Vec<Site>,
     /// The plans of all clusters but the first.
     pub others: Vec<Plan>,
@@ -103,18 +101,6 @@ impl Sites {
         config.mirrors_topic(topic, target).then(|| config.remote_topic(source, topic))
     }
 
-    /// Returns whether a flow writes to this topic of a cluster: it is one of MirrorMaker's own, or has the name of a copy.
-    pub fn is_written_by_mirror(&self, cluster: usize, topic: &str) -> bool {
-        self.mirrors.iter().any(|mirror| {
-            let (config, source) = (mirror.config.typed(), &self.all[mirror.from].name);
-            let own = config.created_topics(source, &self.all[mirror.to].name);
-            let original = topic.strip_prefix(&config.remote_topic(source, "")).unwrap_or(topic);
-            own.iter().any(|one| {
-                one.name == topic && cluster == if one.is_on_source { mirror.from } else { mirror.to }
-            }) || cluster == mirror.to && self.copy_of(mirror, original).as_deref() == Some(topic)
-        })
-    }
-
     /// Returns the longest time for which MirrorMaker or a moved group may make no progress after the last fault.
     pub fn settle_timeout(&self) -> Duration {
         let configs = self.mirrors.iter().map(|mirror| mirror.config.typed());
@@ -125,14 +111,6 @@ impl Sites {
     /// Returns whether clients can fail over to this cluster: it is the first, or a flow leads there from the first.
     pub fn accepts_clients(&self, cluster: usize) -> bool {
         cluster == 0 || self.mirrors.iter().any(|mirror| (mirror.from, mirror.to) == (0, cluster))
-    }
-
-    /// Returns the topics that a group reads on a cluster to get all records of these.
-    fn subscription(&self, cluster: usize, topics: &[String]) -> Vec<String> {
-        let flows =
-            self.mirrors.iter().filter(|mirror| mirror.to == cluster && self.accepts_clients(mirror.from));
-        let copies = flows.flat_map(|mirror| topics.iter().filter_map(|topic| self.copy_of(mirror, topic)));
-        topics.iter().cloned().chain(copies.filter(|copy| !topics.contains(copy))).collect()
     }
 }
 
@@ -153,27 +131,7 @@ impl Plan {
         }
     }
 
-    /// Returns this cluster's plan with the producers that a failover to its site starts.
-    pub fn with_standby_producers(mut self, site: &Site) -> Plan {
-        let own =
-            |one: &PlannedProducer| PlannedProducer { host: site.ids.to_cluster(one.host), ..one.clone() };
-        self.producers.extend(site.standby_producers.iter().map(own));
-        self
-    }
-
-    /// Returns the site of this first cluster, if a failover returns to it.
-    pub fn failback_site(&self) -> Option<&Site> {
-        let site = self.sites.as_ref()?.all.first()?;
-        let returns = |action: &FaultAction| matches!(action, FaultAction::Site(SiteAction::Failover(one)) if one.to == site.name);
-        self.faults.iter().any(|fault| returns(&fault.action)).then_some(site)
-    }
-
-    /// Returns whether a failback starts a producer with the `transactional.id` of this one.
-    pub fn has_transactional_successor(&self, producer: &PlannedProducer) -> bool {
-        producer.transactions.is_some() && producer.records.is_none() && self.failback_site().is_some()
-    }
-
-    /// Returns whether a host belongs to another cluster, or is a client that a failover starts.
+    /// Returns whether a host belongs to another cluster.
     pub fn is_foreign(&self, host: HostId) -> bool {
         self.foreign_hosts > 0 && (host.0 + self.foreign_hosts) as usize >= self.hosts.len()
     }
@@ -183,60 +141,70 @@ impl Plan {
         self.foreign_hosts > 0
     }
 
-    /// Returns the members of the groups that a failover moves: those of `[[group]]` tables.
-    pub fn movable_members(&self) -> impl Iterator<Item = &PlannedMember> {
-        self.members.iter().filter(|member| member.transform.is_none() && member.stream.is_none())
+    /// Returns whether MirrorMaker writes to this topic: it is a copy, or one of MirrorMaker's own.
+    pub fn is_written_by_mirror(&self, topic: &str) -> bool {
+        let is_own = topic.starts_with("__") || self.topics.iter().any(|own| own.name == topic);
+        self.has_other_clusters() && (!is_own || self.copies.iter().any(|copy| copy == topic))
     }
 
-    /// Returns the input topics of each transform, stream, share group and application, by group id. No failover moves these.
-    pub fn unmovable_readers(&self) -> BTreeSet<(&str, &str)> {
-        let members = self.members.iter().filter(|one| one.transform.is_some() || one.stream.is_some());
-        let shared = self
-            .share_groups
-            .iter()
-            .flat_map(|(id, group)| group.members.iter().map(move |one| (id, &one.topics)));
-        let applications = self.applications.iter().map(|one| (&one.group, &one.reads));
-        let all = members.map(|one| (&one.group, &one.topics)).chain(shared).chain(applications);
-        all.flat_map(|(id, topics)| topics.iter().map(move |topic| (id.as_str(), topic.as_str()))).collect()
-    }
-
-    /// Adds the scenario's further clusters, flows and standby clients to the plan of its first cluster.
+    /// Adds the scenario's further clusters, flows and moved clients to the plan of its first cluster.
     pub(super) fn add_sites(&mut self, scenario: &Scenario) -> Result<(), PlanError> {
         let scenarios = std::iter::once(scenario).chain(&scenario.sites.others);
         let all = scenarios
-            .map(|one| Site { name: one.cluster.name.clone().unwrap_or_default(), ..Site::default() });
+            .map(|own| Site { name: own.cluster.name.clone().unwrap_or_default(), ..Site::default() });
         let mut sites = Sites { all: all.collect(), others: Vec::new(), mirrors: Vec::new() };
-        sites.all[0].hosts.extend(self.hosts().map(|(host, _)| host));
         for mirror in &scenario.sites.mirrors {
             self.add_mirror(mirror, &mut sites)?;
         }
         // A planned failover waits for their exit.
-        self.producers
-            .iter_mut()
-            .for_each(|producer| _ = producer.exit.get_or_insert(ProducerExit::AfterFlush));
-        let own = self.hosts.len();
-        let mut writers = self.writers().map(|(number, _)| number).max().unwrap_or(0);
-        for (other, site) in scenario.sites.others.iter().zip(&mut sites.all[1..]) {
+        for producer in &mut self.producers {
+            producer.exit.get_or_insert(ProducerExit::AfterFlush);
+        }
+        let mut plans = vec![self.clone()];
+        for (other, site) in scenario.sites.others.iter().zip(&sites.all[1..]) {
             let seed = Seed(self.seed.derive(&format!("cluster/{}", site.name)));
-            let plan = Plan::of_one_cluster(other, "", seed, writers + 1)?.named(&site.name);
-            writers += plan.producers.len() as u32;
-            site.ids.first = self.hosts.len() as u32;
-            site.hosts.extend(plan.hosts.iter().map(|host| push_client(&mut self.hosts, host.name.clone())));
-            sites.others.push(Plan { variant: None, ..plan }); // The first plan names the source.
+            let plan = Plan::of_one_cluster(other, "", seed, next_writer(&plans))?.named(&site.name);
+            plans.push(Plan { variant: None, ..plan }); // The first plan names the source.
         }
-        for cluster in Vec::from_iter((0..sites.all.len()).filter(|cluster| sites.accepts_clients(*cluster)))
-        {
-            self.add_standby_clients(&mut sites, cluster, &mut writers)?;
-            self.add_standby_topics(&mut sites, cluster);
-        }
-        self.foreign_hosts = (self.hosts.len() - own) as u32;
-        self.wait_for_foreign_transactions(&mut sites);
-        self.connect(&mut sites, scenario);
+        failover::add_moved_clients(&mut plans, &sites, scenario)?;
+        sites.add_copies(&mut plans);
         for (mirror, table) in sites.mirrors.iter().zip(&scenario.sites.mirrors) {
-            self.check_mirror(mirror, table.span, &sites)?;
+            sites.check_mirror(mirror, table.span, &plans)?;
         }
-        self.sites = Some(Box::new(sites));
+        sites.extend_time_limits(&mut plans);
+        sites.connect(&mut plans, scenario);
+        *self = plans.remove(0);
+        self.sites = Some(Box::new(Sites { others: plans, ..sites }));
         Ok(())
+    }
+
+    /// Checks that clients read topics of their cluster or copies, and write only to its topics.
+    pub(super) fn check_topics(&self) -> Result<(), PlanError> {
+        let reads = self.subscriptions().filter(|(_, topic)| !self.copies.contains(topic));
+        for (host, topic) in reads.chain(self.written_topics()) {
+            if self.topics.iter().all(|own| own.name != *topic) && !self.moved_clients.contains(&host) {
+                return Err(PlanError::UnknownTopic {
+                    client: self.host_name(host).into(),
+                    topic: topic.clone(),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns each client with each topic that it reads.
+    fn subscriptions(&self) -> impl Iterator<Item = (HostId, &String)> {
+        let members = self.members.iter().map(|member| (member.host, &member.topics));
+        let members = members.chain(self.share_members().map(|(_, member)| (member.host, &member.topics)));
+        let members = members.flat_map(|(host, topics)| topics.iter().map(move |topic| (host, topic)));
+        members.chain(self.consumers.iter().map(|consumer| (consumer.host, &consumer.topic)))
+    }
+
+    /// Returns each client with each topic that it writes.
+    fn written_topics(&self) -> impl Iterator<Item = (HostId, &String)> {
+        let members =
+            self.members.iter().flat_map(|member| member.writes().map(|topic| (member.host, topic)));
+        members.chain(self.producers.iter().map(|producer| (producer.host, &producer.topic)))
     }
 
     fn add_mirror(&mut self, mirror: &Mirror, sites: &mut Sites) -> Result<(), PlanError> {
@@ -268,123 +236,6 @@ impl Plan {
         self
     }
 
-    /// Adds the clients that take over at a cluster. `writers` is the highest producer number so far.
-    fn add_standby_clients(
-        &mut self,
-        sites: &mut Sites,
-        cluster: usize,
-        writers: &mut u32,
-    ) -> Result<(), PlanError> {
-        let mut producers =
-            Vec::from_iter(self.producers.iter().filter(|one| one.records.is_none()).cloned());
-        let mut members =
-            Vec::from_iter(self.movable_members().filter(|one| !self.standby.contains(&one.host)).cloned());
-        let version = cluster
-            .checked_sub(1)
-            .map_or(&*self, |other| &sites.others[other])
-            .initial_level("transaction.version");
-        for producer in &mut producers {
-            *writers += 1;
-            (producer.number, producer.config) = (*writers, without_bootstrap_list(&producer.config)?);
-            producer.transactions.iter_mut().for_each(|own| own.version = own.version.min(version));
-        }
-        for member in &mut members {
-            let limit = member.config.typed().consumer.max_poll_interval;
-            let work = member
-                .processing
-                .clone()
-                .filter(|_| Duration::from_micros(member.max_processing_us()) < limit);
-            member.processing =
-                work.map(|work| Processing { failures: Ppm(0), poison: None, slow_record: None, ..work });
-            (member.topics, member.pattern) = (sites.subscription(cluster, &member.topics), None);
-            member.config = without_bootstrap_list(&member.config)?;
-        }
-        let site = &mut sites.all[cluster];
-        for host in
-            producers.iter_mut().map(|one| &mut one.host).chain(members.iter_mut().map(|one| &mut one.host))
-        {
-            let name = format!("{}.{}", self.host_name(*host), site.name);
-            *host = push_client(&mut self.hosts, name);
-            site.hosts.push(*host);
-        }
-        (site.standby_producers, site.standby_members) = (producers, members);
-        Ok(())
-    }
-
-    /// Adds the topics that the standby clients of a further cluster use, unless it declares them or they are copies.
-    fn add_standby_topics(&self, sites: &mut Sites, cluster: usize) {
-        let Site { standby_producers: producers, standby_members: members, .. } = &sites.all[cluster];
-        let Some(flow) = sites.mirrors.iter().find(|mirror| (mirror.from, mirror.to) == (0, cluster)) else {
-            return;
-        };
-        let is_needed = |name: &String| {
-            (producers.iter().any(|one| one.topic == *name)
-                || members.iter().any(|one| one.topics.contains(name)))
-                && sites.copy_of(flow, name).as_ref() != Some(name)
-                && sites.others[cluster - 1].topics.iter().all(|topic| topic.name != *name)
-        };
-        let needed = Vec::from_iter(self.topics.iter().filter(|topic| is_needed(&topic.name)).cloned());
-        let plan = &mut sites.others[cluster - 1];
-        for mut topic in needed {
-            let replication_factor = topic.replication_factor.min(plan.initial_broker_count() as u32);
-            let is_smaller = replication_factor < topic.replication_factor;
-            // The cluster may have no tiered storage.
-            topic.config.retain(|name, _| {
-                !(name.starts_with("remote.") || is_smaller && name == "min.insync.replicas")
-            });
-            plan.topics.push(PlannedTopic { replication_factor, assignment: None, ..topic });
-        }
-    }
-
-    /// Gives each cluster the time to abort a transaction that MirrorMaker or a standby producer has left open.
-    fn wait_for_foreign_transactions(&mut self, sites: &mut Sites) {
-        for (cluster, plan) in std::iter::once(self).chain(&mut sites.others).enumerate() {
-            let flows = sites
-                .mirrors
-                .iter()
-                .filter(|mirror| mirror.to == cluster)
-                .map(|mirror| mirror.config.typed());
-            let of_flows = flows
-                .filter(|config| config.is_exactly_once)
-                .map(|config| config.producer.transaction_timeout);
-            let standby =
-                sites.all[cluster].standby_producers.iter().filter(|one| one.transactions.is_some());
-            let longest = standby.map(|one| one.config.typed().transaction_timeout).chain(of_flows).max();
-            let wait_us = longest.unwrap_or_default().as_micros() as u64;
-            plan.settle_within_us = plan.settle_within_us.saturating_add(wait_us);
-        }
-    }
-
-    /// Gives every cluster the hosts of the others and the limits of the whole run, and adds the links between sites.
-    fn connect(&mut self, sites: &mut Sites, scenario: &Scenario) {
-        let longest = sites.others.iter().map(|plan| plan.time_limit_us).fold(self.time_limit_us, u64::max);
-        self.time_limit_us =
-            longest.saturating_add((sites.settle_timeout().as_micros() as u64).saturating_mul(2));
-        let count = self.hosts.len() as u32;
-        sites.all.iter_mut().for_each(|site| site.ids.count = count);
-        for (plan, site) in sites.others.iter_mut().zip(&sites.all[1..]) {
-            let own = plan.hosts.len() as u32;
-            for host in (own..count).map(HostId) {
-                push_client(&mut plan.hosts, self.host_name(site.ids.to_world(host)).to_owned());
-            }
-            plan.foreign_hosts = count - own;
-            // The first cluster keeps the time.
-            for phase in plan.phases.iter_mut().filter(|phase| matches!(phase.end, PhaseEnd::For { .. })) {
-                phase.end = PhaseEnd::For { length: Micros(0) };
-            }
-        }
-        for link in &scenario.sites.links {
-            let [one, other] =
-                link.between.each_ref().map(|name| sites.all[sites.index_of(name)].hosts.clone());
-            self.network.links.push(PlannedLink {
-                one,
-                other,
-                latency: link.latency.clone(),
-                loss_ppm: link.loss.map(|loss| loss.0),
-            });
-        }
-    }
-
     /// Returns the remedy if this cluster cannot create the topic of a coordinator that a flow into it needs.
     fn missing_coordinator(&self, config: &MirrorConfig) -> Option<String> {
         let broker = self.first_broker_config();
@@ -393,12 +244,93 @@ impl Plan {
             self.excess_replicas(TRANSACTION_STATE_TOPIC, broker.transaction_topic_replication_factor);
         offsets.or(transactions.filter(|_| config.is_exactly_once))
     }
+}
 
-    /// Checks that a flow can create its topics, and that no copy is a topic of the target's own.
-    fn check_mirror(&self, mirror: &PlannedMirror, span: Span, sites: &Sites) -> Result<(), PlanError> {
-        let plan = |cluster: usize| cluster.checked_sub(1).map_or(self, |other| &sites.others[other]);
-        let name = |cluster: usize| &sites.all[cluster].name;
-        let refuse = |reason| Err(PlanError::Mirror { flow: sites.flow_name(mirror), reason, span });
+// The steps that join the plans of the clusters, which are given by index.
+impl Sites {
+    fn copies_by(&self, mirror: &PlannedMirror, source: &Plan) -> Vec<String> {
+        let topics = source.topics.iter().map(|topic| &topic.name).chain(&source.copies);
+        topics.filter_map(|topic| self.copy_of(mirror, topic)).collect()
+    }
+
+    /// Sets [`Plan::copies`]. Each round follows the copies through one more flow.
+    fn add_copies(&self, plans: &mut [Plan]) {
+        for mirror in self.all.iter().flat_map(|_| &self.mirrors) {
+            for copy in self.copies_by(mirror, &plans[mirror.from]) {
+                if !plans[mirror.to].copies.contains(&copy) {
+                    plans[mirror.to].copies.push(copy);
+                }
+            }
+        }
+    }
+
+    /// Gives each cluster the time to abort MirrorMaker's transactions, and its readers the time to find new copies.
+    fn extend_time_limits(&self, plans: &mut [Plan]) {
+        for (cluster, plan) in plans.iter_mut().enumerate() {
+            let flows =
+                self.mirrors.iter().filter(|mirror| mirror.to == cluster).map(|mirror| mirror.config.typed());
+            let aborts =
+                flows.filter(|flow| flow.is_exactly_once).map(|flow| flow.producer.transaction_timeout);
+            let reads_copy =
+                |host| plan.subscriptions().any(|(own, topic)| own == host && plan.copies.contains(topic));
+            let readers = plan.consumer_configs().filter(|(host, _)| reads_copy(*host));
+            let wait =
+                readers.map(|(_, config)| config.metadata_max_age).chain(aborts).max().unwrap_or_default();
+            plan.settle_within_us = plan.settle_within_us.saturating_add(wait.as_micros() as u64);
+        }
+        let longest = plans.iter().map(|plan| plan.time_limit_us).max().unwrap_or(0);
+        plans[0].time_limit_us =
+            longest.saturating_add((self.settle_timeout().as_micros() as u64).saturating_mul(2));
+    }
+
+    /// Gives every cluster the hosts of the others, and adds the links between sites.
+    fn connect(&mut self, plans: &mut [Plan], scenario: &Scenario) {
+        let names = Vec::from_iter(plans.iter().flat_map(|plan| &plan.hosts).map(|host| host.name.clone()));
+        let mut ids = HostIds { first: 0, count: names.len() as u32 };
+        for (plan, site) in plans.iter_mut().zip(&mut self.all) {
+            let own = plan.hosts.len() as u32;
+            let hosts = plan.hosts().map(|(host, _)| ids.to_world(host));
+            site.hosts
+                .extend(hosts.filter(|host| self.mirrors.iter().all(|mirror| !mirror.nodes.contains(host))));
+            for producer in
+                plan.producers.iter().filter(|producer| plan.moved_clients.contains(&producer.host))
+            {
+                site.standby_producers
+                    .push(PlannedProducer { host: ids.to_world(producer.host), ..producer.clone() });
+            }
+            for member in plan.members.iter().filter(|member| plan.moved_clients.contains(&member.host)) {
+                site.standby_members
+                    .push(PlannedMember { host: ids.to_world(member.host), ..member.clone() });
+            }
+            for host in (own..ids.count).map(HostId) {
+                push_client(&mut plan.hosts, names[ids.to_world(host).0 as usize].clone());
+            }
+            (site.ids, plan.first_host, plan.foreign_hosts) = (ids, ids.first, ids.count - own);
+            ids.first += own;
+        }
+        // The first cluster keeps the time.
+        for phase in plans[1..].iter_mut().flat_map(|plan| &mut plan.phases) {
+            if matches!(phase.end, PhaseEnd::For { .. }) {
+                phase.end = PhaseEnd::For { length: Micros(0) };
+            }
+        }
+        for link in &scenario.sites.links {
+            let [one, other] =
+                link.between.each_ref().map(|name| self.all[self.index_of(name)].hosts.clone());
+            plans[0].network.links.push(PlannedLink {
+                one,
+                other,
+                latency: link.latency.clone(),
+                loss_ppm: link.loss.map(|loss| loss.0),
+            });
+        }
+    }
+
+    /// Checks that a flow can create its topics, and that the target's own clients write to no copy.
+    fn check_mirror(&self, mirror: &PlannedMirror, span: Span, plans: &[Plan]) -> Result<(), PlanError> {
+        let plan = |cluster: usize| &plans[cluster];
+        let name = |cluster: usize| &self.all[cluster].name;
+        let refuse = |reason| Err(PlanError::Mirror { flow: self.flow_name(mirror), reason, span });
         let config = mirror.config.typed();
         let internal = config.created_topics(name(mirror.from), name(mirror.to)).into_iter().map(|topic| {
             (
@@ -426,22 +358,12 @@ impl Plan {
         if let Some(remedy) = plan(mirror.to).missing_coordinator(config) {
             return refuse(format!("it finds no coordinator on {}: {remedy}", name(mirror.to)));
         }
-        // Each round follows the copies through one more flow.
-        let own = |cluster| plan(cluster).topics.iter().map(move |topic| (cluster, topic.name.clone()));
-        let mut topics = BTreeSet::from_iter((0..sites.all.len()).flat_map(own));
-        for flow in (1..sites.all.len()).flat_map(|_| &sites.mirrors) {
-            let sources = topics.iter().filter(|(cluster, _)| *cluster == flow.from);
-            let copies = Vec::from_iter(sources.filter_map(|(_, topic)| sites.copy_of(flow, topic)));
-            topics.extend(copies.into_iter().map(|copy| (flow.to, copy)));
-        }
-        let sources =
-            topics.into_iter().filter(|(cluster, _)| *cluster == mirror.from).map(|(_, topic)| topic);
-        match sources
-            .filter_map(|topic| sites.copy_of(mirror, &topic))
-            .find(|copy| plan(mirror.to).topics.iter().any(|own| own.name == *copy))
-        {
-            Some(copy) => refuse(format!(
-                "it would write to {copy}, which is a [[topic]] of {}: exclude it with `topics.exclude`. With \
+        let (source, target) = (plan(mirror.from), plan(mirror.to));
+        let copies = self.copies_by(mirror, source);
+        let mut written = target.written_topics().filter(|(host, _)| !target.moved_clients.contains(host));
+        match written.find(|(_, topic)| copies.contains(topic)) {
+            Some((_, copy)) => refuse(format!(
+                "it would write to {copy}, which clients of {} write: exclude it with `topics.exclude`. With \
                  IdentityReplicationPolicy in a cycle of flows, MirrorMaker copies each record without end",
                 name(mirror.to)
             )),
@@ -450,8 +372,7 @@ impl Plan {
     }
 }
 
-fn without_bootstrap_list<T: FromConfigMap>(config: &Configs<T>) -> Result<Configs<T>, PlanError> {
-    let mut values = (**config).clone();
-    values.remove("bootstrap.servers");
-    parse_configs("a standby client", values)
+/// Returns the lowest number that no writer of any cluster has.
+fn next_writer(plans: &[Plan]) -> u32 {
+    plans.iter().flat_map(Plan::writers).map(|(number, _)| number).max().unwrap_or(0) + 1
 }

@@ -115,8 +115,6 @@ impl RunChecker for KafkaChecker {
 
 /// Derives the checker's configuration from a plan.
 fn checker_config(plan: &Plan) -> CheckerConfig {
-    let after_failback = plan.failback_site().map(|site| plan.clone().with_standby_producers(site));
-    let plan = after_failback.as_ref().unwrap_or(plan);
     let consumers = plan.consumers.iter().map(|consumer| {
         let config = consumer.config.typed();
         ConsumerSpec {
@@ -166,14 +164,8 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         group_operations: operations(plan, group_operation),
         quotas: operations(plan, quota),
         has_external_clients,
-        may_have_foreign_groups: plan.has_other_clusters() && plan.sites.is_none(),
         has_mirrors: plan.sites.is_some(),
-        moved_producers: plan
-            .producers
-            .iter()
-            .filter(|one| plan.is_foreign(one.host))
-            .map(|one| one.number)
-            .collect(),
+        moved_clients: plan.moved_clients.clone(),
         settings: settings(plan),
         max_clock_skew: clocks.max_skew,
         max_clock_gain: clocks.gain,
@@ -307,6 +299,14 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.slow_transactions.extend(slow_transaction(member, broker));
         let work = member.max_processing_us();
         group.max_processing_time = Duration::from_micros(work).max(group.max_processing_time);
+    }
+    for group in groups.values_mut().filter(|group| !plan.moved_clients.contains(&group.members[0])) {
+        let originals = group.subscriptions.iter().filter(|(host, _)| !plan.moved_clients.contains(host));
+        (group.topics, group.failback_topics) = group
+            .topics
+            .iter()
+            .cloned()
+            .partition(|topic| originals.clone().any(|(_, own)| own.contains(topic)));
     }
     groups.iter_mut().for_each(|(id, group)| group.blocking_setting = group_misconfiguration(plan, id));
     groups
@@ -465,6 +465,7 @@ fn settings(plan: &Plan) -> PlannedSettings {
         nodes,
         brokers: brokers.collect(),
         topics: btree_map(internal.into_iter().chain(shares).chain(remote).chain(planned)),
+        copies: plan.copies.clone(),
         has_mirrored_topics: plan.has_other_clusters(),
         initial_min_isr: initial_min_isr(plan),
         changes,

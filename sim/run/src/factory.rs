@@ -188,8 +188,7 @@ fn produce(plan: &Plan, producer: &PlannedProducer) -> ProduceLoad {
         resends: producer.resends,
         exit: producer.exit,
         transactions: producer.transactions,
-        shares_transactional_id: plan.shared_transactional_id(producer).is_some()
-            || plan.has_transactional_successor(producer),
+        shares_transactional_id: plan.shared_transactional_id(producer).is_some(),
         checkpoint: Default::default(),
         start_at: Instant::ZERO,
         gauge: Gauge::default(),
@@ -310,13 +309,14 @@ fn stream_load(
         defects: plan.defect_set(),
     };
     let threads = plan.members.iter().filter(|other| plan.process_of(other.host) == member.host);
+    let in_world = |host: HostId| HostId(plan.first_host + host.0);
     let thread = |own: &PlannedMember| {
-        Some(ThreadSpec { host: own.host, member: group_member(plan, own), number: own.number()? })
+        Some(ThreadSpec { host: in_world(own.host), member: group_member(plan, own), number: own.number()? })
     };
     Ok(StreamLoad {
         application: Arc::new(application),
         threads: threads.filter_map(thread).collect(),
-        global_thread: stream.global.as_ref().map(|global| global.thread),
+        global_thread: stream.global.as_ref().map(|global| in_world(global.thread)),
     })
 }
 

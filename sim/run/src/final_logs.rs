@@ -1,6 +1,7 @@
 //! Reads the logs at the end of a run. They are the final evidence of which records were written, how often
 //! and in which order.
 
+use broker::collections::VecMap;
 use broker::defects::{DefectSet, TieringDefect};
 use broker::ids::{LogId, Offset};
 use broker::io::Disk;
@@ -12,19 +13,19 @@ use broker::tiered::{RemoteLog, RemoteSegments};
 use broker::time::Instant;
 use engine::nemesis::ClusterView;
 use plan::history::{Value, raw};
-use plan::{HostId, Plan, PlannedProducer};
+use plan::{HostId, Plan};
+use state::sites::RecordDigest;
 use state::{FinalLog, FinalLogs, StreamContents};
+
+use crate::simulate::FinalData;
 
 /// The size of one read, in bytes.
 const READ_BYTES: usize = 256 * 1024;
 
 /// Reads the committed records of each partition leader's log, as the next boot would recover it. Internal
 /// topics are skipped. An unreadable log counts as empty.
-pub(super) fn logs(
-    plan: &Plan,
-    view: &ClusterView,
-    disks: Vec<Box<dyn Disk>>,
-) -> (FinalLogs, StreamContents) {
+pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -> FinalData {
+    let mut digests = VecMap::<_, Vec<_>>::new();
     let (mut held, mut contents) = (Vec::new(), StreamContents::new());
     for (host, mut disk) in (0..).map(HostId).zip(disks) {
         for (log, location) in find_logs(&*disk) {
@@ -43,6 +44,13 @@ pub(super) fn logs(
                 // A log that is mostly deleted or compacted must not reserve much.
                 whole.iter_mut().for_each(|all| all.reserve(readable.clamp(0, 1 << 18) as usize));
                 let keep = |batch: &Batch| {
+                    if plan.has_other_clusters() {
+                        let records = batch.records().map_while(Result::ok);
+                        digests
+                            .entry(partition.clone())
+                            .or_default()
+                            .extend(records.map(|record| RecordDigest::of(&record)));
+                    }
                     if let Some(all) = &mut whole {
                         let records =
                             batch.records().map_while(Result::ok).filter(|one| one.offset < readable);
@@ -60,17 +68,20 @@ pub(super) fn logs(
             }
         }
     }
-    (held.into_iter().collect(), contents)
+    FinalData { logs: held.into_iter().collect(), contents, digests, ..FinalData::default() }
 }
 
-/// Returns the topics and records of the plan's own clients and of the producers that have moved to it, without copies.
-pub(super) fn of_own_clients(plan: &Plan, moved: &[PlannedProducer], logs: &FinalLogs) -> FinalLogs {
-    let topics = || plan.topics.iter().map(|topic| &topic.name).chain(moved.iter().map(|one| &one.topic));
-    let is_own =
-        |value: Value| is_simulated(plan, value) || moved.iter().any(|one| one.number == value.load());
+/// Returns the topics and records of the plan's own clients, without copies.
+pub(super) fn of_own_clients(plan: &Plan, logs: &FinalLogs) -> FinalLogs {
+    let topics = || {
+        plan.topics
+            .iter()
+            .map(|topic| &topic.name)
+            .chain(plan.producers.iter().map(|producer| &producer.topic))
+    };
     let own = logs.iter().filter(|(partition, _)| topics().any(|topic| **topic == *partition.topic));
     own.map(|(partition, log)| {
-        (partition.clone(), log.iter().filter(|record| is_own(record.value)).collect())
+        (partition.clone(), log.iter().filter(|record| is_simulated(plan, record.value)).collect())
     })
     .collect()
 }

@@ -1,7 +1,7 @@
 //! The outcome of a run: all the data that a report is built from.
 
 use broker::time::Instant;
-use checks::{CheckResults, PermittedLoss};
+use checks::{CheckResults, Measurements, PermittedLoss};
 use diagnosis::{Diagnosis, ExplainQuery};
 use engine::nemesis::PhaseRecord;
 use engine::world::Traffic;
@@ -62,7 +62,7 @@ pub struct Outcome {
     pub warnings: Vec<String>,
     /// All events in order, if a trace was requested.
     pub trace: Option<Vec<TraceEvent>>,
-    /// The outcome of each further cluster, with its own plan and trace. The results above include theirs.
+    /// The outcome of each further cluster, with its own plan, trace and measurements. The other results include theirs.
     pub other_clusters: Vec<Outcome>,
 }
 
@@ -73,6 +73,11 @@ impl Outcome {
     /// Returns the outcome of each cluster, beginning with this one.
     pub fn clusters(&self) -> impl Iterator<Item = &Outcome> {
         std::iter::once(self).chain(&self.other_clusters)
+    }
+
+    /// Returns the measurements of each cluster, in the order of [`Outcome::clusters`].
+    pub fn measurements(&self) -> impl Iterator<Item = &Measurements> {
+        self.clusters().map(|cluster| &cluster.check_results.measurements)
     }
 
     /// Returns the outcome of the further cluster that has made a finding, its host ids, and the query in those ids.

@@ -161,15 +161,7 @@ impl Recorder {
         }
     }
 
-    /// Records an event of a moved producer, which the checker knows but the view does not.
-    pub fn record_for_checker(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
-        let event = self.fingerprint.event(at, host, &data);
-        self.line(event, at, host, || format!("{data:?}"));
-        self.pending.push(TraceEvent { event, at, host, data });
-        self.check_pending();
-    }
-
-    /// Records an event that is outside of what the view and the checker know, such as one of a moved group.
+    /// Records an event that is outside of what the view and the checker know, such as one of MirrorMaker's group.
     pub fn record_unchecked(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
         self.check_pending();
         let event = TraceEvent { event: self.fingerprint.event(at, host, &data), at, host, data };

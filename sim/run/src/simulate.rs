@@ -3,15 +3,18 @@
 use std::any::Any;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use broker::collections::VecMap;
+use broker::ids::TopicPartition;
 use broker::io::Disk;
 use broker::time::{Duration, Instant};
 use checks::{CheckResults, Finding};
 use diagnosis::{Diagnosis, ExitRemedy};
 use engine::host;
 use engine::world::{Observer, Traffic, WorldSpec};
-use plan::{Plan, Site};
+use plan::Plan;
 use reports::model::{EndReason, Goal, ProcessExit};
 use scenarios::model::PhaseKind;
+use state::sites::RecordDigest;
 use state::{FinalLogs, SiteModel, StreamContents};
 
 use super::checking::{FinalState, NoChecker, RunChecker};
@@ -149,8 +152,8 @@ fn run_recorded(
         }
     };
     let keep = recorder.options;
-    let recorder_of = |cluster, other: Plan, site: &Site| {
-        let checker = (setup.checker)(&other.clone().with_standby_producers(site));
+    let recorder_of = |cluster, other: Plan| {
+        let checker = (setup.checker)(&other);
         let branch_point = options.branch_point.map(|point| point.for_cluster(cluster, &plan));
         Recorder::new(other, options.inert_faults, checker, keep).with_branch_point(branch_point)
     };
@@ -231,6 +234,8 @@ pub(super) fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndR
 pub(super) struct FinalData {
     pub logs: FinalLogs,
     pub contents: StreamContents,
+    /// The content of each record, if the run has several clusters.
+    pub digests: VecMap<TopicPartition, Vec<RecordDigest>>,
     /// The model of all clusters, for the first of several.
     pub sites: Option<Arc<SiteModel>>,
     pub other_clusters: Vec<Outcome>,
@@ -239,8 +244,7 @@ pub(super) struct FinalData {
 impl FinalData {
     /// Reads the leaders' logs from the disks of a cluster's hosts.
     pub fn read(recorder: &Recorder, disks: Vec<Box<dyn Disk>>) -> FinalData {
-        let (logs, contents) = final_logs::logs(&recorder.plan, &recorder.view, disks);
-        FinalData { logs, contents, ..FinalData::default() }
+        final_logs::logs(&recorder.plan, &recorder.view, disks)
     }
 }
 

@@ -23,9 +23,11 @@ pub(super) fn world_spec(
     factory: &dyn ProgramFactory,
     wall_watchdog: Duration,
 ) -> Result<WorldSpec, RunError> {
-    let mut hosts = host_specs(plan, factory, |host| !plan.is_foreign(host))?;
-    if let Some(sites) = &plan.sites {
-        super::clusters::add_other_hosts(&mut hosts, plan, sites, factory)?;
+    let mut hosts = host_specs(plan, factory)?;
+    for other in plan.clusters().skip(1) {
+        for host in host_specs(&plan.with_run_settings(other), factory)? {
+            hosts.push(HostSpec { id: HostId(hosts.len() as u32), ..host });
+        }
     }
     Ok(WorldSpec {
         seed: plan.seed,
@@ -38,19 +40,15 @@ pub(super) fn world_spec(
     })
 }
 
-/// Builds the selected hosts of a plan.
-pub(super) fn host_specs(
-    plan: &Plan,
-    factory: &dyn ProgramFactory,
-    is_selected: impl Fn(HostId) -> bool,
-) -> Result<Vec<HostSpec>, RunError> {
+/// Builds the hosts of one cluster.
+fn host_specs(plan: &Plan, factory: &dyn ProgramFactory) -> Result<Vec<HostSpec>, RunError> {
     let (mut hosts, seen) = (Vec::new(), SlowRecordsSeen::default());
     let provisioned_later = plan.migration_controllers();
     let mut applications = factory.application_programs(plan);
     let store = plan.has_tiered_storage().then(|| {
         SharedStore::new(&LatencyDist::of(&plan.tiered_storage.latency), plan.tiered_storage.errors.0)
     });
-    for (id, host) in plan.hosts().filter(|(id, _)| is_selected(*id)) {
+    for (id, host) in plan.hosts().filter(|(id, _)| !plan.is_foreign(*id)) {
         let is_node = host.kind.is_server();
         hosts.push(HostSpec {
             id,

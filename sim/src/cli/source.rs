@@ -64,7 +64,7 @@ impl FailingRun {
 
 /// Returns a line with the option that turns the longest outage or stall into a violation, if there was one.
 fn limit_hint(outcome: &Outcome, action: &str) -> Option<String> {
-    let longest_us = outcome.check_results.measurements.longest_outage_us();
+    let longest_us = outcome.measurements().map(|measured| measured.longest_outage_us()).max()?;
     let half = Some(longest_us / 2_000_000).filter(|seconds| *seconds > 0)?;
     let longest = reports::time::seconds(longest_us);
     Some(format!(

@@ -2,10 +2,8 @@
 
 use broker::wire::ApiKey;
 use scenarios::faults::{self, admin};
-use scenarios::model::Target::{Brokers, Controllers};
-use scenarios::model::{
-    DiskMode, Failover, FaultAction, Heal, Links, Operation, SiteAction, StoreCall, Target,
-};
+use scenarios::model::Target::{self, Brokers, Controllers};
+use scenarios::model::{DiskMode, FaultAction, Heal, Links, Operation, SiteAction, StoreCall};
 
 use super::targets::Role::{Any, Broker, Client, Consumer, Controller, Follower, Member, Observer, Voter};
 use super::targets::TargetPicker;
@@ -138,7 +136,7 @@ const ZOMBIES: &[ActionKind] = &[
 const MIRRORS: &[ActionKind] = &[
     (4, &[|pick| pick.mirror_node().map(faults::crash), |pick| pick.mirror_node().map(faults::pause)]),
     (2, &[|pick| Some(FaultAction::Site(SiteAction::Partition(pick.flow()?)))]),
-    (2, &[|pick| pick.flow().map(|[_, to]| FaultAction::Site(SiteAction::Failover(Failover::to(&to))))]),
+    (2, &[|pick| Some(FaultAction::Site(SiteAction::Failover(pick.failover()?)))]),
     (1, &[|pick| pick.flow().map(|[from, _]| FaultAction::Site(SiteAction::Lose(from)))]),
     (2, &[CRASH, MOVE_LEADER]),
 ];

@@ -363,7 +363,6 @@ fn leaf(
 impl Leaf {
     fn of(outcome: Outcome, steps: Steps) -> Leaf {
         let (harm, internal) = harm(&outcome);
-        let measured = &outcome.check_results.measurements;
         Leaf {
             // A run that was stopped on purpose is notable only if it has a violation.
             problem: Problem::of(&outcome).filter(|problem| !steps.is_pruned || problem.is_violation()),
@@ -374,14 +373,23 @@ impl Leaf {
             affected_records: harm,
             lost_internal_records: internal,
             unavailable_us: unavailable_us(&outcome),
-            stall_us: measured
-                .groups
-                .values()
+            stall_us: outcome
+                .measurements()
+                .flat_map(|measured| measured.groups.values())
                 .map(|group| group.longest_stall_us())
-                .chain(measured.share_groups.values().map(|group| group.longest_wait_us))
+                .chain(
+                    outcome
+                        .measurements()
+                        .flat_map(|measured| measured.share_groups.values())
+                        .map(|group| group.longest_wait_us),
+                )
                 .max()
                 .unwrap_or(0),
-            dropped_records: measured.dropped_records.iter().map(|dropped| dropped.count).sum(),
+            dropped_records: outcome
+                .measurements()
+                .flat_map(|measured| measured.dropped_records.iter())
+                .map(|dropped| dropped.count)
+                .sum(),
             is_idle: outcome.unfired.iter().any(|fault| script::is_step(&fault.id)),
             fingerprint: outcome.fingerprint,
             events: outcome.events,
@@ -404,6 +412,9 @@ fn harm(outcome: &Outcome) -> (BTreeMap<Anomaly, u64>, u64) {
 }
 
 fn unavailable_us(outcome: &Outcome) -> u64 {
-    let all = outcome.check_results.measurements.availability.values().flat_map(|one| &one.windows);
+    let all = outcome
+        .measurements()
+        .flat_map(|measured| measured.availability.values())
+        .flat_map(|one| &one.windows);
     all.map(|window| window.to_us - window.from_us).max().unwrap_or(0)
 }

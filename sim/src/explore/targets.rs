@@ -5,7 +5,7 @@ use broker::ids::{NodeId, TopicPartition};
 use broker::time::Duration;
 use broker::wire::ApiKey;
 use scenarios::faults::{self, HostFault};
-use scenarios::model::{Message, MessageFilter, Micros, PartitionRef, Target};
+use scenarios::model::{Failover, Message, MessageFilter, Micros, PartitionRef, Target};
 
 use crate::language::{request, response};
 use crate::plan::{HostId, Plan, PlannedMember};
@@ -54,6 +54,14 @@ impl TargetPicker<'_> {
             Vec::from_iter(sites.mirrors.iter().filter(|mirror| mirror.from == 0).map(|mirror| mirror.to));
         (!targets.is_empty())
             .then(|| [0, self.rng.pick(&targets)].map(|cluster| sites.all[cluster].name.clone()))
+    }
+
+    /// Chooses a failover that can be simulated.
+    pub fn failover(&mut self) -> Option<Failover> {
+        let (plan, [_, to]) = (self.run_state.plan, self.flow()?);
+        let (target, failover) =
+            (plan.clusters().nth(plan.sites.as_ref()?.index_of(&to))?, Failover::to(&to));
+        plan.failover_obstacle(target, failover.clients).is_none().then_some(failover)
     }
 
     /// Chooses a node of MirrorMaker.

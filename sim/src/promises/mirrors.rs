@@ -23,8 +23,6 @@ struct Flow {
     /// The `auto.offset.reset` of a movable group that does not start at the earliest offset.
     reset_policy: Option<String>,
     has_groups: bool,
-    /// The group id of a reader that stays behind when its producers move to the target.
-    unmovable_reader: Option<String>,
     /// A topic of the source's producers that the flow does not copy.
     excluded_topic: Option<String>,
     /// Whether a movable group has a protocol that the target lacks.
@@ -160,19 +158,6 @@ const RULES: &[Rule<Flow>] = &[
         causes: &[GroupMoved],
         source: "KAFKA-9726",
     },
-    Rule {
-        modes: &[SiteFailover, SiteLoss],
-        effect: "are not consumed on the target",
-        setting: |flow| {
-            setting(
-                true,
-                format!("{}, which a failover does not move", flow.unmovable_reader.as_ref()?),
-                &["a [[group]] in its place"],
-            )
-        },
-        causes: &[GroupMoved],
-        source: "KIP-545",
-    },
 ];
 
 /// Returns the retention with which the copy of a topic keeps less than the topic. A target without tiered storage
@@ -198,24 +183,15 @@ pub(super) fn promises(plan: &Plan) -> Vec<Guarantee> {
         let (config, target) = (mirror.config.typed().clone(), clusters[mirror.to].first_controller_config());
         let min_isr =
             TopicConfig::resolve(target, &Default::default()).map_or(1, |topic| topic.min_insync_replicas);
-        let members = &sites.all[mirror.to].standby_members;
+        let members = Vec::from_iter(plan.movable_members().filter(|_| sites.accepts_clients(mirror.to)));
         let flow = Flow {
-            has_transactions: clusters[mirror.from].has_transactions()
-                || sites.all[mirror.from].standby_producers.iter().any(|one| one.transactions.is_some()),
+            has_transactions: clusters[mirror.from].has_transactions(),
             min_isr: if config.replication_factor == 1 { 1 } else { min_isr },
             reset_policy: members
                 .iter()
                 .find_map(|one| one.config.typed().consumer.skipping_reset_policy())
                 .map(|policy| policy.to_string()),
             has_groups: !members.is_empty(),
-            unmovable_reader: plan
-                .unmovable_readers()
-                .into_iter()
-                .find(|(_, topic)| {
-                    mirror.to != 0
-                        && sites.all[mirror.to].standby_producers.iter().any(|one| one.topic == *topic)
-                })
-                .map(|(id, _)| id.to_owned()),
             excluded_topic: clusters[mirror.from]
                 .producers
                 .iter()

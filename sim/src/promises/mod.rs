@@ -47,9 +47,13 @@ use storage::Storage;
 
 /// Returns all guarantees of a plan, both kept and broken: flows, then the topics, groups and quorum of each cluster.
 pub fn promises(plan: &Plan) -> Vec<Guarantee> {
-    let mut all = [mirrors::promises(plan), of_cluster(plan)].concat();
+    // The clients that a failback starts have the settings of their originals.
+    let mut first = plan.clone();
+    first.producers.retain(|producer| !plan.moved_clients.contains(&producer.host));
+    first.members.retain(|member| !plan.moved_clients.contains(&member.host));
+    let mut all = [mirrors::promises(plan), of_cluster(&first)].concat();
     for (other, site) in plan.sites.iter().flat_map(|sites| sites.others.iter().zip(&sites.all[1..])) {
-        for mut promise in of_cluster(&other.clone().with_standby_producers(site)) {
+        for mut promise in of_cluster(other) {
             promise.subject += &format!("@{}", site.name);
             promise.details.cluster = Some(site.name.clone());
             all.push(promise);

@@ -9,6 +9,7 @@ use scenarios::model::Producer;
 use crate::diagnosis::Change;
 use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::{Plan, PlannedTopic, ReplicationKeys};
+use crate::triage::cluster::ClusterTables;
 
 /// The tables of a scenario that describe clients.
 const CLIENT_TABLES: [&str; 6] = ["producer", "consumer", "group", "share_group", "transform", "stream"];
@@ -33,16 +34,25 @@ const BROKER_DEFAULTS: [(&str, &str); 10] = [
 ///
 /// Fails if the changed scenario is invalid.
 pub fn apply(parsed: &Parsed, plan: &Plan, changes: &[Change]) -> Result<(Parsed, Plan), ScenarioError> {
-    let mut editor = Editor { draft: Draft::of(parsed), plan };
-    editor.draft.remove("sweep");
-    let is_undeclared = |name: &String| !name.starts_with("__") && editor.topic(name).is_none();
-    if changes.iter().any(|change| matches!(change, Change::Replicas { topic, .. } if is_undeclared(topic))) {
-        editor.declare_topics();
+    let original = Draft::of(parsed);
+    let mut draft = original.clone();
+    draft.remove("sweep");
+    for cluster in ClusterTables::all(&original, &parsed.scenario, plan) {
+        let mut editor = Editor { draft, plan: cluster.plan, cluster };
+        let changes = Vec::from_iter(changes.iter().filter(|change| editor.is_concerned(change)));
+        let is_undeclared = |name: &String| editor.has_topic(name) && editor.topic(name).is_none();
+        if changes
+            .iter()
+            .any(|change| matches!(change, Change::Replicas { topic, .. } if is_undeclared(topic)))
+        {
+            editor.declare_topics();
+        }
+        // A change may be valid only after the ones that follow it, as idempotence needs acks=all.
+        changes.iter().rev().for_each(|change| editor.apply(change));
+        draft = editor.draft;
     }
-    // A change may be valid only after the ones that follow it, as idempotence needs acks=all.
-    changes.iter().rev().for_each(|change| editor.apply(change));
     // A remedy must be valid as an edit of the user's file, so the result is validated as a file.
-    let changed = LANGUAGE.parse("remedy.toml", &editor.draft.to_string()).map_err(ScenarioError::File)?;
+    let changed = LANGUAGE.parse("remedy.toml", &draft.to_string()).map_err(ScenarioError::File)?;
     let plan = Plan::build(&changed, plan.seed)?;
     Ok((changed, plan))
 }
@@ -59,9 +69,39 @@ fn typed(value: &str) -> DraftValue {
 struct Editor<'a> {
     draft: Draft,
     plan: &'a Plan,
+    cluster: ClusterTables<'a>,
 }
 
 impl<'a> Editor<'a> {
+    fn has_topic(&self, name: &str) -> bool {
+        self.plan.topics.iter().any(|topic| topic.name == name)
+    }
+
+    /// Returns whether a change applies to this cluster. One of the whole file is made with the first.
+    fn is_concerned(&self, change: &Change) -> bool {
+        let plan = self.plan;
+        match change {
+            Change::SizeLimit { topic, .. }
+            | Change::MinIsr { topic, .. }
+            | Change::Replicas { topic, .. } => {
+                topic.starts_with("__") || self.has_topic(topic) || plan.copies.contains(topic)
+            }
+            Change::Reassign(removed) => removed.len() < plan.initial_broker_count(),
+            Change::Controllers(count) => *count > plan.quorum_members().len(),
+            Change::Feature(_) => !plan.is_zookeeper_mode() || plan.migrates(),
+            Change::RestartPolicy(group) => self.cluster.scenario.group_ids().any(|id| id == group),
+            Change::OwnTransactionalIds => true,
+            _ => self.cluster.key().is_none(),
+        }
+    }
+
+    /// Appends a table of this cluster to a list.
+    fn push<'k>(&mut self, list: &str, keys: impl IntoIterator<Item = (&'k str, DraftValue)>) {
+        let name = self.cluster.key().and(self.cluster.scenario.cluster.name.as_deref());
+        let keys = keys.into_iter().chain(name.map(|name| ("cluster", name.into())));
+        self.draft.push_value(list, DraftValue::table(keys));
+    }
+
     fn apply(&mut self, change: &Change) {
         match change {
             Change::Clients(name @ "request.timeout.ms", value) => {
@@ -80,6 +120,7 @@ impl<'a> Editor<'a> {
                 }
             }
             Change::Brokers(name, value) => {
+                self.set(&format!("broker.config.{name}"), typed(value));
                 self.set_on_nodes(name, &typed(value));
                 self.overwrite(&format!(".config.{name}"), &typed(value));
             }
@@ -99,7 +140,7 @@ impl<'a> Editor<'a> {
                 if self.plan.voters().iter().any(|voter| self.plan.brokers().contains(voter)) {
                     self.grow_to(*count);
                 }
-                self.set(self.plan.quorum().size_key(), *count);
+                self.set_in_cluster(self.plan.quorum().size_key(), *count);
             }
             Change::Feature(name) => self.enable_feature(name),
             Change::NoQuota(name) => self.overwrite(&format!(".quota.{name}"), &0.into()),
@@ -111,8 +152,7 @@ impl<'a> Editor<'a> {
             }
             Change::RestartPolicy(group) => {
                 let target = format!("members({group})");
-                self.draft
-                    .push_value("restart_policy", DraftValue::table([("target", target.as_str().into())]));
+                self.push("restart_policy", [("target", target.as_str().into())]);
             }
             Change::AwaitReady | Change::AwaitReadyAfterWipe => self.await_ready(),
             Change::NoThrottle => {
@@ -174,6 +214,10 @@ impl<'a> Editor<'a> {
         self.draft.set_value(path, value.into());
     }
 
+    fn set_in_cluster(&mut self, path: &str, value: impl Into<DraftValue>) {
+        self.set(&self.cluster.path(path.to_owned()), value);
+    }
+
     /// Sets a config in these tables, unless the result is invalid. Returns whether it was set.
     fn set_if_valid(&mut self, tables: &[&str], name: &str, value: &DraftValue) -> bool {
         let mut changed = self.draft.clone();
@@ -217,7 +261,7 @@ impl<'a> Editor<'a> {
     }
 
     fn set_on_nodes(&mut self, name: &str, value: &DraftValue) {
-        self.set(&format!("broker.config.{name}"), value.clone());
+        self.set_in_cluster(&format!("broker.config.{name}"), value.clone());
         self.set_if_valid(&["controller"], name, value);
     }
 
@@ -238,7 +282,8 @@ impl<'a> Editor<'a> {
     /// Returns the path and the plan of a topic, if the file declares it.
     fn topic(&self, name: &str) -> Option<(String, &'a PlannedTopic)> {
         let (index, topic) = self.plan.topics.iter().enumerate().find(|(_, topic)| topic.name == name)?;
-        Some((self.draft.get(&format!("topic.{index}"))?.path, topic))
+        let index = self.cluster.in_draft(&self.draft).indexes("topic").nth(index)?;
+        Some((format!("topic.{index}"), topic))
     }
 
     /// Adds a table for each topic that an application would create, so that its replicas can be changed.
@@ -247,26 +292,31 @@ impl<'a> Editor<'a> {
             Vec::from_iter(self.plan.topics.iter().filter(|topic| self.topic(&topic.name).is_none()));
         for topic in undeclared {
             let config = topic.config.iter().map(|(name, value)| (name.as_str(), typed(value)));
-            let table = DraftValue::table([
-                ("name", topic.name.as_str().into()),
-                ("partitions", topic.partitions.into()),
-                ("replication_factor", topic.replication_factor.into()),
-                ("config", DraftValue::table(config)),
-            ]);
-            self.draft.push_value("topic", table);
+            self.push(
+                "topic",
+                [
+                    ("name", topic.name.as_str().into()),
+                    ("partitions", topic.partitions.into()),
+                    ("replication_factor", topic.replication_factor.into()),
+                    ("config", DraftValue::table(config)),
+                ],
+            );
         }
     }
 
     fn grow_to(&mut self, brokers: usize) {
         if brokers > self.plan.initial_broker_count() {
-            self.set("cluster.brokers", brokers);
-            self.set(self.plan.quorum().size_key(), self.plan.quorum_members().len());
+            self.set_in_cluster("cluster.brokers", brokers);
+            self.set_in_cluster(self.plan.quorum().size_key(), self.plan.quorum_members().len());
         }
     }
 
     fn set_replicas(&mut self, name: &str, count: usize) {
         self.grow_to(count);
         let Some((table, topic)) = self.topic(name) else {
+            if self.plan.is_written_by_mirror(name) {
+                return self.set_in_all(&["mirror"], "replication.factor", &count.into());
+            }
             return self.set_on_nodes(ReplicationKeys::of(name).factor, &count.into());
         };
         let Some(mut assignment) = topic.assignment.clone() else {
@@ -301,7 +351,7 @@ impl<'a> Editor<'a> {
         let mut features = self.plan.features.clone();
         features.insert(name.to_owned(), 1);
         let levels = features.iter().map(|(name, level)| (name.as_str(), DraftValue::from(*level)));
-        self.set("cluster.features", DraftValue::table(levels));
+        self.set_in_cluster("cluster.features", DraftValue::table(levels));
         for part in self.draft.parts().into_iter().filter(|part| part.value == format!("{name:?}")) {
             if let Some(fault) = part.path.strip_suffix(".update_feature.name") {
                 self.set(&format!("{fault}.update_feature.level"), 1);

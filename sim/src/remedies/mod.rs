@@ -102,7 +102,7 @@ fn outages(outcome: &Outcome) -> impl Iterator<Item = &OutageRemedy> {
 }
 
 fn has_outage(outcome: &Outcome, topic: &str, cause: OutageCause) -> bool {
-    let partitions = outcome.check_results.measurements.availability.iter();
+    let partitions = outcome.measurements().flat_map(|measured| &measured.availability);
     partitions
         .filter(|(partition, _)| partition.rsplit_once('/').is_some_and(|(name, _)| name == topic))
         .flat_map(|(_, availability)| &availability.windows)

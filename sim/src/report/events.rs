@@ -30,10 +30,11 @@ pub(super) fn time(outcome: &Outcome) -> m::TimeSpan {
     m::TimeSpan { end_us: outcome.at.0, skipped_us: outcome.skipped_us, phases: phases.collect() }
 }
 
+/// Returns the counts of elections. Those of controllers are among the measurements.
 pub(super) fn elections(outcome: &Outcome) -> m::Elections {
     let coverage = &outcome.check_results.coverage;
     m::Elections {
-        controller: outcome.check_results.measurements.controller_elections.clone(),
+        controller: Vec::new(),
         partition_clean: coverage.leader_changes.saturating_sub(coverage.unclean_elections),
         partition_unclean: coverage.unclean_elections,
     }

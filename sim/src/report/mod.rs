@@ -34,6 +34,7 @@ pub use origin::ScenarioSource;
 pub(crate) use trace::metadata_record;
 pub use trace::{TraceLevel, TracePrinter};
 
+use crate::checks::Measurements;
 use crate::run::Outcome;
 
 /// Returns the name, version and source digest of this build.
@@ -47,7 +48,7 @@ pub fn tool() -> Tool {
 
 /// Builds the report of one run.
 pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
-    let (plan, measured) = (&outcome.plan, &outcome.check_results.measurements);
+    let plan = &outcome.plan;
     let seed = Seed(plan.seed.0);
     let mut report = Report::without_results(tool(), origin.scenario(), seed, expected(outcome));
     report.plan_digest = plan.digest();
@@ -62,28 +63,23 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.faults = outcome.stats.faults.clone();
     report.unfired_faults = outcome.unfired.clone();
     report.operations = outcome.operations.clone();
-    report.operations.recreated_topics = measured.recreated_topics.clone();
     report.goals = outcome.reach.clone();
     report.checks = findings::checks(outcome);
     report.permitted_anomalies = findings::permitted_losses(outcome);
     report.guarantees = crate::promises::promises(plan);
     report.panics = outcome.stats.panics.clone();
-    report.failovers = measured.failovers.clone();
-    report.availability = measured.availability.clone();
-    report.isr_changes = measured.isr_changes.clone();
-    report.truncations = measured.truncations.clone();
-    report.dropped_records = measured.dropped_records.clone();
-    report.external = measured.external.clone();
-    report.notices = measured.notices.clone();
     report.delays = outcome.stats.delays(plan, outcome.at);
-    report.summarize_failovers();
     report.elections = events::elections(outcome);
+    for (cluster, measured) in outcome.measurements().enumerate() {
+        let site = plan.sites.as_ref().filter(|_| cluster > 0).map(|sites| &sites.all[cluster]);
+        add_measurements(
+            &mut report,
+            measured.clone(),
+            &site.map_or(String::new(), |site| format!("@{}", site.name)),
+        );
+    }
+    report.summarize_failovers();
     report.clients = clients(outcome);
-    report.groups = measured.groups.clone();
-    report.tiered_topics = measured.tiered_topics.clone();
-    report.share_groups = measured.share_groups.clone();
-    report.mirroring = measured.mirroring.clone();
-    report.streams = measured.streams.clone();
     report.coverage = findings::coverage(outcome);
     report.config = config(origin);
     let names = OwnNames::of(&origin.parsed, plan).translate(&mut report);
@@ -92,6 +88,57 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
         report.reproduce = origin.reproduce(seed, stop_event(&report));
     }
     report
+}
+
+/// Adds the measurements of one cluster, with `suffix` after the names of its topics, partitions and groups.
+fn add_measurements(report: &mut Report, measured: Measurements, suffix: &str) {
+    // Every field is named, so that a new one cannot be left out.
+    let Measurements {
+        mut failovers,
+        mut isr_changes,
+        mut truncations,
+        mut dropped_records,
+        mut recreated_topics,
+        notices,
+        controller_elections,
+        readers: _,
+        groups,
+        tiered_topics,
+        share_groups,
+        streams,
+        availability,
+        external,
+        mirroring,
+    } = measured;
+    failovers.iter_mut().for_each(|failover| failover.partition += suffix);
+    isr_changes.iter_mut().for_each(|change| change.partition += suffix);
+    truncations.iter_mut().for_each(|truncation| truncation.partition += suffix);
+    dropped_records.iter_mut().for_each(|dropped| dropped.topic += suffix);
+    recreated_topics.iter_mut().for_each(|recreated| recreated.topic += suffix);
+    report.failovers.extend(failovers);
+    report.isr_changes.extend(isr_changes);
+    report.truncations.extend(truncations);
+    report.dropped_records.extend(dropped_records);
+    report.operations.recreated_topics.extend(recreated_topics);
+    report.notices.extend(notices);
+    report.elections.controller.extend(controller_elections);
+    report.groups.extend(with_suffix(groups, suffix));
+    report.tiered_topics.extend(with_suffix(tiered_topics, suffix));
+    report.share_groups.extend(with_suffix(share_groups, suffix));
+    report.streams.extend(with_suffix(streams, suffix));
+    report.availability.extend(with_suffix(availability, suffix));
+    if suffix.is_empty() {
+        (report.external, report.mirroring) = (external, mirroring);
+    } else {
+        sort_by_key(&mut report.failovers, |failover| failover.elected_us.or(failover.fault_us));
+        sort_by_key(&mut report.isr_changes, |change| change.t_us);
+        sort_by_key(&mut report.truncations, |truncation| truncation.event);
+        sort_by_key(&mut report.elections.controller, |election| election.t_us);
+    }
+}
+
+fn with_suffix<T>(by_name: BTreeMap<String, T>, suffix: &str) -> impl Iterator<Item = (String, T)> {
+    by_name.into_iter().map(move |(name, value)| (name + suffix, value))
 }
 
 fn expected(outcome: &Outcome) -> Expected {

@@ -13,7 +13,7 @@
 //! | `diff.rs` | [`diff`](fn@diff): where two runs diverge, and why |
 //! | `regression.rs` | [`RegressionStatus`]: saves a shrunk scenario with its expectation, and checks that it still reproduces |
 
-mod cluster;
+pub(crate) mod cluster;
 mod diff;
 mod explain;
 mod regression;

@@ -41,6 +41,8 @@ pub struct PlannedSettings {
     pub initial_min_isr: BTreeMap<String, Vec<i32>>,
     /// Whether MirrorMaker creates further topics. Their configs are taken from the committed metadata.
     pub has_mirrored_topics: bool,
+    /// The topics to which MirrorMaker copies the records of applications.
+    pub copies: Vec<String>,
     /// The faults that change a configuration, by fault id.
     pub changes: BTreeMap<String, (AlterTarget, ConfigMap)>,
     /// The reassignments with a throttle, by fault id: the topic, and the rate in bytes per second.
@@ -242,6 +244,8 @@ pub struct GroupSpec {
     pub partial_topics: Vec<String>,
     /// Each member with the topics that it subscribes to.
     pub subscriptions: Vec<(HostId, Vec<String>)>,
+    /// The copies that are added to `topics` when a failback returns the group to this cluster.
+    pub failback_topics: Vec<String>,
     /// Whether some members start only when a fault starts them, possibly to replace others.
     pub has_standby_members: bool,
     /// Whether any member uses the classic protocol.
@@ -390,12 +394,10 @@ pub struct CheckerConfig {
     /// Whether external clients take part. They may send any request, and the checker sees only their
     /// writes, reads and offset commits.
     pub has_external_clients: bool,
-    /// Whether a failover can move groups to this cluster that are not among `groups`.
-    pub may_have_foreign_groups: bool,
     /// Whether this is the first of several clusters, whose checker also runs the checks across them.
     pub has_mirrors: bool,
-    /// The numbers of the producers that a failover can start on this cluster.
-    pub moved_producers: Vec<u32>,
+    /// The clients that only a failover to this cluster starts.
+    pub moved_clients: Vec<HostId>,
     /// `unclean.leader.election.enable` of topics that the plan does not have, such as `__consumer_offsets`.
     pub unclean_by_default: bool,
     /// Faults that request an unclean leader election: the topic, by fault id.
@@ -628,9 +630,12 @@ impl CheckerConfig {
     /// Returns whether an application, as opposed to the checker's own verifying consumer, may read this topic.
     pub fn may_be_read(&self, topic: &str) -> bool {
         let mut consumers = self.consumers.iter().filter(|consumer| !consumer.is_verifier);
-        self.may_have_foreign_groups
-            || self.is_read_by_groups(topic)
-            || consumers.any(|consumer| consumer.topic == topic)
+        self.is_read_by_groups(topic) || consumers.any(|consumer| consumer.topic == topic)
+    }
+
+    /// Returns whether MirrorMaker copies records to this topic.
+    pub fn is_copy(&self, topic: &str) -> bool {
+        self.settings.copies.iter().any(|copy| copy == topic)
     }
 
     /// Returns whether any group subscribes to this topic.

@@ -1,17 +1,16 @@
 //! Remedies for the behaviours of MirrorMaker 2 and of failovers.
 
-use checks::causes::mirror::MirrorCause;
+use checks::causes::mirror::{FlowWait, MirrorCause};
 
 use crate::{Change, Remedy};
 
 pub(super) fn remedy(cause: &MirrorCause) -> Option<Remedy> {
     let (change, trade_off) = match cause {
-        MirrorCause::SitesLost
-        | MirrorCause::SiteLost(_)
+        MirrorCause::SiteLost { wait: None | Some(FlowWait::LostTarget), .. }
         | MirrorCause::GroupReset { is_rewind: false, .. } => {
             return Some(Remedy::Unavoidable);
         }
-        MirrorCause::Restarted { .. } | MirrorCause::Retried => (
+        MirrorCause::Restarted { .. } | MirrorCause::Retried { is_overtaken: false } => (
             Change::Mirrors("exactly.once.source.support", "enabled"),
             Some("only for consumers with isolation.level=read_committed"),
         ),

@@ -73,7 +73,12 @@ impl ActiveFaults {
     /// Creates a state without active faults, in which the plan's standby machines are down.
     pub(super) fn new(plan: &Plan) -> ActiveFaults {
         let foreign = plan.hosts().map(|(host, _)| host).filter(|host| plan.is_foreign(*host));
-        let absent = plan.migration_controllers().into_iter().chain(foreign).collect();
+        let absent = plan
+            .migration_controllers()
+            .into_iter()
+            .chain(foreign)
+            .chain(plan.moved_clients.clone())
+            .collect();
         ActiveFaults { standby: plan.standby.clone(), absent, ..ActiveFaults::default() }
     }
 

@@ -69,7 +69,11 @@ pub fn resolve(
             a.retain(|host| b.contains(host));
             a
         }
-        fixed => plan.static_members(fixed),
+        fixed => {
+            let mut hosts = plan.static_members(fixed);
+            hosts.retain(|host| !(plan.moved_clients.contains(host) && view.is_standby(*host)));
+            hosts
+        }
     };
     sort(&mut hosts);
     hosts.dedup();

@@ -127,6 +127,8 @@ pub struct ClusterView {
     group_states: Option<groups::GroupStates>,
     /// Whether topics that the plan lacks must be healthy too, because external clients or MirrorMaker can create them.
     expects_all_topics: bool,
+    /// Whether those topics are MirrorMaker's own.
+    has_mirrors: bool,
     /// The `client.id`s with which external clients have sent a request.
     external_clients: VecSet<Arc<str>>,
     /// The brokers that have reported since their start that they serve clients.
@@ -208,7 +210,7 @@ impl ConsumerReads {
 /// Returns the topics that must be healthy at the end of a run: those of the plan, and the internal topics
 /// that its groups and transactions need.
 fn topics_of(plan: &Plan) -> VecSet<String> {
-    let own = plan.topics.iter().map(|topic| topic.name.clone());
+    let own = plan.topics.iter().map(|topic| &topic.name).chain(&plan.copies).cloned();
     let has_transactions = plan.has_transactions();
     let caused = [
         (plan.has_group_members(), OFFSETS_TOPIC),
@@ -299,6 +301,7 @@ impl ClusterView {
                 .collect(),
             group_states: groups::GroupStates::if_needed(plan),
             expects_all_topics: !plan.external_hosts.is_empty() || plan.has_other_clusters(),
+            has_mirrors: plan.has_other_clusters(),
             external_clients: VecSet::new(),
             serving: VecSet::new(),
             cached: VecSet::new(),
@@ -308,7 +311,7 @@ impl ClusterView {
             no_eligible_leader: VecSet::new(),
 
             operator_results: Vec::new(),
-            standby: plan.standby.iter().copied().collect(),
+            standby: plan.standby.iter().chain(&plan.moved_clients).copied().collect(),
             out_of_service: VecSet::new(),
             sent: plan
                 .producers
@@ -563,8 +566,7 @@ impl ClusterView {
     /// transactions do not, nor do MirrorMaker's heartbeats and the internal topics that track them.
     fn is_finite(&self, log: &LogId) -> bool {
         let topic = &*log.partition.topic;
-        let is_of_mirror =
-            (topic.ends_with("heartbeats") || topic.ends_with("internal")) && !self.topics.contains(topic);
+        let is_of_mirror = self.has_mirrors && !self.topics.contains(topic);
         !topic.starts_with("__") && !is_of_mirror && !self.is_application_output(topic)
     }
 

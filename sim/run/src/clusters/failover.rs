@@ -23,7 +23,11 @@ pub(super) struct Clients([(usize, Vec<HostId>); 2]);
 
 impl Clients {
     pub fn of(plan: &Plan) -> Clients {
-        let producers = plan.producers.iter().map(|producer| producer.host);
+        let producers = plan
+            .producers
+            .iter()
+            .map(|producer| producer.host)
+            .filter(|host| !plan.moved_clients.contains(host));
         Clients([(0, producers.collect()), (0, plan.movable_members().map(|member| member.host).collect())])
     }
 }
@@ -93,7 +97,8 @@ impl ClusterSet {
         self.model.lose_site(index, fired);
         for host in self.model.sites().all[index].hosts.clone() {
             self.retire(host);
-            let is_thread = self.clusters[0].recorder.plan.threads.contains_key(&host);
+            let (recorder, own_id) = self.recorder_of(host);
+            let is_thread = recorder.plan.threads.contains_key(&own_id);
             _ = !is_thread && world.crash(host, CrashMode::Process);
         }
     }
@@ -146,15 +151,6 @@ impl ClusterSet {
         if self.model.is_lost(to) {
             return Err(format!("the site {} is lost", action.to));
         }
-        let mut members = self.model.sites().all[to].standby_members.iter();
-        if steps.iter().any(|(kind, _)| *kind == Kind::Groups)
-            && let Some(member) = members.find(|member| self.clusters[to].groups.contains(&member.group))
-        {
-            return Err(format!(
-                "{} has its own group {}: give that group another id",
-                action.to, member.group
-            ));
-        }
         self.model.begin_failover(action.clone(), self.clients.0[*first as usize].0, fired.clone());
         procedure.progress = Some((steps, now + Duration::from_micros(action.timeout.0)));
         Ok(())
@@ -196,16 +192,23 @@ impl ClusterSet {
             }
             Kind::Groups => {
                 self.model.start_groups(to, now);
-                for member in &site.standby_members {
-                    let (cluster, group) = (self.cluster(0), member.group.clone());
-                    if cluster.groups.remove(&group) {
-                        cluster.recorder.event(now, None, EventData::World(WorldEvent::GroupMoved { group }));
-                    }
+                let from = self.clients.0[kind as usize].0;
+                for group in Vec::from_iter(self.model.groups.keys().map(ToString::to_string)) {
+                    self.cluster(from).recorder.event(
+                        now,
+                        None,
+                        EventData::World(WorldEvent::GroupMoved { group }),
+                    );
                 }
                 site.standby_members.iter().map(|member| member.host).collect()
             }
         };
-        hosts.iter().filter(|_| !self.model.is_lost(to)).for_each(|host| _ = world.start(*host));
+        if !self.model.is_lost(to) {
+            for host in &hosts {
+                self.cluster(to).recorder.nemesis.adopt(site.ids.to_cluster(*host));
+                world.start(*host);
+            }
+        }
         self.clients.0[kind as usize] = (to, hosts);
     }
 }

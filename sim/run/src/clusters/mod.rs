@@ -5,12 +5,10 @@
 //! | `mod.rs` | [`ClusterSet`]: the observer of all clusters, which keeps their phases in step |
 //! | `routing.rs` | decides which cluster an event belongs to, and whether its checker sees it |
 //! | `failover.rs` | the loss of a site, and the operator that moves clients |
-//! | `programs.rs` | the programs of the further clusters, MirrorMaker's nodes and the standby clients |
 //! | `outcome.rs` | combines the results of all clusters |
 
 mod failover;
 mod outcome;
-mod programs;
 mod routing;
 
 use std::collections::VecDeque;
@@ -20,13 +18,13 @@ use broker::io::{Effect, Input};
 use broker::time::{Duration, Instant};
 
 pub(super) use outcome::merge;
-pub(super) use programs::add_other_hosts;
 
 use engine::world::{ClusterControl, Control, Observer};
-use plan::trace::{EventData, HostState};
-use plan::{HostId, HostIds, Plan, PlannedProducer, Site, Sites};
+use plan::trace::EventData;
+use plan::{HostId, HostIds, Plan, Sites};
 use state::SiteModel;
 
+use super::network_limits::{is_lossy, is_network_steady, round_trip};
 use super::recorder::Recorder;
 
 /// How often a failover and the end of the run look whether the flows and groups have caught up. Source: ours.
@@ -39,8 +37,6 @@ struct Cluster {
     servers: Vec<HostId>,
     /// The groups whose events its checker sees.
     groups: VecSet<String>,
-    /// The producers that a failover may start here, by the world's ids. Its checker sees their events.
-    moved_producers: Vec<PlannedProducer>,
     alarm: Option<Instant>,
     /// Whether it has had an input or an event since its director's last step.
     is_changed: bool,
@@ -49,7 +45,7 @@ struct Cluster {
 /// The observer of a run with several clusters.
 pub(super) struct ClusterSet {
     clusters: Vec<Cluster>,
-    /// By the world's id, the cluster that a host belongs to or, as a standby client, connects to.
+    /// By the world's id, the cluster that a host belongs to.
     cluster_of: Vec<usize>,
     /// The cluster whose recorder has the run's fingerprint, which numbers the events of all.
     recording: usize,
@@ -64,15 +60,10 @@ pub(super) struct ClusterSet {
 
 impl ClusterSet {
     /// Creates the observer from the recorder of the first cluster. `recorder_of` creates those of the others, by index.
-    pub fn new(
-        first: Recorder,
-        sites: &Sites,
-        recorder_of: impl Fn(usize, Plan, &Site) -> Recorder,
-    ) -> ClusterSet {
+    pub fn new(first: Recorder, sites: &Sites, recorder_of: impl Fn(usize, Plan) -> Recorder) -> ClusterSet {
         let plan = first.plan.clone();
-        let others = (1..)
-            .zip(&sites.others)
-            .map(|(index, other)| recorder_of(index, plan.with_run_settings(other), &sites.all[index]));
+        let others =
+            (1..).zip(&sites.others).map(|(index, other)| recorder_of(index, plan.with_run_settings(other)));
         let mut cluster_of = vec![0; plan.hosts.len()];
         let clusters = std::iter::once(first).chain(others).zip(&sites.all).enumerate().map(
             |(index, (mut recorder, site))| {
@@ -89,24 +80,18 @@ impl ClusterSet {
                     .collect();
                 let groups = own.members.iter().map(|member| &member.group).chain(own.share_groups.keys());
                 let groups = groups.chain(own.applications.iter().map(|one| &one.group)).cloned().collect();
-                let is_target = index > 0 || plan.failback_site().is_some();
-                let moved_producers = if is_target { site.standby_producers.clone() } else { Vec::new() };
-                Cluster {
-                    recorder,
-                    ids: site.ids,
-                    servers,
-                    groups,
-                    moved_producers,
-                    alarm: None,
-                    is_changed: true,
+                for host in own.moved_clients.clone() {
+                    recorder.nemesis.retire(host);
                 }
+                Cluster { recorder, ids: site.ids, servers, groups, alarm: None, is_changed: true }
             },
         );
+        let is_reliable = is_network_steady(&plan) && !is_lossy(&plan);
         ClusterSet {
             clusters: clusters.collect(),
             cluster_of,
             recording: 0,
-            model: SiteModel::new(&plan, sites),
+            model: SiteModel::new(&plan, sites, is_reliable.then(|| round_trip(&plan))),
             clients: failover::Clients::of(&plan),
             failovers: VecDeque::new(),
             next_poll: None,
@@ -158,7 +143,7 @@ impl ClusterSet {
             self.step_directors(world);
         }
         let is_over = self.clusters.iter().all(|cluster| cluster.recorder.nemesis.is_phase_over());
-        if is_over && (!self.is_settling() || is_polling && self.have_sites_settled(world)) {
+        if is_over && (!self.is_settling() || is_polling && self.have_sites_settled(now)) {
             self.advance_phase(world);
         }
         if self.is_settling() || !self.failovers.is_empty() {
@@ -188,34 +173,18 @@ impl ClusterSet {
                 recorder.alarm(control);
             });
         }
-        if self.is_settling() {
-            self.standby_producers().for_each(|host| world.deliver(host, Input::ShutdownRequested));
-        }
-    }
-
-    fn standby_producers(&self) -> impl Iterator<Item = HostId> {
-        self.model.sites().all.iter().flat_map(|site| &site.standby_producers).map(|producer| producer.host)
     }
 
     fn is_settling(&self) -> bool {
         self.clusters[0].recorder.nemesis.is_settling()
     }
 
-    /// Returns whether the flows and the moved clients have finished, or have had all the time that they can need.
-    fn have_sites_settled(&self, world: &dyn Control) -> bool {
+    /// Returns whether the flows and the failovers have finished, or have had all the time that they can need.
+    fn have_sites_settled(&self, now: Instant) -> bool {
         let phase =
             self.clusters[0].recorder.nemesis.phases().last().map_or(Instant::ZERO, |phase| phase.start);
-        let is_late =
-            world.now() >= phase.max(self.model.progress_at()) + self.model.sites().settle_timeout();
-        let has_caught_up = || {
-            self.standby_producers().all(|host| world.state(host) == HostState::Down)
-                && self.model.have_flows_caught_up(|_, _| true)
-                && self
-                    .model
-                    .moved_groups_cluster()
-                    .is_none_or(|cluster| self.model.have_groups_caught_up(cluster))
-        };
-        self.failovers.is_empty() && (is_late || has_caught_up())
+        let is_late = now >= phase.max(self.model.progress_at()) + self.model.sites().settle_timeout();
+        self.failovers.is_empty() && (is_late || self.model.have_flows_caught_up(|_, _| true))
     }
 }
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use broker::collections::sort_by_key;
 use broker::ids::METADATA_TOPIC;
-use checks::{Finding, Measurements, WithinLimits};
-use diagnosis::Remedy;
-use plan::{MirrorConfig, Site, Sites};
+use checks::{Finding, WithinLimits};
+use diagnosis::Diagnosis;
+use plan::{MirrorConfig, Plan, Site};
 use reports::model::{CheckResult, EndReason};
 use scenarios::model::FaultAction;
 use state::FinalCluster;
@@ -28,17 +28,21 @@ impl ClusterSet {
         let (stopped_early, mut disks) =
             (self.clusters[0].recorder.stopped_early, std::mem::take(&mut end.disks).into_iter());
         let (mut finals, mut all) = (Vec::new(), Vec::new());
-        for (Cluster { mut recorder, moved_producers, .. }, site) in
-            self.clusters.into_iter().zip(&self.model.sites().all)
-        {
+        for (Cluster { mut recorder, .. }, site) in self.clusters.into_iter().zip(&self.model.sites().all) {
             recorder.stopped_early = stopped_early;
             recorder.check_pending();
             let own = recorder.plan.hosts.len() - recorder.plan.foreign_hosts as usize;
             let mut data = FinalData::read(&recorder, disks.by_ref().take(own).collect());
-            let own_logs = final_logs::of_own_clients(&recorder.plan, &moved_producers, &data.logs);
+            let own_logs = final_logs::of_own_clients(&recorder.plan, &data.logs);
             let (logs, lacks_broker) =
                 (std::mem::replace(&mut data.logs, own_logs), recorder.view.has_node_out_of_service());
-            finals.push(FinalCluster { logs, impairment: impairment(&recorder, &site.name), lacks_broker });
+            let digests = std::mem::take(&mut data.digests);
+            finals.push(FinalCluster {
+                logs,
+                digests,
+                impairment: impairment(&recorder, &site.name),
+                lacks_broker,
+            });
             all.push((recorder, data));
         }
         let is_complete =
@@ -61,7 +65,7 @@ impl ClusterSet {
     }
 }
 
-/// Describes what keeps a cluster from serving MirrorMaker or a moved group at the end of the run.
+/// Describes what keeps a cluster from serving MirrorMaker at the end of the run.
 fn impairment(recorder: &Recorder, name: &str) -> Option<String> {
     let (view, [_, blocked]) = (&recorder.view, recorder.checker.blocked());
     let kept = recorder.nemesis.operations(view).permanent_faults;
@@ -89,26 +93,28 @@ fn impairment(recorder: &Recorder, name: &str) -> Option<String> {
     }
 }
 
-/// Adds the results of the further clusters to those of the first, before the verdict is decided.
+/// Adds the findings and the advice of the further clusters to those of the first, before the verdict is decided.
+/// Measurements stay with their cluster.
 pub(crate) fn merge(outcome: &mut Outcome) {
     let Some(sites) = &outcome.plan.sites else { return };
-    mark_mirror_writes(&mut outcome.check_results.findings, 0, sites);
-    for (cluster, other) in (1..).zip(&mut outcome.other_clusters) {
-        mark_mirror_writes(&mut other.check_results.findings, cluster, sites);
+    mark_mirror_writes(&mut outcome.check_results.findings, &outcome.plan);
+    for other in &mut outcome.other_clusters {
+        mark_mirror_writes(&mut other.check_results.findings, &other.plan);
     }
     for (other, site) in outcome.other_clusters.iter().zip(&sites.all[1..]) {
         let results = &mut outcome.check_results;
         for (finding, own) in results.findings.iter_mut().zip(&other.check_results.findings) {
             merge_finding(finding, own.clone(), site);
         }
-        merge_measurements(&mut results.measurements, other.check_results.measurements.clone(), &site.name);
         results.coverage.add(&other.check_results.coverage);
-        // Changes are applied to the first cluster, so these are not tested.
-        for (loss, remedy) in other.diagnosis.remedies.iter().cloned() {
-            let advice = remedy.advice();
-            let untested = advice.prevented_by.or(advice.suggestion).map_or(remedy, Remedy::suggest);
-            outcome.diagnosis.remedies.push((loss, untested));
-        }
+        let Diagnosis { remedies, outages, exits, symptoms } = other.diagnosis.clone();
+        outcome.diagnosis.remedies.extend(remedies);
+        outcome.diagnosis.outages.extend(outages);
+        outcome.diagnosis.exits.extend(exits);
+        outcome.diagnosis.symptoms.extend(symptoms);
+        outcome.warnings.extend(Vec::from_iter(
+            other.warnings.iter().filter(|own| !outcome.warnings.contains(own)).cloned(),
+        ));
         outcome.stats.add(&other.stats);
         outcome.skipped_faults += other.skipped_faults;
         outcome.unfired.extend_from_slice(&other.unfired);
@@ -117,6 +123,9 @@ pub(crate) fn merge(outcome: &mut Outcome) {
         operations.exits.extend(own.exits);
         operations.cut_short.extend(own.cut_short);
         operations.permanent_faults.extend(own.permanent_faults);
+        operations.healed_by_settle.extend(own.healed_by_settle);
+        operations.never_ready.extend(own.never_ready);
+        operations.migration.extend(own.migration);
         operations.stuck.extend(own.stuck);
         outcome.phases.iter_mut().zip(&other.phases).for_each(|(phase, own)| phase.is_met &= own.is_met);
         if outcome.end_reason == EndReason::Settled {
@@ -127,10 +136,10 @@ pub(crate) fn merge(outcome: &mut Outcome) {
 
 /// Marks what a new leader lacks of MirrorMaker's writes. These are no further records of an application:
 /// `mirror-copies-all` reports those that stay without a copy.
-fn mark_mirror_writes(findings: &mut [Finding], cluster: usize, sites: &Sites) {
+fn mark_mirror_writes(findings: &mut [Finding], plan: &Plan) {
     let of_leaders = findings.iter_mut().filter(|finding| finding.check == "leader-complete");
     for loss in of_leaders.flat_map(|finding| &mut finding.permitted) {
-        loss.is_written_by_mirror = sites.is_written_by_mirror(cluster, &loss.partition.topic);
+        loss.is_written_by_mirror = plan.is_written_by_mirror(&loss.partition.topic);
     }
 }
 
@@ -160,24 +169,4 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     finding.unverified.retain(|reason| reason != WithinLimits::NO_GROUP || own.unverified.contains(reason));
     finding.unverified.extend(own.unverified.into_iter().filter(|reason| reason != WithinLimits::NO_GROUP));
     own.skipped.into_iter().for_each(|(reason, count)| *finding.skipped.entry(reason).or_default() += count);
-}
-
-fn merge_measurements(all: &mut Measurements, mut own: Measurements, cluster: &str) {
-    let suffix = format!("@{cluster}");
-    own.failovers.iter_mut().for_each(|one| one.partition += &suffix);
-    own.isr_changes.iter_mut().for_each(|one| one.partition += &suffix);
-    own.truncations.iter_mut().for_each(|one| one.partition += &suffix);
-    own.dropped_records.iter_mut().for_each(|one| one.topic += &suffix);
-    all.truncations.extend(own.truncations);
-    all.dropped_records.extend(own.dropped_records);
-    all.failovers.extend(own.failovers);
-    all.isr_changes.extend(own.isr_changes);
-    sort_by_key(&mut all.failovers, |one| one.elected_us.or(one.fault_us));
-    sort_by_key(&mut all.isr_changes, |one| one.t_us);
-    sort_by_key(&mut all.truncations, |one| one.event);
-    all.availability.extend(own.availability.into_iter().map(|(name, one)| (name + &suffix, one)));
-    all.groups.extend(own.groups.into_iter().map(|(name, one)| (name + &suffix, one)));
-    all.tiered_topics.extend(own.tiered_topics.into_iter().map(|(name, one)| (name + &suffix, one)));
-    all.readers.extend(own.readers);
-    all.notices.extend(own.notices);
 }

@@ -26,12 +26,7 @@ impl ClusterSet {
         let is_mirror = |host| self.model.sites().mirrors.iter().any(|mirror| mirror.nodes.contains(&host));
         let is_lost = self.model.is_lost(index) && !host.is_some_and(is_mirror);
         let (cluster, host) = (&mut self.clusters[index], host.map(|host| ids.to_cluster(host)));
-        let is_standby = server.is_none() && host.is_some_and(|host| cluster.recorder.plan.is_foreign(host));
-        let is_moved_producer = || cluster.moved_producers.iter().any(|one| Some(one.host) == event.host);
-        if is_standby && (expanded.is_some() || is_moved_producer()) {
-            return cluster.recorder.record_for_checker(at, host, event.data);
-        }
-        if is_lost || is_standby || cluster.is_about_other_group(&event.data) {
+        if is_lost || cluster.is_about_other_group(&event.data) {
             return cluster.recorder.record_unchecked(at, host, event.data);
         }
         let metadata = matches!(event.data, EventData::Node(Observation::MetadataCommitted { .. }))
@@ -70,16 +65,20 @@ fn peers(data: &mut EventData) -> impl Iterator<Item = &mut HostId> {
 }
 
 impl Cluster {
-    /// Returns whether an event is about MirrorMaker's own group, a moved group, or an offset in a copy. The cluster's
-    /// checker knows neither their members nor their settings.
+    /// Returns whether an event is about MirrorMaker's own group, or about an offset that it commits for a group
+    /// which never reads that copy.
     fn is_about_other_group(&self, data: &EventData) -> bool {
         use Observation::*;
         match data {
             EventData::Node(
                 OffsetCommitAccepted { group, partition, .. } | OffsetForgotten { group, partition },
             ) => {
+                let plan = &self.recorder.plan;
+                let members = plan.members.iter().filter(|member| *member.group == **group);
+                let mut topics = members.flat_map(|member| &member.topics);
                 !self.groups.contains(&**group)
-                    || self.recorder.plan.topics.iter().all(|topic| topic.name != *partition.topic)
+                    || plan.is_written_by_mirror(&partition.topic)
+                        && !topics.any(|topic| **topic == *partition.topic)
             }
             EventData::Node(
                 GroupAssigned { group, .. }

@@ -134,10 +134,8 @@ impl ExplainContext<'_> {
             None => format!("{} violated", symptom.check),
         });
         let [before, now] = [self.outcome, outcome].map(|run| {
-            run.check_results
-                .measurements
-                .availability
-                .values()
+            run.measurements()
+                .flat_map(|measured| measured.availability.values())
                 .map(|one| one.unwritable_us)
                 .max()
                 .unwrap_or(0)

@@ -51,6 +51,15 @@ impl Model {
             WorldEvent::GroupMoved { group } => {
                 let moved = super::ContributingEvent::event(event, format!("a failover moves group {group}"));
                 self.moved_groups.insert(group.clone(), moved);
+                self.departures.insert(group.clone());
+            }
+            WorldEvent::Started { .. }
+                if let Some(group) = event.host.and_then(|host| self.config.group_of(host))
+                    && self.is_on_other_cluster(group) =>
+            {
+                self.moved_groups.remove(group);
+                self.arrivals.insert(group.to_owned(), event.event);
+                self.add_failback_topics();
             }
             WorldEvent::FaultHealed { id, n } if self.faults.active.remove(&(id.clone(), *n)) => {
                 self.faults.changed_at = event.at
@@ -58,6 +67,31 @@ impl Model {
             _ if event.host.is_some_and(|host| self.is_server(host)) => self.faults.changed_at = event.at,
             _ => {}
         }
+    }
+
+    /// Subscribes the groups that have returned to this cluster to the copies of their topics.
+    pub(super) fn add_failback_topics(&mut self) {
+        for (_, spec) in self.config.groups.iter_mut().filter(|(group, _)| self.arrivals.contains_key(*group))
+        {
+            spec.topics.append(&mut spec.failback_topics);
+        }
+    }
+
+    /// Returns whether a group is on another cluster, or has been there since it first ran on this one.
+    pub fn has_been_away(&self, group: &str) -> bool {
+        self.departures.contains(group) || self.awaits_failover(group)
+    }
+
+    /// Returns whether a failover has moved a group away from this cluster, or has yet to move it here.
+    pub fn is_on_other_cluster(&self, group: &str) -> bool {
+        self.moved_groups.contains_key(group) || self.awaits_failover(group)
+    }
+
+    /// Returns whether a group of another cluster has never run on this one.
+    pub fn awaits_failover(&self, group: &str) -> bool {
+        let first = self.config.groups.get(group).and_then(|spec| spec.members.first());
+        first.is_some_and(|host| self.config.moved_clients.contains(host))
+            && !self.arrivals.contains_key(group)
     }
 
     /// Returns whether a fault of this type lasts until it is healed.

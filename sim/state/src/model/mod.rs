@@ -127,6 +127,10 @@ pub struct Model {
     impairments: impairments::Impairments,
     /// The groups that a failover has moved to another cluster, each with that event.
     pub moved_groups: VecMap<String, ContributingEvent>,
+    /// The event at which a failover last moved each group to this cluster.
+    pub arrivals: VecMap<String, u64>,
+    /// The groups that a failover has ever moved away.
+    departures: VecSet<String>,
     out_of_service: VecMap<HostId, OutOfService>,
     data_work: data_work::DataWork,
     disturbances: disturbances::Disturbances,
@@ -177,6 +181,8 @@ impl Model {
             faults: Faults::default(),
             impairments: VecMap::new(),
             moved_groups: VecMap::new(),
+            arrivals: VecMap::new(),
+            departures: VecSet::new(),
             out_of_service: VecMap::new(),
             data_work: data_work::DataWork::default(),
             disturbances: disturbances::Disturbances::default(),
@@ -208,6 +214,7 @@ impl Model {
     /// Replaces the configuration once further faults are known.
     pub fn reconfigure(&mut self, config: CheckerConfig) {
         self.config = config;
+        self.add_failback_topics();
     }
 
     /// Returns the node that runs on a host.

@@ -153,7 +153,8 @@ impl Settings {
                 ..
             }) if let Some(topic) = resource.topic()
                 && planned.has_mirrored_topics
-                && !planned.topics.contains_key(topic) =>
+                && (!planned.topics.contains_key(topic)
+                    || planned.copies.iter().any(|copy| copy == topic)) =>
             {
                 self.pending.push(ConfigChange::Committed {
                     topic: topic.to_owned(),

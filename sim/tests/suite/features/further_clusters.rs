@@ -2,6 +2,12 @@
 
 use std::fs::File;
 
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::remedies;
+use kafkasim::run::{RunOptions, RunSetup, simulate};
+use kafkasim::seed::Seed;
+use scenarios::Parsed;
 use serde_json::Value as Json;
 
 use crate::support::{CommandOutput, assert_has, command, directory, kafkasim, read};
@@ -125,4 +131,34 @@ fn explain_counts_all_losses_with_the_same_reason() {
         { at = '9s', cluster = 'b', admin.delete_records = { partition = 'pay/0', before = 7 } },
     ]";
     assert_has(&output(deletions, "explain a.toml --runs 4"), &["PERMITTED: 7 records lost in pay/0"]);
+}
+
+fn plan_of(text: &str) -> (Parsed, Plan) {
+    let parsed = LANGUAGE.parse("a.toml", text).unwrap();
+    let plan = Plan::from_scenario(&parsed.scenario, "", Seed(1)).unwrap();
+    (parsed, plan)
+}
+
+#[test]
+fn the_order_of_the_clusters_does_not_change_the_plan() {
+    let [plan, swapped] = [["a", "b"], ["b", "a"]].map(|[first, second]| {
+        plan_of(&format!(
+            "format = 1
+            name = 'a'
+            cluster = [{{ name = '{first}' }}, {{ name = '{second}' }}]
+            mirror = [{{ from = 'b', to = 'a' }}]
+            topic = [{{ name = 't', cluster = 'b' }}]
+            producer = [{{ topic = 't', cluster = 'b' }}]
+            fault = [{{ at = '9s', failover.to = 'a' }}]"
+        ))
+        .1
+    });
+    assert_eq!(plan.digest(), swapped.digest());
+}
+
+#[test]
+fn a_rerun_confirms_the_remedy_for_a_further_cluster() {
+    let (parsed, plan) = plan_of(&[CLUSTERS, LOSS].concat());
+    let tests = remedies::test_all(&parsed, &simulate(&plan, &RunSetup::kafka(), RunOptions::default()));
+    assert!(!tests.is_empty() && tests.iter().all(|test| test.failure.is_none()), "{tests:?}");
 }

@@ -104,6 +104,11 @@ fn a_mistake_is_reported_with_its_remedy() {
             with_third(&[identity, &flow("b", "c"), identity, &flow("c", "a"), identity]),
             "each record without end",
         ),
+        (mirrored("", &["[[share_group]]\nid = 's'\ntopics = ['t']", &fault(FAILOVER)]), "`s` would be left"),
+        (
+            mirrored("", &[&group(""), &group("cluster = 'b'").replace("'t'", "'a.t'"), &fault(FAILOVER)]),
+            "has its own group g",
+        ),
         (scenario("", &fault(FAILOVER)), "the file has only one cluster"),
     ] {
         let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &["run", "a.toml"]);

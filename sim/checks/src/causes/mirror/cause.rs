@@ -6,76 +6,53 @@ use plan::ShorterRetention;
 use reports::model::CauseKind;
 use state::sites::MissingOffset;
 
+use super::failures::TaskLimit;
 use crate::anomaly::AnomalyKind;
 use crate::causes::behaviour::{
-    ABORTED, CauseDescription, DUPLICATED, Explains, LOST, REORDERED, UNREAD, same_variant,
+    ABORTED, CauseDescription, DUPLICATED, Entry, Explains, LOST, REORDERED, UNREAD, same_variant,
 };
 use crate::causes::{Behaviour, CauseRow};
 
 /// A documented behaviour of a deployment with several clusters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MirrorCause {
-    /// This site was lost with records beyond the position of its flow.
-    SiteLost(String),
-    /// The site was lost before the flow had found the partition. It looks for partitions at this interval, in seconds.
-    NotDiscovered { refresh_seconds: u64 },
-    /// The site was lost while the partition had no source task, or only one on a paused node.
-    NoTask,
-    /// The site was lost while a task waited for the target. `has_few_replicas`: copies have fewer than three.
-    TargetStalled { is_below_min_isr: bool, has_few_replicas: bool },
-    /// The target has deleted copies that the source still had.
-    CopyExpired(ShorterRetention),
-    /// The sites of the original and of the copy were lost.
-    SitesLost,
-    /// No flow copies the records from this cluster to where they are needed.
-    NotMirrored(String),
-    /// A source task has failed with this error.
-    TaskFailed(String),
-    /// A source task has failed with this error, after its transaction had timed out or the target had lost its state.
-    TransactionFailed { error: String, is_timeout: bool },
-    /// A batch failed with this error, and the target accepted later ones. Another task filled the gap.
-    CopiedAfterFailure(String),
-    /// A replaced task has written records that the source had deleted before its successor could read them.
-    CopiedByReplacedTask,
-    /// The flow or the group cannot make progress, for this reason.
+    /// This site was lost with records of which no copy survives.
+    SiteLost { site: String, wait: Option<FlowWait> },
+    /// No flow copies the records of this lost cluster.
+    OnlyOn(String),
+    /// A batch or a source task has failed with this error at a limit.
+    TaskFailed { error: String, limit: TaskLimit },
+    /// The flow cannot make progress, for this reason.
     Blocked(String),
     /// The source deleted the records before they were copied.
     SourceDeleted,
-    /// The source topic was re-created, or lost committed records, and the flow kept its position.
-    OffsetsReused { is_recreated: bool },
-    /// The target has lost acknowledged copies, or the state of the flow. `has_few_replicas`: the copy has fewer than
-    /// three replicas, or a minimum ISR of 1.
-    TargetLost { has_few_replicas: bool },
-    /// An operator has deleted the topic with the copies.
-    CopyDeleted,
+    /// The source topic was re-created or lost committed records, after the flow had read their offsets.
+    SourceRewritten { is_recreated: bool },
+    /// The target has lost acknowledged copies or the state of the flow, or an operator has deleted the copy.
+    /// `has_few_replicas`: the copy has fewer than three replicas, or a minimum ISR of 1.
+    TargetLost { is_deleted: bool, has_few_replicas: bool },
+    /// The target has deleted copies that the source still had.
+    CopyExpired(ShorterRetention),
     /// A task has started from the position of the last offset flush, whose interval has this many milliseconds.
     Restarted { flush_ms: u128 },
-    /// The producer, which is not idempotent, has sent a batch again.
-    Retried,
-    /// That producer has several requests in flight, and a later batch was appended before a retry.
-    RetryOvertaken,
-    /// This override of a client config skips or drops records.
-    Override(String),
+    /// The producer, which is not idempotent, has sent a batch again. A later batch in flight can overtake it.
+    Retried { is_overtaken: bool },
+    /// This config skips or drops records.
+    Setting(String),
     /// The consumer was reset to an earlier offset.
     Reset,
     /// Older records were copied again after these, and a translation may refer to such a copy.
     Overtaken,
     /// The consumer has `isolation.level=read_uncommitted`.
     ReadUncommitted,
-    /// The source lost the marker of a transaction, and then aborted the transaction.
-    MarkerLost,
     /// A moved group had no offset, and applied this `auto.offset.reset`.
     NoOffset { group: Arc<str>, policy: String, why: MissingOffset },
     /// An operator had reset the offsets of a moved group.
     GroupReset { group: Arc<str>, is_rewind: bool },
     /// The group's new cluster deleted or truncated records before the group had read them.
     GoneBeforeRead(Arc<str>),
-    /// A failover has moved the producers, but not this group.
-    GroupStayed(Arc<str>),
-    /// A failover has moved the producers of this transform, stream, share group or application, which cannot move.
-    Unmovable(Arc<str>),
-    /// The source was lost, and the only copies are on another site than this moved group.
-    OnOtherSite(Arc<str>),
+    /// The records and their copies are on other clusters than this group.
+    OtherCluster { group: Arc<str>, has_moved: bool },
     /// The translated offset of this group passed records that producers had written between the copies.
     SharedTopic(Arc<str>),
     /// This moved group continued at the offset that it had committed in a deleted topic of the same name.
@@ -84,21 +61,17 @@ pub enum MirrorCause {
     GroupMoved,
 }
 
-/// Returns what lets MirrorMaker copy a batch that was rejected with this error.
-fn limits(error: &str) -> &'static str {
-    let remedies = [
-        ("delivery.timeout.ms", "the default producer.delivery.timeout.ms of MirrorMaker"),
-        ("retries", "the default producer.retries of MirrorMaker"),
-        ("RecordTooLarge", "a higher producer.max.request.size in MirrorMaker"),
-        (
-            "MESSAGE_TOO_LARGE",
-            "a higher message.max.bytes on the target, or max.message.bytes if the copy overrides it",
-        ),
-        ("RECORD_LIST_TOO_LARGE", "a producer.batch.size in MirrorMaker below the segment.bytes of the copy"),
-        ("INVALID_TIMESTAMP", "a higher message.timestamp.before.max.ms or message.timestamp.after.max.ms"),
-    ];
-    let known = remedies.into_iter().find(|(name, _)| error.contains(name));
-    known.map_or("configs of the copy that admit every record of the source", |(_, remedy)| remedy)
+/// What a flow was waiting for when its source was lost. It only changes the description.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FlowWait {
+    /// Its next listing of the partitions.
+    Discovery { refresh_seconds: u64 },
+    /// A node that runs the partition's task.
+    Task,
+    /// The target, to accept a write. `has_few_replicas`: copies have fewer than three.
+    Write { is_below_min_isr: bool, has_few_replicas: bool },
+    /// Nothing, because the target was lost too.
+    LostTarget,
 }
 
 impl Behaviour for MirrorCause {
@@ -108,7 +81,7 @@ impl Behaviour for MirrorCause {
             recorded_when: "A site is lost; a source task fails at a record that is too large or invalid, or because its \
                 retries are limited, its transaction timed out or the target lost its state; no node of a flow \
                 runs at the end, or one of its clusters stays impaired; or no flow leads to where a topic is needed.",
-            scope: "The records after the last one that was copied, stored as copied or delivered. Without a flow: the topic.",
+            scope: "The failed batch, and the records after the last one that was copied. Without a flow: the topic.",
             closes: "Never.",
             explains: "Records that the target lacks, or that a moved group never receives",
             source: "KIP-382",
@@ -118,15 +91,15 @@ impl Behaviour for MirrorCause {
             recorded_when: "The source deletes records that a flow has not passed; it reuses offsets in a re-created topic or \
                 after a lost commit; or the target loses acknowledged copies or the state of the flow, or has a shorter retention.",
             scope: "The deleted records; those at the reused offsets; those whose copies or marker were lost or have expired, or that were read again.",
-            closes: "Never.",
+            closes: "A loss of state covers no record that is first read after two further positions were stored.",
             explains: "Missing, duplicated, reordered and aborted copies; translations that skip them",
             source: "`MirrorSourceTask`",
         },
         CauseRow {
             kind: CauseKind::MirroredAgain,
             recorded_when: "Without exactly-once mode, a source task starts again or its producer retries. In any mode, the \
-                task's consumer is reset, or the target rejects a batch.",
-            scope: "The rejected batch. The deleted records that only a replaced task had read. The records that were read or sent twice and, with one node, were not stored as copied. For a translation: the \
+                task's consumer is reset in a log that has shrunk.",
+            scope: "One further copy for each retry, and for each read of a record that was not stored as copied. For a translation: the \
                 records whose last copy precedes a repeated copy of an older one.",
             closes: "Never.",
             explains: "Duplicated and reordered copies; translations that skip records",
@@ -144,37 +117,29 @@ impl Behaviour for MirrorCause {
         },
     ];
 
+    const LIMITS: &[&str] = &[
+        "A flow has no time bounds once its clusters have lost committed records that it uses, or after a quota, a change \
+        of `min.insync.replicas`, a migration or a restart with `[data]`. A cluster that then stays impaired explains its \
+        whole backlog, and a size or timestamp limit that a record can reach explains any failure of its tasks. Checkpoints \
+        of transactional groups have no bound, and content is compared only where both final logs have the record.",
+    ];
+
     fn kind(&self) -> CauseKind {
         use MirrorCause::*;
         match self {
-            SitesLost
-            | SiteLost(_)
-            | NotDiscovered { .. }
-            | NoTask
-            | TargetStalled { .. }
-            | NotMirrored(_)
-            | OnOtherSite(_)
-            | TaskFailed(_)
-            | TransactionFailed { .. }
-            | Blocked(_) => CauseKind::NotMirrored,
-            CopyDeleted
-            | SourceDeleted
-            | MarkerLost
-            | OffsetsReused { .. }
-            | TargetLost { .. }
-            | CopyExpired(_) => CauseKind::MirrorGap,
-            CopiedAfterFailure(_)
-            | CopiedByReplacedTask
-            | Restarted { .. }
-            | Retried
-            | Reset
-            | RetryOvertaken
-            | Overtaken => CauseKind::MirroredAgain,
-            Override(_) | ReadUncommitted => CauseKind::ClientSetting,
+            SiteLost { .. }
+            | OnlyOn(_)
+            | TaskFailed { .. }
+            | Blocked(_)
+            | OtherCluster { has_moved: true, .. } => CauseKind::NotMirrored,
+            SourceDeleted | SourceRewritten { .. } | TargetLost { .. } | CopyExpired(_) => {
+                CauseKind::MirrorGap
+            }
+            Restarted { .. } | Retried { .. } | Reset | Overtaken => CauseKind::MirroredAgain,
+            Setting(_) | ReadUncommitted => CauseKind::ClientSetting,
             NoOffset { .. }
             | GroupReset { .. }
-            | GroupStayed(_)
-            | Unmovable(_)
+            | OtherCluster { .. }
             | SharedTopic(_)
             | StaleOffset(_)
             | GoneBeforeRead(_)
@@ -185,40 +150,24 @@ impl Behaviour for MirrorCause {
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         use MirrorCause::*;
+        const GAP: &[Entry] = &[(Lost, LOST), (Reordered, REORDERED), (Unread, UNREAD)];
         match self {
-            CopiedAfterFailure(_) | CopiedByReplacedTask | RetryOvertaken => &[&[(Reordered, REORDERED)]],
-            SitesLost
-            | CopyDeleted
-            | SiteLost(_)
-            | NotDiscovered { .. }
-            | NoTask
-            | TargetStalled { .. }
-            | SourceDeleted
-            | Override(_)
-            | TaskFailed(_)
-            | TransactionFailed { .. } => &[&[(Lost, LOST)]],
-            NotMirrored(_) | Blocked(_) | CopyExpired(_) => &[&[(Lost, LOST), (Unread, UNREAD)]],
-            OffsetsReused { .. } => {
-                &[&[(Lost, LOST), (Reordered, REORDERED), (Skipped, None), (Unread, UNREAD)]]
+            SiteLost { .. } | OnlyOn(_) | Blocked(_) | Setting(_) | CopyExpired(_) => {
+                &[&[(Lost, LOST), (Unread, UNREAD)]]
             }
-            TargetLost { .. } => &[&[
-                (Lost, LOST),
-                (Duplicate, DUPLICATED),
-                (Reordered, REORDERED),
-                (Skipped, None),
-                (Unread, UNREAD),
-            ]],
-            Restarted { .. } | Retried | Reset => &[&[(Duplicate, DUPLICATED)]],
-            Overtaken => &[&[(Skipped, None), (Unread, UNREAD)]],
-            MarkerLost | ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
+            SourceDeleted | TaskFailed { .. } | SourceRewritten { is_recreated: true } => &[GAP],
+            SourceRewritten { .. } => &[GAP, &[(AbortedRead, ABORTED)]],
+            TargetLost { .. } => &[GAP, &[(Duplicate, DUPLICATED)]],
+            Retried { is_overtaken: true } => &[&[(Reordered, REORDERED)]],
+            Restarted { .. } | Retried { .. } | Reset => &[&[(Duplicate, DUPLICATED)]],
+            ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
             NoOffset { .. }
             | GroupReset { .. }
-            | GroupStayed(_)
-            | Unmovable(_)
-            | OnOtherSite(_)
+            | OtherCluster { .. }
             | SharedTopic(_)
             | StaleOffset(_)
-            | GoneBeforeRead(_) => &[&[(Unread, UNREAD)]],
+            | GoneBeforeRead(_)
+            | Overtaken => &[&[(Unread, UNREAD)]],
             GroupMoved => &[&[(Stalled, None), (Unassigned, None), (Unread, None)]],
         }
     }
@@ -226,23 +175,23 @@ impl Behaviour for MirrorCause {
     fn text(&self) -> CauseDescription {
         use MirrorCause::*;
         let (reason, suggestion) = match self {
-            SiteLost(site) => (
+            SiteLost { site, wait: None } => (
                 format!(
                     "the site {site} was lost before MirrorMaker, which is asynchronous, had copied them"
                 ),
                 None,
             ),
-            NotDiscovered { refresh_seconds } => (
+            SiteLost { wait: Some(FlowWait::Discovery { refresh_seconds }), .. } => (
                 format!(
                     "the site was lost before MirrorMaker had found their partition (refresh.topics.interval.seconds={refresh_seconds})"
                 ),
                 Some("a lower refresh.topics.interval.seconds"),
             ),
-            NoTask => (
+            SiteLost { wait: Some(FlowWait::Task), .. } => (
                 "the site was lost while no node of MirrorMaker ran a task for their partition".to_owned(),
                 Some("a faster recovery of the node; another node takes over after at most session.timeout.ms plus scheduled.rebalance.max.delay.ms"),
             ),
-            TargetStalled { is_below_min_isr, has_few_replicas } => (
+            SiteLost { wait: Some(FlowWait::Write { is_below_min_isr, has_few_replicas }), .. } => (
                 format!(
                     "the site was lost while the target did not accept MirrorMaker's writes{}",
                     if *is_below_min_isr { " (NOT_ENOUGH_REPLICAS)" } else { "" }
@@ -256,52 +205,25 @@ impl Behaviour for MirrorCause {
                 format!("the target had deleted their copies ({retention})"),
                 Some("the same retention on the target's brokers: MirrorMaker copies only the configs of a topic itself"),
             ),
-            NotMirrored(cluster) => (
+            OnlyOn(cluster) => (
                 format!("they exist only on {cluster}"),
                 Some("a [[mirror]] from that cluster that includes the topic"),
             ),
-            TaskFailed(error) => (
-                format!("MirrorMaker's source task failed with {error}, which stops all its partitions"),
-                Some(limits(error)),
-            ),
-            TransactionFailed { error, is_timeout: true } => (
-                format!(
-                    "MirrorMaker's source task failed with {error}, because its transaction had timed out"
-                ),
-                Some("restarting the node once the target accepts writes, or a producer.transaction.timeout.ms in MirrorMaker that outlasts the outage"),
-            ),
-            TransactionFailed { error, .. } => (
-                format!(
-                    "MirrorMaker's source task failed with {error}, because the target had lost its writes"
-                ),
-                Some("restarting the node"),
-            ),
-            MarkerLost => (
-                "the source lost the marker of their transaction, and aborted it afterwards".to_owned(),
-                None,
-            ),
-            CopiedAfterFailure(error) => (
-                format!(
-                    "their batch failed with {error}, and the target accepted later ones from MirrorMaker"
-                ),
-                Some(limits(error)),
-            ),
-            SitesLost => ("the site with their copies was lost too".to_owned(), None),
-            CopyDeleted => (
+            TaskFailed { error, limit } => {
+                (format!("MirrorMaker's source task failed with {error}, {}", limit.detail), Some(limit.remedy))
+            }
+            SiteLost { wait: Some(FlowWait::LostTarget), .. } => ("the site with their copies was lost too".to_owned(), None),
+            TargetLost { is_deleted: true, .. } => (
                 "the topic with their copies was deleted, and MirrorMaker kept its position".to_owned(),
                 Some("resetting the connector's offsets"),
             ),
-            GroupStayed(group) => (
+            OtherCluster { group, has_moved: false } => (
                 format!("a failover moved their producers, but not group {group}"),
                 Some("a failover of the groups too"),
             ),
-            Unmovable(group) => (
-                format!("a failover moved their producers, but not {group}: the simulator moves only [[group]] tables"),
-                Some("a [[group]] in its place"),
-            ),
-            OnOtherSite(group) => (
-                format!("their site was lost, and their only copies are on another site than group {group}"),
-                Some("a failover to the cluster with the smallest lag"),
+            OtherCluster { group, .. } => (
+                format!("they exist only on another site than group {group}"),
+                Some("a [[mirror]] from that site, and a failover to the cluster with the smallest lag"),
             ),
             SharedTopic(group) => (
                 format!(
@@ -313,25 +235,21 @@ impl Behaviour for MirrorCause {
                 format!("their topic was re-created, and group {group} kept its offset in the old one"),
                 Some("a new topic name, or resetting the group's offsets"),
             ),
-            CopiedByReplacedTask => (
-                "a replaced task of MirrorMaker wrote them late, and the source had deleted them before its successor could".to_owned(),
-                Some("deleting only what MirrorMaker has copied"),
-            ),
             Blocked(reason) => (reason.clone(), None),
             SourceDeleted => (
                 "the source deleted them before MirrorMaker had copied them".to_owned(),
                 Some("a retention that outlasts any outage of MirrorMaker, and deleting only what it has copied"),
             ),
-            OffsetsReused { is_recreated: true } => (
+            SourceRewritten { is_recreated: true } => (
                 "the source topic was re-created, and MirrorMaker kept its offsets in the old one".to_owned(),
                 Some("a new topic name, or resetting the connector's offsets"),
             ),
-            OffsetsReused { .. } => (
-                "the source lost committed records, and MirrorMaker had already passed their offsets"
+            SourceRewritten { .. } => (
+                "the source lost committed records or markers, and MirrorMaker had already passed their offsets"
                     .to_owned(),
                 None,
             ),
-            TargetLost { has_few_replicas } => (
+            TargetLost { has_few_replicas, .. } => (
                 "the target lost what MirrorMaker had written".to_owned(),
                 has_few_replicas.then_some(
                     "replication.factor=3 in MirrorMaker with min.insync.replicas=2 on the target's brokers: neither is copied from the source",
@@ -343,15 +261,15 @@ impl Behaviour for MirrorCause {
                 ),
                 None,
             ),
-            Retried => {
+            Retried { is_overtaken: false } => {
                 ("MirrorMaker's producer, which is not idempotent, sent a batch again".to_owned(), None)
             }
-            RetryOvertaken => (
+            Retried { is_overtaken: true } => (
                 "a later batch of MirrorMaker's producer, which is not idempotent, overtook a retry"
                     .to_owned(),
                 Some("producer.max.in.flight.requests.per.connection=1"),
             ),
-            Override(setting) => (format!("MirrorMaker has {setting}"), Some("the default of that config")),
+            Setting(setting) => (format!("MirrorMaker has {setting}"), Some("the default of that config")),
             Reset => ("MirrorMaker's consumer was reset to an earlier offset".to_owned(), None),
             Overtaken => (
                 "the group's offset was translated while MirrorMaker was copying older records again"

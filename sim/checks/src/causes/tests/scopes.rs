@@ -463,11 +463,15 @@ fn mirrored_again(case: Case) -> Finding {
     trace.write(if case == After { 9..10 } else { 0..0 }).finding("mirror-copies-once")
 }
 
-/// `latest` starts the moved group at offset 6. `After`: that offset was committed for it.
+/// `latest` starts the moved group at offset 6. `Outside`: a later failover skips offset 7. `After`: 6 was committed for it.
 fn group_moved(case: Case) -> Finding {
     let reason = if case == After { PositionReason::Committed } else { PositionReason::Start };
-    let received = if case == Outside { 7..10 } else { 6..10 };
-    MirrorTrace::new().copy(0..10).fail_over((6, reason), received).finding("failover-reads-all")
+    let mut trace = MirrorTrace::new();
+    trace.copy(0..10).fail_over((6, reason), 6..7);
+    if case == Outside {
+        trace.fail_over((8, PositionReason::Committed), 8..10);
+    }
+    trace.finding("failover-reads-all")
 }
 
 /// `latest` is resolved again, as offset 4. `After`: an acknowledgement has stored the start offset.

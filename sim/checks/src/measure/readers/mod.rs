@@ -94,7 +94,7 @@ impl Readers {
     pub(super) fn finish(&mut self, now: Instant, model: &Model) -> Vec<ReaderProgress> {
         let mut all = Vec::from_iter(self.all.iter_mut().map(|reader| reader.finish(now, model)));
         // Only the simulated members on this cluster were observed.
-        let is_partial = |id: &String| model.is_mixed_group(id) || model.moved_groups.contains_key(id);
+        let is_partial = |id: &String| model.is_mixed_group(id) || model.has_been_away(id);
         all.retain(|reader| !reader.group.as_ref().is_some_and(is_partial));
         all
     }

@@ -175,7 +175,7 @@ impl Check for CommittedOffsetsDurable {
 /// position skips offsets that are not delivered: after the last record of a transaction, it is past the
 /// marker. Source: G-10; Jepsen `offset-commit-beyond-read`.
 ///
-/// An operator may commit any offset. Once a member starts there, only positions from then on count.
+/// An operator or MirrorMaker may commit any offset. Once a member starts there, only positions from then on count.
 ///
 /// A re-created topic has the same partition names. A member with stale metadata reads the old topic for as
 /// long as a broker still has it, and commits what it has read (KAFKA-12257).
@@ -212,11 +212,13 @@ impl Check for CommitsBehindReads {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
-        let EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) = &event.data
+        let EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, member, .. }) =
+            &event.data
         else {
             return self.track_position(event, model);
         };
-        if model.offset_moves().last().is_some_and(|moved| moved.event == event.event) {
+        let is_translated = member.is_empty() && model.config().is_copy(&partition.topic);
+        if is_translated || model.offset_moves().last().is_some_and(|moved| moved.event == event.event) {
             self.resets.insert((group.clone(), partition.clone()), *offset);
             return;
         }

@@ -28,7 +28,16 @@ impl ExpectedStarts {
         };
         let spec = &model.config().groups[group];
         let logs = model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic));
-        let ends = logs.map(|(_, log)| (log.id.partition.clone(), log.committed.end())).collect();
+        let mut ends = VecMap::new();
+        for (_, log) in logs {
+            let key = (Arc::from(group), log.id.partition.clone());
+            // A group that a failover has moved here continues at its translated offset.
+            let translated = model.commits(&key).last().map_or(0, |commit| commit.offset);
+            ends.insert(
+                key.1,
+                if model.arrivals.contains_key(group) { translated } else { log.committed.end() },
+            );
+        }
         self.ends.insert(Arc::from(group), ends);
     }
 

@@ -35,6 +35,8 @@ struct GroupProgress {
     jumps: Vec<(Range<Offset>, u64)>,
     /// The offset of the last record whose processing always fails, and the reaction to it.
     poison: Option<(Offset, OnFailure)>,
+    /// The event of the last failover to this cluster after which the group has had a position.
+    arrival: u64,
 }
 
 impl GroupProgress {
@@ -51,6 +53,16 @@ impl GroupProgress {
                 self.done.insert_range(from, gap);
             }
             from = end;
+        }
+    }
+
+    /// Notes a position after a failover. `failover-reads-all` covers what the first one skips.
+    fn arrive(&mut self, offset: Offset, arrival: u64) {
+        if std::mem::replace(&mut self.arrival, arrival) != arrival {
+            self.start.get_or_insert(offset);
+            if self.advanced_to < offset {
+                self.done.insert_range(self.advanced_to, offset);
+            }
         }
     }
 
@@ -236,6 +248,11 @@ impl Check for GroupReadsAll {
             return;
         };
         self.expected_start.observe(event, model);
+        if let EventData::Client(HistoryEvent::Positioned { partition, offset, .. }) = &event.data
+            && let Some(arrival) = model.arrivals.get(group)
+        {
+            self.progress_mut(group, partition).arrive(*offset, *arrival);
+        }
         let is_transform = || model.config().groups[group].output_topic.is_some();
         match &event.data {
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
@@ -313,7 +330,7 @@ impl Check for GroupReadsAll {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        for (group, spec) in &model.config().groups {
+        for (group, spec) in model.config().groups.iter().filter(|(group, _)| !model.awaits_failover(group)) {
             if spec.poison.iter().any(|poison| poison.record.is_some())
                 && !self.read.iter().any(|((own, _), read)| **own == **group && read.poison.is_some())
             {

@@ -77,12 +77,12 @@ fn extent(lost: &[(BatchKey, AckedRange)]) -> Option<(Offset, Offset, u64)> {
 }
 
 /// Returns whether every application that reads a log has read it up to `to`. `group-reads-all` checks
-/// groups, and `failover-reads-all` those that read the records of a moved producer.
-fn was_read(log: usize, to: Offset, is_moved: bool, model: &Model) -> bool {
+/// groups.
+fn was_read(log: usize, to: Offset, model: &Model) -> bool {
     let partition = &model.log(log).id.partition;
     let consumers = model.config().consumers.iter();
     let mut readers = consumers.filter(|one| !one.is_verifier && one.reads(partition)).peekable();
-    let is_read = is_moved || readers.peek().is_some() || model.config().is_read_by_groups(&partition.topic);
+    let is_read = readers.peek().is_some() || model.config().is_read_by_groups(&partition.topic);
     is_read
         && readers.all(|one| model.client(one.host).reads.get(&log).is_some_and(|read| read.highest >= to))
 }
@@ -91,10 +91,7 @@ fn was_read(log: usize, to: Offset, is_moved: bool, model: &Model) -> bool {
 fn report_deleted(log: usize, batches: &[(BatchKey, AckedRange)], model: &Model, findings: &mut Findings) {
     findings.evaluations += batches.len() as u64;
     let Some((from, to, records)) = extent(batches) else { return };
-    let is_moved =
-        batches.iter().all(|((_, value), _)| model.config().moved_producers.contains(&value.load()));
-    let kind =
-        if was_read(log, to, is_moved, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
+    let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
     let partition = &model.log(log).id.partition;
     let summary = format!(
         "{records} acknowledged records of {partition} were deleted, but no request or retention rule covers them"

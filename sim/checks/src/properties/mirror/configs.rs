@@ -1,54 +1,182 @@
-//! The check of the configs with which MirrorMaker creates a copy.
+//! The check of the configs of copies, as the clusters have committed them.
 
+use broker::ids::TopicPartition;
+use broker::time::Instant;
 use plan::history::{HistoryEvent, MirrorEvent};
 use plan::trace::EventData;
-use state::ContributingEvent;
-use state::sites::SiteModel;
+use reports::time::seconds;
+use scenarios::model::{AlterTarget, Operation};
+use state::sites::{Flow, SiteModel, TopicConfigs as Overrides};
 
 use super::{SiteCheck, violation};
 use crate::Findings;
+use crate::anomaly::Anomaly;
+
+/// The prefixes of the broker configs that provide the default of a topic config which is copied.
+const TOPIC_DEFAULTS: [&str; 3] = ["log.", "message.", "compression."];
 
 /// A copy is created with the overrides of its source, so that no default deletes its records before the first config
-/// sync (KAFKA-12254). No excluded config is ever changed.
+/// sync (KAFKA-12254), and follows their changes. No excluded config is ever changed.
 #[derive(Debug, Default)]
 pub struct TopicConfigs;
 
 impl SiteCheck for TopicConfigs {
     fn check(sites: &SiteModel, findings: &mut Findings) {
-        for (flow, event) in
-            sites.flows.iter().flat_map(|flow| flow.requests.iter().map(move |event| (flow, event)))
+        for flow in &sites.flows {
+            for (topic, name) in
+                flow.topics.iter().filter(|(topic, _)| !flow.config().is_heartbeats_topic(topic))
+            {
+                let Some(source) = sites.configs.get(&(flow.planned.from, topic.to_string())) else {
+                    continue;
+                };
+                let Some(target) = sites.configs.get(&(flow.planned.to, name.to_string())) else { continue };
+                let copy = TopicCopy { sites, flow, topic, name, source, target };
+                findings.count_comparison(1);
+                findings.anomalies.extend(copy.excluded_change());
+                if !copy.is_refused() {
+                    findings.anomalies.extend(copy.wrong_creation().or_else(|| copy.late_sync()));
+                }
+            }
+        }
+    }
+}
+
+/// A topic and its copy.
+struct TopicCopy<'a> {
+    sites: &'a SiteModel,
+    flow: &'a Flow,
+    topic: &'a str,
+    /// The name of the copy.
+    name: &'a str,
+    source: &'a Overrides,
+    target: &'a Overrides,
+}
+
+impl TopicCopy<'_> {
+    fn violation(&self, at: Instant, what: String) -> Option<Anomaly> {
+        Some(violation(self.sites, self.flow, at, what))
+    }
+
+    /// Returns the name of each override that either topic has had.
+    fn names(&self) -> impl Iterator<Item = &String> {
+        [self.source, self.target]
+            .into_iter()
+            .flat_map(|topic| topic.current.keys().chain(topic.deleted.keys()))
+    }
+
+    fn is_declared(&self) -> bool {
+        self.sites.plans[self.flow.planned.to].topics.iter().any(|topic| topic.name == self.name)
+    }
+
+    /// Returns whether the target has refused a request for a reason: a fault, or a config that only the source supports.
+    fn is_refused(&self) -> bool {
+        let (source, target) =
+            (&self.sites.plans[self.flow.planned.from], &self.sites.plans[self.flow.planned.to]);
+        let differs = source.has_tiered_storage() || source.is_zookeeper_mode() != target.is_zookeeper_mode();
+        self.flow.requests.iter().any(|event| {
+            matches!(&event.data, EventData::Client(HistoryEvent::Mirror(MirrorEvent::TopicConfigsRefused { topic, .. })) if **topic == *self.topic)
+                && (differs || self.flow.interruptions.affect(event.at))
+        })
+    }
+
+    fn wrong_creation(&self) -> Option<Anomaly> {
+        let (topic, created, config) = (self.topic, self.target.created_at, self.flow.config());
+        if self.is_declared()
+            || self.sites.plans[self.flow.planned.to].deletes_topic(self.name)
+            || created < self.source.created_at
         {
-            let EventData::Client(HistoryEvent::Mirror(MirrorEvent::TopicConfigsSent {
-                topic,
-                is_creation,
-                set,
-                deleted,
-            })) = &event.data
-            else {
+            return None;
+        }
+        for name in self.names().filter(|name| config.copies_config(name)) {
+            if let [Some(value)] = self.source.values(name, self.source.created_at..=created)[..]
+                && self.target.values(name, created..=created) != [Some(value)]
+            {
+                return self.violation(
+                    created,
+                    format!(
+                        "created the copy of {topic} without {name}, which the topic overrides with {value}"
+                    ),
+                );
+            }
+        }
+        let (_, replicas) =
+            self.sites.logs_of(self.flow.planned.to, &TopicPartition::new(self.name, 0)).next()?.created?;
+        let factor = usize::try_from(config.replication_factor).ok().filter(|factor| *factor != replicas)?;
+        self.violation(
+            created,
+            format!(
+                "created the copy of {topic} with {replicas} replicas, expected replication.factor={factor}"
+            ),
+        )
+    }
+
+    /// Returns whether the source describes a config that its topic does not override as `DEFAULT_CONFIG`, so that
+    /// the flow deletes it from the copy.
+    fn deletes_overrides(&self) -> bool {
+        let plan = &self.sites.plans[self.flow.planned.from];
+        let mut names = plan.hosts.iter().flat_map(|host| host.config.keys());
+        let alters_brokers = plan.operations().any(|operation| {
+            matches!(operation, Operation::Alter { whose: AlterTarget::Brokers | AlterTarget::Broker(_), .. })
+        });
+        !(self.flow.config().uses_source_defaults
+            || alters_brokers
+            || names.any(|name| TOPIC_DEFAULTS.iter().any(|prefix| name.starts_with(prefix))))
+    }
+
+    fn late_sync(&self) -> Option<Anomaly> {
+        let config = Some(self.flow.config()).filter(|config| config.syncs_topic_configs)?;
+        let passes = &self.flow.partitions.get(&TopicPartition::new(self.topic, 0))?.passes;
+        let found = passes
+            .iter()
+            .find(|pass| pass.began.at >= self.source.created_at)?
+            .began
+            .at
+            .max(self.target.created_at);
+        for since in self.source.history.iter().chain(&self.target.history).map(|(at, _)| found.max(*at)) {
+            let Some(deadline) = self.flow.interruptions.deadline(since, config.config_sync_interval) else {
                 continue;
             };
-            findings.count_comparison(1);
-            let is_copied = |name: &&String| flow.config().copies_config(name);
-            let source = sites
-                .configs
-                .get(&(flow.planned.from, topic.to_string()))
-                .filter(|source| *is_creation && source.created_at < event.at);
-            let missing = source.and_then(|source| {
-                source.initial.iter().filter(is_copied).find(|name| !set.contains_key(*name))
-            });
-            let summary = match (missing, set.keys().chain(deleted).find(|name| !is_copied(name))) {
-                (Some(name), _) => format!(
-                    "{} created the copy of {topic} without {name}, which the topic overrides",
-                    flow.name
-                ),
-                (_, Some(name)) => format!(
-                    "{} changed {name} of the copy of {topic}, which config.properties.exclude lists",
-                    flow.name
-                ),
-                _ => continue,
-            };
-            let request = format!("{} sends the configs {set:?} for the copy of {topic}", flow.name);
-            findings.anomaly(violation(summary, [ContributingEvent::event(event, request)]));
+            for name in self.names().filter(|name| config.copies_config(name)) {
+                if let [value] = self.source.values(name, since..=deadline)[..]
+                    && !self.target.values(name, since..=deadline).contains(&value)
+                    && (value.is_some() || self.deletes_overrides())
+                {
+                    let (value, by) = (value.map_or("the default", String::as_str), seconds(deadline.0));
+                    return self.violation(
+                        deadline,
+                        format!("did not sync {name} of {}, expected {value} by {by}", self.name),
+                    );
+                }
+            }
         }
+        None
+    }
+
+    /// Returns the first value of an excluded config that the target's own plan does not give to the copy.
+    fn excluded_change(&self) -> Option<Anomaly> {
+        let plan = &self.sites.plans[self.flow.planned.to];
+        let mut planned = Vec::from_iter(
+            plan.topics.iter().filter(|topic| topic.name == self.name).map(|topic| &topic.config),
+        );
+        for operation in plan.operations() {
+            match operation {
+                Operation::Alter { config, .. } => planned.push(config),
+                Operation::Reassign { throttle: Some(_), .. } => return None,
+                _ => {}
+            }
+        }
+        self.names().filter(|name| !self.flow.config().copies_config(name)).find_map(|name| {
+            let mut changes = self.target.history.iter().skip_while(|(_, all)| !all.contains_key(name));
+            let (at, _) = changes.find(|(_, all)| {
+                !all.contains_key(name) || planned.iter().all(|own| own.get(name) != all.get(name))
+            })?;
+            self.violation(
+                *at,
+                format!(
+                    "changed {name} of the copy of {}, which config.properties.exclude lists",
+                    self.topic
+                ),
+            )
+        })
     }
 }

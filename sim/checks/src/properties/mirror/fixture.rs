@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use broker::ids::{LogId, Offset, TopicId, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{AppendRole, MetadataEvent, Observation};
+use broker::trace::{AppendRole, ConfigResource, MetadataEvent, Observation};
 use plan::history::{Acks, CopiedRecord, HistoryEvent, MirrorEvent, PositionReason, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, Plan, Seed};
@@ -50,13 +50,15 @@ impl Trace {
     pub fn with(config: &str) -> Trace {
         static LANGUAGE: LazyLock<Language> = LazyLock::new(Language::default);
         let mut parsed = LANGUAGE.parse("x.toml", SCENARIO).unwrap();
-        if let Some((name, value)) = config.split_once('=') {
+        for (name, value) in
+            ["emit.heartbeats.enabled=false", config].iter().filter_map(|line| line.split_once('='))
+        {
             parsed.scenario.sites.mirrors[0]
                 .config
                 .insert(name.trim().to_owned(), value.trim_matches([' ', '\'']).to_owned());
         }
         let plan = Plan::build(&parsed, Seed(1)).unwrap();
-        let model = SiteModel::new(&plan, plan.sites.as_ref().unwrap());
+        let model = SiteModel::new(&plan, plan.sites.as_ref().unwrap(), Some(Default::default()));
         let record = MetadataEvent::TopicCreated { topic: "t".to_owned(), topic_id: log(0).topic_id };
         let data = EventData::Node(Observation::MetadataCommitted { offset: 0, record });
         let mut trace = Trace {
@@ -111,7 +113,7 @@ impl Trace {
 
     pub fn wait(&mut self, seconds: u64) -> &mut Trace {
         self.last.at.0 += seconds * 1_000_000;
-        self
+        self.event(0, HostId(0), EventData::World(WorldEvent::PhaseStarted { name: "later".to_owned() }))
     }
 
     pub fn mirror(&mut self, event: MirrorEvent) -> &mut Trace {
@@ -150,12 +152,35 @@ impl Trace {
     }
 
     pub fn checkpoint(&mut self, upstream: Offset, downstream: Offset) -> &mut Trace {
-        self.mirror(MirrorEvent::Checkpointed {
+        self.commit(0, upstream).mirror(MirrorEvent::Checkpointed {
             group: "g".into(),
             partition: source(),
             upstream,
             downstream,
         })
+    }
+
+    pub fn sync(&mut self, upstream: Offset, downstream: Offset) -> &mut Trace {
+        self.mirror(MirrorEvent::SyncSent { partition: source(), upstream, downstream })
+    }
+
+    /// Commits an offset of the group on a cluster, without a member.
+    pub fn commit(&mut self, cluster: usize, offset: Offset) -> &mut Trace {
+        let (group, partition, member) = ("g".into(), log(cluster).partition, "".into());
+        self.node(
+            cluster,
+            Observation::OffsetCommitAccepted { group, partition, offset, member, generation: -1 },
+        )
+    }
+
+    /// Sets an override of the topic or of its copy.
+    pub fn configure(&mut self, cluster: usize, name: &str, value: &str) -> &mut Trace {
+        let resource = ConfigResource::Topic(log(cluster).partition.topic.to_string());
+        let record =
+            MetadataEvent::ConfigChanged { resource, name: name.to_owned(), value: Some(value.to_owned()) };
+        self.node(cluster, Observation::MetadataCommitted { offset: 1, record });
+        self.model.observe_metadata(cluster, &self.last);
+        self
     }
 
     pub fn delete_below(&mut self, to: Offset) -> &mut Trace {

@@ -3,6 +3,7 @@
 //! | file | checks |
 //! |---|---|
 //! | `records.rs` | `mirror-copies-all`, `mirror-copies-once`, `failover-reads-all` |
+//! | `progress.rs` | the time bounds of the first two |
 //! | `offsets.rs` | `mirror-offset-syncs`, `mirror-translation` |
 //! | `configs.rs` | `mirror-topic-configs` |
 
@@ -10,11 +11,15 @@ mod configs;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod offsets;
+mod progress;
 mod records;
 #[cfg(test)]
 mod tests;
 
 use std::ops::Range;
+
+use broker::time::Instant;
+use state::sites::{Flow, FlowPartition, Pass};
 
 pub use configs::TopicConfigs;
 pub use offsets::{OffsetSyncs, Translation};
@@ -60,7 +65,41 @@ fn of_records(
     }
 }
 
-/// Returns an anomaly that no cause can explain, with the event that shows it.
-fn violation(summary: String, evidence: impl IntoIterator<Item = ContributingEvent>) -> Anomaly {
-    Anomaly::new(AnomalyKind::Conflict, [], summary).with_evidence(evidence)
+/// Returns an anomaly of a flow at this time, which no cause can explain. `what` follows the flow's name.
+fn violation(sites: &SiteModel, flow: &Flow, at: Instant, what: String) -> Anomaly {
+    let (event, summary) = (sites.event_at(at), format!("{} {what}", flow.name));
+    let evidence =
+        ContributingEvent { fault: None, event, at, partition: None, description: summary.clone() };
+    Anomaly::new(AnomalyKind::Conflict, [], summary).occurred_at(event).with_evidence([evidence])
+}
+
+/// One source partition of a flow.
+#[derive(Clone, Copy)]
+struct Mirrored<'a> {
+    sites: &'a SiteModel,
+    flow: &'a Flow,
+    copied: &'a CopiedPartition,
+    history: &'a FlowPartition,
+}
+
+impl<'a> Mirrored<'a> {
+    /// Returns each partition that a flow has started to copy.
+    fn all(sites: &'a SiteModel) -> impl Iterator<Item = Mirrored<'a>> {
+        sites.mirrored().map(move |(_, copied, flow, history)| Mirrored { sites, flow, copied, history })
+    }
+
+    fn violation(self, at: Instant, what: String) -> Anomaly {
+        violation(self.sites, self.flow, at, what)
+    }
+
+    /// Returns whether the task with this pass was the only one of the partition in a period, and was not reset.
+    fn ran_alone(self, pass: usize, period: Range<Instant>) -> bool {
+        let stop = |pass: &Pass| pass.stopped_at.unwrap_or(Instant::NEVER);
+        let (earlier, later) = self.history.passes.split_at(pass);
+        earlier.iter().all(|other| stop(other) <= period.start)
+            && stop(&later[0]) >= period.end
+            && later[1..].iter().all(|other| {
+                other.began.at > period.end || other.began.at < period.start && other.host == later[0].host
+            })
+    }
 }

@@ -1,217 +1,358 @@
 //! The checks of offset syncs, checkpoints and the offsets that MirrorMaker commits for groups.
+//!
+//! Each step is compared with the one before it: a sync with the records, a checkpoint with the syncs and the source's
+//! commits, and a commit on the target with the checkpoints.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use broker::ids::Offset;
 use broker::time::{Duration, Instant};
-use plan::history::{HistoryEvent, MirrorEvent};
-use plan::trace::EventData;
-use state::ContributingEvent;
-use state::sites::{CopiedPartition, Flow, FlowPartition, OffsetPair, SiteModel};
+use reports::time::seconds;
+use state::sites::{GroupCommit, OffsetPair, SiteModel};
 
-use super::{SiteCheck, of_records, violation};
+use super::{Mirrored, SiteCheck};
 use crate::Findings;
-use crate::anomaly::{AnomalyKind, Subject};
+use crate::anomaly::Anomaly;
 
-/// The time that a flow gets to recover from a fault: two request timeouts. Source: ours.
-const RECOVERY_TIME: Duration = Duration::from_secs(60);
+/// The number of syncs of applications' topics that a task can certainly have in flight. `OffsetSyncWriter` allows
+/// ten, those of heartbeats included.
+const SYNCS_IN_FLIGHT: usize = 5;
+/// `OffsetSyncStore` keeps a sync at most this many times as far before an offset as the newest is after it.
+const SPARSENESS: i64 = 4;
 
-/// Returns whether the clusters and nodes of a flow were free of faults from `since` to the end of the run, and for at
-/// least this long.
-fn had_time(sites: &SiteModel, flow: &Flow, since: Instant, needed: Duration) -> bool {
-    let is_healthy = |cluster| {
-        !sites.is_lost(cluster)
-            && sites.clusters[cluster].impairment.is_none()
-            && !sites.clusters[cluster].lacks_broker
-    };
-    let takeover = if flow.planned.nodes.len() > 1 { flow.config().rebalance_delay } else { Duration::ZERO };
-    [0, flow.planned.from, flow.planned.to].into_iter().all(is_healthy)
-        && !flow.running.is_empty()
-        && sites.completed_at > Some(since.max(sites.disturbed_at) + RECOVERY_TIME + takeover + needed)
+/// Returns the syncs or checkpoints up to a time.
+fn until(pairs: &[OffsetPair], time: Instant) -> &[OffsetPair] {
+    &pairs[..pairs.partition_point(|pair| pair.at <= time)]
 }
 
-fn evidence(pair: &OffsetPair, copied: &CopiedPartition, what: &str) -> ContributingEvent {
-    let description = format!("{what} {} -> {}", pair.upstream, pair.downstream);
-    ContributingEvent {
-        fault: None,
-        event: pair.event,
-        at: pair.at,
-        partition: Some(copied.partition.clone()),
-        description,
-    }
+/// Returns the syncs or checkpoints of a period.
+fn between(pairs: &[OffsetPair], from: Instant, to: Instant) -> &[OffsetPair] {
+    until(&pairs[pairs.partition_point(|pair| pair.at < from)..], to)
 }
 
-/// Each offset sync names a record and its copy, and the last record of an idle partition gets one (KAFKA-15906).
+/// Returns the commit that was in force at the start of a period, and those within it.
+fn in_force(commits: &[GroupCommit], from: Instant, to: Instant) -> &[GroupCommit] {
+    let [first, end] = [from, to].map(|time| commits.partition_point(|commit| commit.at <= time));
+    &commits[first.saturating_sub(1)..end]
+}
+
+/// Returns the translation of an offset by a sync; `None` if the sync is later (KAFKA-12468).
+fn translate(sync: &OffsetPair, offset: Offset) -> Option<Offset> {
+    (sync.upstream <= offset).then_some(sync.downstream + i64::from(sync.upstream < offset))
+}
+
+/// Each offset sync names a record and its copy. One is sent after `offset.lag.max` records, after a gap, and at the
+/// next offset flush (KAFKA-15906).
 #[derive(Debug, Default)]
 pub struct OffsetSyncs;
 
 impl SiteCheck for OffsetSyncs {
     fn check(sites: &SiteModel, findings: &mut Findings) {
-        for (_, copied, flow, history) in sites.mirrored() {
-            let (name, partition) = (&flow.name, &copied.partition);
-            let mut reads = Vec::from_iter(history.reads.iter().map(|read| (read.offset, read.value)));
-            let mut copies =
-                Vec::from_iter(history.copies.iter().map(|copy| (copy.record.downstream, copy.record.value)));
-            reads.sort_unstable();
-            copies.sort_unstable();
-            for sync @ OffsetPair { upstream, downstream, .. } in &history.syncs {
-                findings.count_comparison(1);
-                let from = copies.partition_point(|(offset, _)| offset < downstream);
-                let mut values = copies[from..].iter().take_while(|(offset, _)| offset == downstream);
-                if !values.any(|(_, value)| reads.binary_search(&(*upstream, *value)).is_ok()) {
-                    let summary = format!(
-                        "{name} sent the offset sync {upstream} -> {downstream} for {partition}, but these offsets have different records"
-                    );
-                    findings.anomaly(violation(summary, [evidence(sync, copied, "offset sync")]));
-                }
-            }
-            let Some((last, pass)) = history.copies.last().zip(history.passes.last()) else { continue };
-            let is_due = pass.is_running()
-                && pass.began.at < last.at
-                && had_time(sites, flow, last.at, flow.config().offset_flush_interval * 2);
-            // A replaced task may have made the last copy.
-            let is_own = history
-                .reads
-                .last()
-                .is_some_and(|read| read.pass + 1 == history.passes.len() && read.value == last.record.value);
-            if is_due
-                && is_own
-                && !history.syncs.is_empty()
-                && history.syncs.iter().all(|sync| sync.upstream != last.record.upstream)
-            {
-                let summary = format!(
-                    "{name} sent no offset sync for offset {} of {partition}, its last record, expected one at the next offset flush",
-                    last.record.upstream
-                );
-                findings.anomaly(violation(
-                    summary,
-                    history.syncs.last().map(|sync| evidence(sync, copied, "last offset sync")),
-                ));
-            }
+        for partition in Mirrored::all(sites) {
+            findings.count_comparison(partition.history.syncs.len() as u64);
+            findings.anomalies.extend(
+                [partition.wrong_sync(), partition.omitted_sync(), partition.late_sync()]
+                    .into_iter()
+                    .flatten(),
+            );
         }
     }
 }
 
-/// A translated offset is within the copy and passes no record that the group has not read. Each group with an offset
-/// after a sync gets one, and MirrorMaker commits nothing else and lowers no offset.
+impl Mirrored<'_> {
+    fn wrong_sync(self) -> Option<Anomaly> {
+        let reads = BTreeSet::from_iter(self.history.reads.iter().map(|read| (read.offset, read.value)));
+        let copies = self
+            .history
+            .copies
+            .iter()
+            .map(|copy| copy.record)
+            .filter(|copy| reads.contains(&(copy.upstream, copy.value)));
+        let pairs = BTreeSet::from_iter(copies.map(|copy| (copy.upstream, copy.downstream)));
+        let OffsetPair { upstream, downstream, at, .. } =
+            self.history.syncs.iter().find(|sync| !pairs.contains(&(sync.upstream, sync.downstream)))?;
+        let partition = &self.copied.partition;
+        Some(self.violation(*at, format!("sent the offset sync {upstream} -> {downstream} for {partition}, but these offsets have different records")))
+    }
+
+    /// Returns the first sync that was due at once and was not sent, although few were in flight.
+    fn omitted_sync(self) -> Option<Anomaly> {
+        let Mirrored { flow, history, .. } = self;
+        let (margin, max_lag) = (flow.interruptions.margin, flow.config().offset_lag_max);
+        let (mut previous, mut last_due) = (BTreeMap::new(), BTreeMap::new());
+        for copy in &history.copies {
+            let (offset, end) = (copy.record.upstream, copy.at + margin);
+            let is_next = previous
+                .insert(copy.pass, copy.record)
+                .is_some_and(|last| last.upstream + 1 == offset && last.downstream <= copy.record.downstream);
+            if is_next && copy.record.downstream - last_due[&copy.pass] <= max_lag {
+                continue;
+            }
+            last_due.insert(copy.pass, copy.record.downstream);
+            let start = Instant(copy.at.0.saturating_sub(margin.as_micros() as u64));
+            let recent = flow.partitions.values().map(|other| between(&other.syncs, start, end).len());
+            if recent.sum::<usize>() < SYNCS_IN_FLIGHT
+                && max_lag > 0
+                && between(&history.syncs, copy.at, end).iter().all(|sync| sync.upstream != offset)
+                && flow.interruptions.deadline(copy.at, Duration::ZERO).is_some()
+                && !flow.interruptions.affect(copy.at)
+                && self.ran_alone(copy.pass, copy.at..end)
+            {
+                let partition = &self.copied.partition;
+                let expected =
+                    format!("one for a task's first record, after a gap, and after offset.lag.max={max_lag}");
+                return Some(self.violation(
+                    copy.at,
+                    format!("sent no offset sync for offset {offset} of {partition}, expected {expected}"),
+                ));
+            }
+        }
+        None
+    }
+
+    fn late_sync(self) -> Option<Anomaly> {
+        let Mirrored { flow, history, .. } = self;
+        let flushes = 2 + (flow.partitions.len() / SYNCS_IN_FLIGHT) as u32;
+        history.copies.iter().find_map(|copy| {
+            let deadline = flow.interruptions.deadline(copy.at, flow.config().offset_flush_interval.saturating_mul(flushes))?;
+            let (offset, partition) = (copy.record.upstream, &self.copied.partition);
+            if between(&history.syncs, copy.at, deadline).iter().any(|sync| sync.upstream >= offset) || !self.ran_alone(copy.pass, copy.at..deadline) {
+                return None;
+            }
+            let what = format!("sent no offset sync for offset {offset} of {partition} or a later one, expected one at the next offset flush");
+            Some(self.violation(deadline, what))
+        })
+    }
+}
+
+/// A checkpoint translates a committed offset by an earlier sync, and so skips no record. MirrorMaker writes and
+/// commits checkpoints at its intervals, commits nothing else, and lowers no offset.
 #[derive(Debug, Default)]
 pub struct Translation;
 
 impl SiteCheck for Translation {
     fn check(sites: &SiteModel, findings: &mut Findings) {
-        for (index, copied, flow, history) in sites.mirrored() {
-            check_checkpoints(sites, (index, copied), flow, history, findings);
-            check_missing_checkpoints(sites, copied, flow, history, findings);
-        }
-        sites.flows.iter().for_each(|flow| check_commits(flow, findings));
-    }
-}
-
-fn check_checkpoints(
-    sites: &SiteModel,
-    (index, copied): (usize, &CopiedPartition),
-    flow: &Flow,
-    history: &FlowPartition,
-    findings: &mut Findings,
-) {
-    // By source offset: the lowest offset of the last copy of any record from there on.
-    let mut limits =
-        Vec::from_iter(copied.records.iter().filter_map(|one| Some((one.offset, *one.copies.last()?))));
-    limits.sort_unstable();
-    (1..limits.len()).rev().for_each(|n| limits[n - 1].1 = limits[n - 1].1.min(limits[n].1));
-    let end = history.copies.iter().map(|copy| copy.record.downstream + 1).max().unwrap_or(0);
-    for (group, checkpoints) in &history.checkpoints {
-        for checkpoint @ &OffsetPair { upstream, downstream, .. } in checkpoints {
-            findings.count_comparison(1);
-            let what = || {
-                format!(
-                    "{} translated offset {upstream} of group {group} on {} to {downstream}",
-                    flow.name, copied.partition
-                )
-            };
-            let shown = || [evidence(checkpoint, copied, &format!("checkpoint of group {group}:"))];
-            let limit = limits.get(limits.partition_point(|(offset, _)| *offset < upstream));
-            if downstream > end {
-                let target = sites.name(flow.planned.to);
-                findings.anomaly(violation(
-                    format!("{}, but the copies on {target} end at {end}", what()),
-                    shown(),
-                ));
-            } else if limit.is_some_and(|(_, limit)| downstream > *limit) {
-                for skipped in copied.select(|_, one| {
-                    one.offset >= upstream && one.copies.last().is_some_and(|last| *last < downstream)
-                }) {
-                    let describe = |records| format!("{}, which skips the copies of {records}", what());
-                    findings.anomaly(
-                        of_records(AnomalyKind::Skipped, (Subject::Copies(index), copied), skipped, describe)
-                            .with_evidence(shown()),
-                    );
+        let groups = BTreeSet::from_iter(sites.commits.keys().map(|(_, group, _)| group));
+        for partition @ Mirrored { flow, copied, history, .. } in Mirrored::all(sites) {
+            let Some(copy) = flow.copy_of(&copied.partition) else { continue };
+            for id in &groups {
+                let group = GroupOffsets {
+                    partition,
+                    id,
+                    source: sites.commits_of(copied.cluster, id, &copied.partition),
+                    checkpoints: history.checkpoints.get(*id).map_or(&[], Vec::as_slice),
+                    target: sites.commits_of(flow.planned.to, id, &copy),
+                    intervals: groups.len() as u32,
+                };
+                if !group.checkpoints.is_empty() {
+                    findings.count_comparison(group.checkpoints.len() as u64);
                 }
+                let all = [
+                    group.wrong_checkpoint(),
+                    group.late_checkpoint(),
+                    group.wrong_commit(),
+                    group.late_commit(),
+                ];
+                findings.anomalies.extend(all.into_iter().flatten());
             }
         }
     }
 }
 
-fn check_missing_checkpoints(
-    sites: &SiteModel,
-    copied: &CopiedPartition,
-    flow: &Flow,
-    history: &FlowPartition,
-    findings: &mut Findings,
-) {
-    let config = flow.config();
-    // A lower sync replaces all earlier ones, and so does compaction. A task that has stopped may not have sent its own.
-    let is_compacted = sites.logs.iter().any(|log| {
-        log.id.partition.topic.starts_with("mm2-offset-syncs.") && (log.is_compacted || log.has_lost_commits)
-    });
-    let Some(pass) =
-        history.passes.last().filter(|pass| pass.is_running() && config.emits_checkpoints && !is_compacted)
-    else {
-        return;
-    };
-    let Some(first) = history.syncs.iter().find(|sync| sync.event > pass.began.event) else { return };
-    for ((cluster, group, partition), (offset, since)) in &sites.offsets {
-        let is_listed = config.mirrors_group(group) && !sites.streams_groups.contains(&**group);
-        let is_due = (*cluster, partition) == (copied.cluster, &copied.partition)
-            && is_listed
-            && *offset >= first.upstream;
-        let needed = config.refresh_groups_interval + config.checkpoint_interval * 2;
-        if is_due
-            && had_time(sites, flow, first.at.max(*since), needed)
-            && !history.checkpoints.contains_key(group)
+/// The offsets of one group in a partition and its copy.
+struct GroupOffsets<'a> {
+    partition: Mirrored<'a>,
+    id: &'a Arc<str>,
+    source: &'a [GroupCommit],
+    checkpoints: &'a [OffsetPair],
+    target: &'a [GroupCommit],
+    /// The number of intervals that a step may take: each new group restarts the checkpoint tasks and their timers.
+    intervals: u32,
+}
+
+impl GroupOffsets<'_> {
+    fn subject(&self) -> String {
+        format!("group {} on {}", self.id, self.partition.copied.partition)
+    }
+
+    fn is_listed(&self) -> bool {
+        let config = self.partition.flow.config();
+        config.emits_checkpoints
+            && config.mirrors_group(self.id)
+            && !self.partition.sites.streams_groups.contains(&**self.id)
+    }
+
+    fn wrong_checkpoint(&self) -> Option<Anomaly> {
+        let Mirrored { sites, flow, history, .. } = self.partition;
+        let log = sites.log_of_topic(flow, &flow.config().checkpoints_topic(sites.name(flow.planned.from)));
+        self.checkpoints.iter().find_map(|&OffsetPair { upstream, downstream, at, .. }| {
+            let is_written = log.is_some_and(|log| log.committed.next_after(at).is_some())
+                || flow.interruptions.affect(at)
+                || flow.interruptions.deadline(at, flow.config().checkpoint_interval).is_none();
+            let reason = if !self.is_listed() {
+                "the flow excludes the group"
+            } else if in_force(self.source, Instant::ZERO, at)
+                .iter()
+                .rev()
+                .all(|commit| commit.offset != Some(upstream))
+            {
+                "the group had not committed that offset"
+            } else if until(&history.syncs, at)
+                .iter()
+                .rev()
+                .all(|sync| translate(sync, upstream) != Some(downstream))
+            {
+                "no offset sync gives that offset, so it can skip records"
+            } else if !is_written {
+                "did not write the checkpoint"
+            } else {
+                return None;
+            };
+            Some(self.partition.violation(
+                at,
+                format!("translated offset {upstream} of {} to {downstream}, but {reason}", self.subject()),
+            ))
+        })
+    }
+
+    /// Returns when the flow had found the group, or had to have; `None` if its commits or the syncs can disappear.
+    fn found_by(&self) -> Option<Instant> {
+        let (Mirrored { sites, flow, .. }, config) = (self.partition, self.partition.flow.config());
+        let syncs = config.syncs_topic(sites.name(flow.planned.from), sites.name(flow.planned.to));
+        let plan = &sites.plans[flow.planned.from];
+        if !self.is_listed()
+            || sites.log_of_topic(flow, &syncs).is_some_and(|log| log.is_compacted)
+            || plan.first_broker_config().offsets_retention.as_micros() <= plan.time_limit_us.into()
         {
-            let summary = format!(
-                "{} wrote no checkpoint for offset {offset} of group {group} on {partition}, although it had an offset sync for it",
-                flow.name
-            );
-            findings.anomaly(violation(summary, [evidence(first, copied, "offset sync")]));
+            return None;
         }
+        let first = self.source.rsplit(|commit| commit.offset.is_none()).next()?.first()?;
+        let refreshed = flow
+            .interruptions
+            .deadline(first.at, config.refresh_groups_interval)
+            .filter(|_| config.refreshes_groups);
+        let is_new = first.at == self.source[0].at;
+        self.checkpoints.first().filter(|_| is_new).map(|first| first.at).into_iter().chain(refreshed).min()
     }
-}
 
-fn check_commits(flow: &Flow, findings: &mut Findings) {
-    for event in &flow.requests {
-        let EventData::Client(HistoryEvent::Mirror(MirrorEvent::GroupOffsetSent {
-            group,
-            partition,
-            downstream,
-            current,
-        })) = &event.data
-        else {
-            continue;
+    /// Returns the lowest offset that the group had in a period, and the lowest translation that it can get in it.
+    fn due_translation(&self, from: Instant, to: Instant) -> Option<(Offset, Offset)> {
+        let Mirrored { flow, history, .. } = self.partition;
+        let commits = in_force(self.source, from, to);
+        let offset = commits.iter().map(|commit| commit.offset).min()??;
+        let pass =
+            history.passes.iter().rposition(|pass| pass.began.at <= from && pass.reset_to.is_none())?;
+        let began = history.passes[pass].began.at;
+        let syncs = between(&history.syncs, began, from);
+        let newest_up_to = |offset| syncs.iter().rfind(|sync| sync.upstream <= offset);
+        let mut lag = syncs.last()?.upstream - offset;
+        for sync in between(&history.syncs, from, to) {
+            lag = lag.max(sync.upstream - in_force(commits, sync.at, sync.at).first()?.offset?);
+        }
+        let nearest = newest_up_to(offset)?;
+        let kept = if lag > 0 {
+            newest_up_to(nearest.upstream - SPARSENESS * (offset + lag - nearest.upstream))
+        } else {
+            Some(nearest)
         };
-        findings.count_comparison(1);
-        let mut checkpoints =
-            flow.partitions.get(partition).and_then(|own| own.checkpoints.get(group)).into_iter().flatten();
-        let expected = match current {
-            Some(current) if current > downstream => format!("it to keep the group's offset {current}"),
-            _ if !checkpoints.any(|one| one.downstream == *downstream) => {
-                "the offset of a checkpoint".to_owned()
+        let may_be_lost = flow.interruptions.affect(commits[0].at)
+            || between(syncs, kept.unwrap_or(&syncs[0]).at, nearest.at)
+                .iter()
+                .any(|sync| flow.interruptions.affect(sync.at));
+        if may_be_lost || !self.partition.ran_alone(pass, began..to) {
+            return None;
+        }
+        Some((offset, kept.and_then(|sync| translate(sync, offset)).unwrap_or(0)))
+    }
+
+    fn late_checkpoint(&self) -> Option<Anomaly> {
+        let (Mirrored { sites, flow, history, .. }, found) = (self.partition, self.found_by()?);
+        // The coordinator also accepts the offsets of a transaction that then aborts.
+        if sites.plans[flow.planned.from]
+            .members
+            .iter()
+            .any(|member| *member.group == **self.id && member.transactional_id().is_some())
+        {
+            return None;
+        }
+        let changes =
+            self.source.iter().map(|commit| commit.at).chain(history.syncs.iter().map(|sync| sync.at));
+        // Once a second is enough.
+        let times =
+            BTreeSet::from_iter(changes.map(|at| Instant(at.max(found).0.next_multiple_of(1_000_000))));
+        times.into_iter().find_map(|since| {
+            let deadline = flow.interruptions.deadline(since, flow.config().checkpoint_interval.saturating_mul(self.intervals))?;
+            let (offset, due) = self.due_translation(since, deadline)?;
+            // After a rewind, the checkpoints of higher offsets no longer count.
+            let highest = in_force(self.source, since, deadline).iter().filter_map(|commit| commit.offset).max()?;
+            let last = until(self.checkpoints, deadline).last();
+            if last.is_some_and(|last| last.downstream >= due && last.upstream <= highest) {
+                return None;
             }
-            _ => continue,
-        };
-        let what =
-            format!("{} commits offset {downstream} for group {group} on the copy of {partition}", flow.name);
-        findings.anomaly(violation(
-            format!("{what}, expected {expected}"),
-            [ContributingEvent::event(event, what)],
-        ));
+            let (subject, by) = (self.subject(), seconds(deadline.0));
+            let what = format!("wrote no checkpoint for offset {offset} of {subject}, expected a translation to at least {due} by {by}");
+            Some(self.partition.violation(deadline, what))
+        })
+    }
+
+    fn wrong_commit(&self) -> Option<Anomaly> {
+        let Mirrored { sites, flow, .. } = self.partition;
+        self.target.iter().enumerate().filter(|(_, commit)| commit.is_by_mirror).find_map(
+            |(index, commit)| {
+                let (offset, at) = (commit.offset?, commit.at);
+                let previous = self.target[..index].last().and_then(|previous| previous.offset).unwrap_or(0);
+                let expected = if !flow.config().syncs_group_offsets {
+                    "none, because sync.group.offsets.enabled=false".to_owned()
+                } else if until(self.checkpoints, at)
+                    .iter()
+                    .rev()
+                    .all(|checkpoint| checkpoint.downstream != offset)
+                {
+                    "the offset of a checkpoint".to_owned()
+                } else if previous > offset
+                    && !flow.interruptions.affect(at)
+                    && !sites.has_members_on_target(flow, self.id, at..at)
+                {
+                    format!("it to keep the group's offset {previous}")
+                } else {
+                    return None;
+                };
+                Some(self.partition.violation(
+                    at,
+                    format!(
+                        "committed offset {offset} on the target for {}, expected {expected}",
+                        self.subject()
+                    ),
+                ))
+            },
+        )
+    }
+
+    fn late_commit(&self) -> Option<Anomaly> {
+        let (Mirrored { sites, flow, .. }, config) = (self.partition, self.partition.flow.config());
+        let found = self.found_by().filter(|_| config.syncs_group_offsets)?;
+        let mut written = self
+            .checkpoints
+            .iter()
+            .filter(|checkpoint| checkpoint.at >= found && !flow.interruptions.affect(checkpoint.at));
+        written.find_map(|&OffsetPair { at, .. }| {
+            let deadline =
+                flow.interruptions.deadline(at, config.group_sync_interval.saturating_mul(self.intervals))?;
+            let due = between(self.checkpoints, at, deadline)
+                .iter()
+                .map(|checkpoint| checkpoint.downstream)
+                .min()?;
+            if in_force(self.target, at, deadline).iter().any(|commit| commit.offset >= Some(due))
+                || sites.has_members_on_target(flow, self.id, at..deadline)
+            {
+                return None;
+            }
+            let (subject, by) = (self.subject(), seconds(deadline.0));
+            let what = format!(
+                "did not commit the checkpoint of {subject}, expected offset {due} on the target by {by}"
+            );
+            Some(self.partition.violation(deadline, what))
+        })
     }
 }

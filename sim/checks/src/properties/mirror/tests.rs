@@ -8,18 +8,6 @@ use crate::CheckResult::{Held, PermittedLoss, Violated};
 use crate::fixture::batch;
 
 #[test]
-fn a_flow_that_stops_needs_an_error_that_a_record_can_cause() {
-    let stopped = |error: Option<&str>| {
-        let stop = MirrorEvent::TaskStopped { task: 0, error: error.map(str::to_owned) };
-        Trace::new().copy(0..6).mirror(stop).finding("mirror-copies-all")
-    };
-    assert_eq!(Trace::new().copy(0..10).finding("mirror-copies-all").result, Held);
-    assert_eq!((stopped(None).result, stopped(None).count), (Violated, 4));
-    assert_eq!(stopped(Some("MESSAGE_TOO_LARGE")).result, PermittedLoss);
-    assert_eq!(stopped(Some("NOT_LEADER_OR_FOLLOWER")).result, Violated);
-}
-
-#[test]
 fn a_task_may_be_fenced_only_after_its_transaction_has_timed_out() {
     let state = |state| Observation::TransactionChanged {
         transactional_id: "a-mm2-MirrorSourceConnector-0".into(),
@@ -29,20 +17,19 @@ fn a_task_may_be_fenced_only_after_its_transaction_has_timed_out() {
         coordinator_epoch: 0,
         partitions: Vec::new(),
     };
-    let result = |seconds, error: &str| {
+    let result = |seconds| {
         let mut trace = Trace::with("exactly.once.source.support = 'enabled'");
         trace
             .node(1, state(TransactionState::Ongoing))
             .wait(seconds)
             .node(1, state(TransactionState::PrepareAbort));
         trace
-            .mirror(MirrorEvent::TaskStopped { task: 0, error: Some(error.to_owned()) })
+            .mirror(MirrorEvent::TaskStopped { task: 0, error: Some("PRODUCER_FENCED".to_owned()) })
             .finding("mirror-copies-all")
             .result
     };
-    assert_eq!(result(60, "PRODUCER_FENCED"), PermittedLoss);
-    assert_eq!(result(50, "PRODUCER_FENCED"), Violated);
-    assert_eq!(result(60, "NOT_COORDINATOR"), Violated);
+    assert_eq!(result(60), PermittedLoss);
+    assert_eq!(result(50), Violated);
 }
 
 /// A transaction has the offsets 10 and 11 and a marker. A new leader lacks the marker, or only a later record.
@@ -143,40 +130,6 @@ fn an_override_explains_only_the_records_that_it_can_lose() {
 }
 
 #[test]
-fn a_task_gives_up_only_if_a_config_limits_its_retries() {
-    for setting in ["delivery.timeout.ms=40000", "retries=3"] {
-        let result = |configs: &str| {
-            let stop =
-                MirrorEvent::TaskStopped { task: 0, error: Some(format!("TimeoutException ({setting})")) };
-            Trace::with(configs).wait(40).mirror(stop).finding("mirror-copies-all").result
-        };
-        assert_eq!(
-            [result(&format!("producer.{setting}")), result("")],
-            [PermittedLoss, Violated],
-            "{setting}"
-        );
-    }
-}
-
-#[test]
-fn a_rejection_explains_only_the_order_of_its_batch() {
-    let result = |upstream, error: &str| {
-        let failed = MirrorEvent::BatchFailed { partition: source(), upstream, error: error.to_owned() };
-        Trace::new()
-            .read(0..4)
-            .mirror(failed)
-            .write(2..4)
-            .restart()
-            .copy(0..2)
-            .finding("mirror-copies-once")
-            .result
-    };
-    assert_eq!(result((0, 1), "RECORD_LIST_TOO_LARGE"), PermittedLoss);
-    assert_eq!(result((0, 0), "RECORD_LIST_TOO_LARGE"), Violated);
-    assert_eq!(result((0, 1), "NOT_LEADER_OR_FOLLOWER"), Violated);
-}
-
-#[test]
 fn a_deletion_does_not_explain_late_copies_by_the_same_node() {
     let finding = Trace::new()
         .read(0..2)
@@ -217,32 +170,93 @@ fn a_sync_names_a_record_and_its_copy() {
     assert_eq!([result(2), result(5)], [Held, Violated]);
 }
 
+const SMALL_REQUESTS: &str = "producer.max.request.size = 100";
+
 #[test]
-fn a_translation_skips_only_records_that_a_restart_has_not_copied_again() {
-    let result = |trace: &mut Trace| trace.finding("mirror-translation").result;
-    assert_eq!(result(Trace::new().copy(0..10).checkpoint(5, 1).checkpoint(5, 5).checkpoint(10, 10)), Held);
-    assert_eq!(result(Trace::new().copy(0..10).checkpoint(5, 6)), Violated);
-    assert_eq!(result(Trace::new().copy(0..10).checkpoint(10, 11)), Violated);
-    assert_eq!(result(Trace::new().copy(0..10).restart().copy(0..2).checkpoint(5, 11)), PermittedLoss);
-    assert_eq!(result(Trace::new().copy(0..10).restart().copy(0..10).checkpoint(5, 16)), Violated);
+fn a_task_may_fail_only_at_a_limit_of_the_plan() {
+    let result = |config| {
+        let stop = MirrorEvent::TaskStopped { task: 0, error: Some("MESSAGE_TOO_LARGE".to_owned()) };
+        Trace::with(config).copy(0..6).mirror(stop).finding("mirror-copies-all").result
+    };
+    assert_eq!(
+        [SMALL_REQUESTS, "producer.retries = 3", ""].map(result),
+        [PermittedLoss, PermittedLoss, Violated]
+    );
 }
 
 #[test]
-fn only_a_checkpoint_is_committed_and_it_lowers_no_offset() {
-    let result = |downstream, current| {
-        let commit =
-            MirrorEvent::GroupOffsetSent { group: "g".into(), partition: source(), downstream, current };
-        Trace::new().copy(0..10).checkpoint(5, 3).mirror(commit).finding("mirror-translation").result
+fn a_rejection_explains_only_the_order_of_its_batch() {
+    let result = |upstream, config| {
+        let failed =
+            MirrorEvent::BatchFailed { partition: source(), upstream, error: "MESSAGE_TOO_LARGE".to_owned() };
+        let mut trace = Trace::with(config);
+        trace.read(0..4).mirror(failed).write(2..4).restart().copy(0..2).finding("mirror-copies-once").result
     };
-    assert_eq!([result(3, Some(2)), result(3, Some(4)), result(4, None)], [Held, Violated, Violated]);
+    assert_eq!(result((0, 1), SMALL_REQUESTS), PermittedLoss);
+    assert_eq!([result((0, 0), SMALL_REQUESTS), result((0, 1), "")], [Violated; 2]);
 }
 
 #[test]
-fn a_config_sync_leaves_excluded_configs_alone() {
-    let result = |name: &str| {
-        let (set, deleted) = (Default::default(), vec![name.to_owned()]);
-        let sync = MirrorEvent::TopicConfigsSent { topic: "t".into(), is_creation: false, set, deleted };
-        Trace::new().mirror(sync).finding("mirror-topic-configs").result
+fn a_later_deletion_does_not_explain_a_skip() {
+    let result = |trace: &mut Trace| trace.finding("mirror-copies-all").result;
+    assert_eq!(result(Trace::new().delete_below(4).copy(4..10)), PermittedLoss);
+    assert_eq!(result(Trace::new().copy(4..10).delete_below(4)), Violated);
+}
+
+#[test]
+fn a_position_is_stored_after_its_acknowledgement_and_within_the_interval() {
+    assert_eq!(Trace::new().read(0..10).store(9).write(0..10).finding("mirror-copies-all").result, Violated);
+    let result =
+        |position| Trace::new().copy(0..10).store(position).wait(100).finding("mirror-copies-once").result;
+    assert_eq!([9, 8].map(result), [Held, Violated]);
+}
+
+#[test]
+fn a_checkpoint_follows_from_a_sync_and_keeps_up_with_the_group() {
+    let result = |upstream, downstream| {
+        Trace::new()
+            .copy(0..10)
+            .sync(4, 4)
+            .checkpoint(upstream, downstream)
+            .finding("mirror-translation")
+            .result
     };
-    assert_eq!([result("retention.ms"), result("min.insync.replicas")], [Held, Violated]);
+    assert_eq!([result(4, 4), result(8, 5)], [Held; 2]);
+    assert_eq!([result(4, 5), result(8, 8), result(3, 4)], [Violated; 3]);
+    let finding = Trace::new().copy(0..10).sync(4, 4).commit(0, 8).wait(720).finding("mirror-translation");
+    assert!(finding.violations[0].summary.contains("wrote no checkpoint for offset 8"));
+}
+
+#[test]
+fn each_checkpoint_is_committed_and_no_offset_is_lowered() {
+    let finding = |commits: &[i64], seconds| {
+        let mut trace = Trace::with("sync.group.offsets.enabled = true");
+        trace.copy(0..10).sync(4, 4).checkpoint(4, 4).checkpoint(8, 5);
+        for offset in commits {
+            trace.commit(1, *offset);
+        }
+        trace.wait(seconds).finding("mirror-translation")
+    };
+    assert_eq!(
+        [[4, 5], [5, 4], [4, 6]].map(|commits| finding(&commits, 0).result),
+        [Held, Violated, Violated]
+    );
+    let has_stopped =
+        |last| finding(&[last], 100).violations.iter().any(|found| found.summary.contains("did not commit"));
+    assert_eq!([4, 5].map(has_stopped), [true, false]);
+}
+
+#[test]
+fn a_copy_follows_the_configs_that_are_not_excluded() {
+    let result = |name, copied| {
+        let mut trace = Trace::new();
+        trace
+            .configure(0, name, "2")
+            .configure(1, name, copied)
+            .wait(700)
+            .finding("mirror-topic-configs")
+            .result
+    };
+    assert_eq!(result("retention.ms", "2"), Held);
+    assert_eq!([result("retention.ms", "3"), result("min.insync.replicas", "2")], [Violated; 2]);
 }

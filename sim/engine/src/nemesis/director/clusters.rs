@@ -6,11 +6,8 @@ use scenarios::model::PhaseKind;
 
 use super::Director;
 use crate::nemesis::ClusterView;
+use crate::nemesis::supervisor::Supervisor;
 use crate::world::Control;
-
-/// How long a cluster that has settled, and waits for the others, may be busy with the traffic of MirrorMaker.
-/// Source: ours.
-const TIME_TO_SETTLE_AGAIN: Duration = Duration::from_secs(60);
 
 impl Director {
     /// Returns whether this cluster is ready for the next phase.
@@ -36,15 +33,24 @@ impl Director {
         self.supervisors.remove(&host);
     }
 
+    /// Lets faults, heals and its restart policy start a client that a failover has moved here.
+    pub fn adopt(&mut self, host: HostId) {
+        self.active_faults.provision(host);
+        if let Some(supervisor) = Supervisor::all(&self.plan).remove(&host) {
+            self.supervisors.insert(host, supervisor);
+        }
+    }
+
     /// Notes that the cluster is gone for good, so that it need not settle.
     pub fn lose_site(&mut self) {
         self.is_site_lost = true;
     }
 
-    /// Moves the settle deadline of a cluster that was settled until now.
+    /// Moves the settle deadline of a cluster that was settled until now, because MirrorMaker can give it new work.
     pub(super) fn wait_for_other_clusters(&mut self, now: Instant) {
         if self.phase_result == Some(true) {
-            self.extended_deadline = self.extended_deadline.max(now + TIME_TO_SETTLE_AGAIN);
+            self.extended_deadline =
+                self.extended_deadline.max(now + Duration::from_micros(self.plan.settle_within_us));
         }
     }
 }

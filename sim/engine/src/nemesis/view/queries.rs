@@ -228,7 +228,7 @@ impl ClusterView {
     }
 
     /// Returns whether the machine is in standby and has never booted, or is not provisioned.
-    pub(super) fn is_standby(&self, host: HostId) -> bool {
+    pub fn is_standby(&self, host: HostId) -> bool {
         self.standby.contains(&host) && !self.cluster.has_booted(host) || self.is_absent(host)
     }
 

@@ -29,6 +29,10 @@ pub struct Record {
     pub first_read: Option<usize>,
     /// The index of the newest pass that has read it, if it was read more than once.
     pub read_again_by: Option<usize>,
+    /// How often the flow has read it.
+    pub reads: usize,
+    /// When the flow last read it, sent it again or got an acknowledgement for it.
+    pub last_handled_at: Instant,
     /// When the target first acknowledged a copy that it has kept.
     pub copied_at: Option<Instant>,
     /// The offsets of the copies that a `read_committed` consumer could get, in ascending order.
@@ -71,17 +75,23 @@ pub struct CopiedPartition {
 }
 
 impl CopiedPartition {
-    /// Returns the indexes of the selected records, as ranges with consecutive offsets.
-    pub fn select(&self, mut is_selected: impl FnMut(usize, &Record) -> bool) -> Vec<Range<usize>> {
-        let mut ranges: Vec<Range<usize>> = Vec::new();
-        for (index, record) in
-            self.records.iter().enumerate().filter(|(index, record)| is_selected(*index, record))
-        {
+    /// Returns the indexes of the records that have a key, as ranges with consecutive offsets and equal keys.
+    pub fn select<K: PartialEq>(
+        &self,
+        mut key_of: impl FnMut(usize, &Record) -> Option<K>,
+    ) -> Vec<(Range<usize>, K)> {
+        let mut ranges: Vec<(Range<usize>, K)> = Vec::new();
+        for (index, record) in self.records.iter().enumerate() {
+            let Some(key) = key_of(index, record) else { continue };
             match ranges.last_mut() {
-                Some(last) if last.end == index && self.records[index - 1].offset + 1 == record.offset => {
+                Some((last, own))
+                    if last.end == index
+                        && *own == key
+                        && self.records[index - 1].offset + 1 == record.offset =>
+                {
                     last.end += 1
                 }
-                _ => ranges.push(index..index + 1),
+                _ => ranges.push((index..index + 1, key)),
             }
         }
         ranges
@@ -233,6 +243,7 @@ impl SiteModel {
         for copy in &history.copies {
             let (log, offset) = (&self.logs[copy.log], copy.record.downstream);
             let Some(record) = records.get_mut(&copy.record.value) else { continue };
+            record.last_handled_at = record.last_handled_at.max(copy.at);
             if log.is_deleted || !log.has_kept(offset, copy.record.value) {
                 record.lost_copies.push(copy.at..log.truncated_at(offset, copy.at).unwrap_or(copy.at));
             } else if is_visible(copy.log, offset) {
@@ -261,6 +272,10 @@ fn add_reads(records: &mut Records, history: &FlowPartition) {
             log: read.log,
             ..Record::default()
         });
+        record.reads += 1;
+        let retry = history.retries.iter().rfind(|(batch, _)| batch.contains(&read.offset));
+        record.last_handled_at =
+            record.last_handled_at.max(read.at).max(retry.map_or(read.at, |(_, at)| *at));
         if record.first_read.is_none() {
             (record.first_read, record.offset) = (Some(index), read.offset);
         } else if record.offset == read.offset || record.other_offsets.contains(&read.offset) {

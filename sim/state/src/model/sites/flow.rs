@@ -11,6 +11,7 @@ use plan::history::{CopiedRecord, MirrorEvent, PositionReason, Value};
 use plan::trace::{TraceEvent, WorldEvent};
 use plan::{HostId, MirrorConfig, PlannedMirror};
 
+use super::interruptions::{Interruptions, Obstacle, Recovery};
 use crate::ContributingEvent;
 
 /// One uninterrupted pass of a source task over a partition.
@@ -56,6 +57,8 @@ pub struct AckedCopy {
     pub record: CopiedRecord,
     /// The index of the target log.
     pub log: usize,
+    /// The index of the pass with which its task started.
+    pub pass: usize,
     pub at: Instant,
 }
 
@@ -75,19 +78,31 @@ pub struct FlowPartition {
     pub reads: Vec<Read>,
     /// The highest offset that `auto.offset.reset` has chosen.
     pub reset_end: Offset,
-    /// The source offsets of the batches that were sent again, each with the error of the previous attempt.
-    pub retries: Vec<(RangeInclusive<Offset>, String)>,
+    /// The source offsets of the batches that were sent again, each with its time.
+    pub retries: Vec<(RangeInclusive<Offset>, Instant)>,
     /// The source offsets of the batches that have failed, each with its error and event.
     pub failed_batches: Vec<(RangeInclusive<Offset>, String, ContributingEvent)>,
     pub copies: Vec<AckedCopy>,
-    /// The last offset that is stored as copied.
-    pub stored: Option<Offset>,
+    /// The offsets that were stored as copied, each with its time.
+    pub stored: Vec<(Offset, Instant)>,
     pub syncs: Vec<OffsetPair>,
     /// The checkpoints of each group.
     pub checkpoints: VecMap<Arc<str>, Vec<OffsetPair>>,
 }
 
 impl FlowPartition {
+    /// Returns the stored offset after which a new task must start. It may have `found` an older one if a task on
+    /// another node was still running then, or when its predecessor started.
+    fn start_position(&self, found: Option<Offset>, node: Option<HostId>) -> Option<Offset> {
+        let (stored, stored_at) = *self.stored.last()?;
+        let last_node = self.passes.last()?.host;
+        let is_contested = self.passes.iter().any(|pass| match pass.stopped_at {
+            None => pass.host != node,
+            Some(stopped) => pass.host != last_node && stopped >= stored_at,
+        });
+        if is_contested { found.min(Some(stored)) } else { Some(stored) }
+    }
+
     /// Returns the error and the event with which the partition's task has failed, unless another task has taken over.
     pub fn failure(&self) -> Option<&(String, ContributingEvent)> {
         self.passes.last()?.failure.as_ref().filter(|_| self.passes.iter().all(|pass| !pass.is_running()))
@@ -103,8 +118,10 @@ pub struct Flow {
     /// The name of the copy of each topic of the source that the flow includes.
     pub topics: VecMap<Arc<str>, Arc<str>>,
     pub partitions: VecMap<TopicPartition, FlowPartition>,
-    /// The events about the offsets of groups and the configs and partitions of topics that were sent to the target.
+    /// The events about the configs of topics that were sent to the target.
     pub requests: Vec<TraceEvent>,
+    /// The periods in which it need not make progress.
+    pub interruptions: Interruptions,
     /// The nodes that are running.
     pub running: VecSet<HostId>,
     /// The nodes that are down or paused, and since when. It stops changing when the source's site is lost.
@@ -197,6 +214,7 @@ impl Flow {
         }
         match data {
             MirrorEvent::TaskStarted { task, partitions } => {
+                self.interruptions.end(&Obstacle::FailedTask(*task), event.at);
                 for (partition, stored) in partitions {
                     let from = stored.map_or("without a stored position".to_owned(), |last| {
                         format!("after offset {last}")
@@ -206,7 +224,7 @@ impl Flow {
                         format!("{} starts to copy {partition} {from}", self.name),
                     );
                     let own = self.partition(partition);
-                    let (host, task, stored) = (event.host, *task, own.stored);
+                    let (host, task, stored) = (event.host, *task, own.start_position(*stored, event.host));
                     own.passes.push(Pass {
                         host,
                         task,
@@ -219,7 +237,12 @@ impl Flow {
                     });
                 }
             }
-            MirrorEvent::TaskStopped { task, error } => self.stop(event, Some(*task), error.as_ref()),
+            MirrorEvent::TaskStopped { task, error } => {
+                self.stop(event, Some(*task), error.as_ref());
+                if error.is_some() {
+                    self.interruptions.begin(Obstacle::FailedTask(*task), Recovery::Prompt, event.at);
+                }
+            }
             MirrorEvent::Positioned {
                 partition,
                 offset,
@@ -233,15 +256,15 @@ impl Flow {
                 let last = passes.iter().rfind(|pass| pass.host == event.host).cloned();
                 passes.extend(last.map(|last| Pass { began, reset_to: Some(*offset), ..last }));
             }
-            MirrorEvent::Retried { partition, upstream: (first, last), error } => {
-                self.partition(partition).retries.push((*first..=*last, error.clone()))
+            MirrorEvent::Retried { partition, upstream: (first, last), .. } => {
+                self.partition(partition).retries.push((*first..=*last, event.at))
             }
             MirrorEvent::BatchFailed { partition, upstream: (first, last), error } => {
                 let failed = ContributingEvent::event(event, format!("{} {data}", self.name));
                 self.partition(partition).failed_batches.push((*first..=*last, error.clone(), failed))
             }
             MirrorEvent::PositionStored { partition, offset } => {
-                self.partition(partition).stored = Some(*offset)
+                self.partition(partition).stored.push((*offset, event.at))
             }
             MirrorEvent::SyncSent { partition, upstream, downstream } => {
                 self.partition(partition).syncs.push(pair(upstream, downstream))
@@ -252,11 +275,14 @@ impl Flow {
                 .entry(group.clone())
                 .or_default()
                 .push(pair(upstream, downstream)),
+            MirrorEvent::TopicConfigsSent { .. } | MirrorEvent::TopicConfigsRefused { .. } => {
+                self.requests.push(event.clone())
+            }
             MirrorEvent::GroupOffsetSent { .. }
             | MirrorEvent::PartitionsRequested { .. }
-            | MirrorEvent::TopicConfigsSent { .. }
-            | MirrorEvent::TopicConfigsRefused { .. } => self.requests.push(event.clone()),
-            MirrorEvent::Positioned { .. } | MirrorEvent::Read { .. } | MirrorEvent::Copied { .. } => {}
+            | MirrorEvent::Positioned { .. }
+            | MirrorEvent::Read { .. }
+            | MirrorEvent::Copied { .. } => {}
         }
     }
 }

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use plan::history::Value;
+use scenarios::model::Target;
 
 use super::{CopiedPartition, Flow, Record, SiteModel};
 use crate::ContributingEvent;
@@ -28,19 +30,29 @@ pub struct Jump {
     pub event: ContributingEvent,
 }
 
+/// A change of a group's committed offset, as its coordinator has accepted it.
+#[derive(Debug, Clone, Copy)]
+pub struct GroupCommit {
+    /// `None` if the offset was deleted.
+    pub offset: Option<Offset>,
+    /// The index of the partition's log at that time.
+    pub log: usize,
+    /// Whether it came neither from a member nor from an operator.
+    pub is_by_mirror: bool,
+    pub at: Instant,
+}
+
 /// One group of the first cluster, wherever its members run.
 #[derive(Debug, Clone, Default)]
 pub struct MovableGroup {
     pub topics: VecSet<String>,
     /// The setting, as in `auto.offset.reset=latest`, unless its value is `earliest`.
     pub reset_policy: Option<String>,
-    /// Whether that value is `none`.
-    pub needs_offsets: bool,
-    /// Whether it has `group.protocol=consumer`, which ZooKeeper mode lacks.
-    pub needs_kraft: bool,
     pub deliveries: Vec<Delivery>,
     /// By log of the first cluster, the position before the first failover. That cluster's checks cover what is below it.
     pub passed: VecMap<usize, Offset>,
+    /// By log, its first position after the last failover, with its time. Its new cluster's checks cover what follows.
+    pub first_positions: VecMap<usize, (Offset, Instant)>,
     /// By log, the high watermark that its current members have reached.
     pub caught_up: VecMap<usize, Offset>,
     /// The resets by `auto.offset.reset` since the first failover.
@@ -123,6 +135,26 @@ impl fmt::Display for MissingOffset {
 }
 
 impl SiteModel {
+    /// Returns the changes of a group's offset, oldest first.
+    pub fn commits_of(&self, cluster: usize, group: &Arc<str>, partition: &TopicPartition) -> &[GroupCommit] {
+        self.commits.get(&(cluster, group.clone(), partition.clone())).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns whether a group may have had a member on the target of a flow at any time of a period.
+    pub fn has_members_on_target(&self, flow: &Flow, group: &str, period: Range<Instant>) -> bool {
+        let plan = &self.plans[flow.planned.to];
+        let sessions = plan.consumer_configs().map(|(_, config)| config.session_timeout);
+        let session = sessions.fold(plan.first_broker_config().group_consumer_session_timeout, Duration::max);
+        let members = plan.static_members(&Target::Members(group.to_owned()));
+        let mut runs =
+            members.iter().filter_map(|host| self.client_runs.get(&(flow.planned.to, *host))).flatten();
+        // The session of a member that stops while it joins begins when that of another has ended.
+        runs.any(|run| {
+            run.start <= period.end
+                && flow.interruptions.deadline(run.end, session * 2).is_none_or(|left| period.start <= left)
+        })
+    }
+
     /// Returns why a flow has not committed an offset of a group for a source partition by this time.
     pub fn why_no_offset(
         &self,
@@ -169,37 +201,15 @@ impl SiteModel {
         })
     }
 
-    /// Returns each reader that cannot move with its partitions on the other surviving clusters, and their indexes.
-    pub fn inputs_left_behind(&self) -> impl Iterator<Item = (&Arc<str>, usize, &CopiedPartition)> {
-        self.unmovable_readers.iter().flat_map(move |(id, topic)| {
-            let own = self.copied.iter().enumerate().filter(move |(_, one)| {
-                one.flow.is_none()
-                    && one.cluster != 0
-                    && !self.is_lost(one.cluster)
-                    && *one.partition.topic == **topic
-            });
-            own.map(move |(index, one)| (id, index, one))
-        })
-    }
-
-    /// Returns whether a producer has written this record after a failover.
-    pub fn is_of_moved_producer(&self, record: &Record) -> bool {
-        let site = &self.sites.all[self.logs[record.log].cluster];
-        site.standby_producers.iter().any(|one| one.number == record.value().load())
-    }
-
-    /// Returns the number of groups and other readers that were on a site when it was lost, and have not moved since.
-    pub fn lost_readers(&self) -> usize {
-        let unmovable = BTreeSet::from_iter(self.unmovable_readers.iter().map(|(id, _)| id)).len();
-        let others = self
-            .sites
-            .others
-            .iter()
-            .map(|plan| BTreeSet::from_iter(plan.members.iter().map(|one| &one.group)).len());
-        let all = [(0, unmovable), (self.groups_at.unwrap_or(0), self.groups.len())]
-            .into_iter()
-            .chain((1..).zip(others));
-        all.filter(|(cluster, _)| self.is_lost(*cluster)).map(|(_, count)| count).sum()
+    /// Returns whether a record or its copy is at or after the offset at which a group began on its last cluster.
+    pub fn is_ahead_of(&self, id: &Arc<str>, input: &CopiedPartition, record: &Record) -> bool {
+        let copy = input.target.zip(record.copies.last().copied());
+        let (log, offset) = copy.unwrap_or((record.log, record.offset));
+        let committed = self.commits_of(self.logs[log].cluster, id, &self.logs[log].id.partition).last();
+        let first = self.groups[id].first_positions.get(&log).map(|(first, _)| *first);
+        Some(self.logs[log].cluster) == self.groups_at
+            && !self.logs[log].is_deleted
+            && first.or(committed.and_then(|commit| commit.offset)) <= Some(offset)
     }
 
     /// Returns whether a moved group must receive a record of one of [its inputs](SiteModel::inputs_of). A record that

@@ -1,6 +1,7 @@
 //! One partition of one cluster, as far as the checks across clusters need it.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::ops::Range;
 
 use broker::collections::VecMap;
@@ -23,6 +24,51 @@ pub struct Ack {
     pub is_copy: bool,
 }
 
+/// What a copy must have in common with its original.
+#[derive(Debug, Clone, Copy)]
+pub struct RecordDigest {
+    pub offset: Offset,
+    /// Milliseconds since 1970.
+    pub timestamp: i64,
+    /// The hashes of [`RecordDigest::PARTS`].
+    pub hashes: [u64; 3],
+}
+
+impl RecordDigest {
+    /// The parts of a record that are hashed.
+    pub const PARTS: [&str; 3] = ["key", "value", "headers"];
+
+    /// Returns the digest of a record in a log.
+    pub fn of(record: &broker::log::Record<'_>) -> RecordDigest {
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        let hashes =
+            [hasher.hash_one(record.key), hasher.hash_one(record.value), hasher.hash_one(&record.headers)];
+        RecordDigest { offset: record.offset, timestamp: record.timestamp, hashes }
+    }
+}
+
+/// The values of an offset that only grows, each with its time.
+#[derive(Debug, Clone, Default)]
+pub struct OffsetTimeline(Vec<(Offset, Instant)>);
+
+impl OffsetTimeline {
+    fn advance(&mut self, to: Offset, now: Instant) {
+        if to > self.0.last().map_or(0, |(last, _)| *last) {
+            self.0.push((to, now));
+        }
+    }
+
+    /// Returns when it first exceeded this offset.
+    pub fn passed_at(&self, offset: Offset) -> Option<Instant> {
+        Some(self.0.get(self.0.partition_point(|(value, _)| *value <= offset))?.1)
+    }
+
+    /// Returns when it first grew after this time.
+    pub fn next_after(&self, time: Instant) -> Option<Instant> {
+        Some(self.0.get(self.0.partition_point(|(_, at)| *at <= time))?.1)
+    }
+}
+
 #[derive(Debug, Clone)]
 struct Batch {
     offsets: Range<Offset>,
@@ -36,13 +82,28 @@ pub struct SiteLog {
     pub cluster: usize,
     pub id: LogId,
     pub is_deleted: bool,
+    pub deleted_at: Option<Instant>,
     pub is_compacted: bool,
-    /// Whether a leader has started without committed records. The cluster's own checks decide whether it may.
-    pub has_lost_commits: bool,
+    /// When a leader has started without committed records. The cluster's own checks decide whether it may.
+    pub losses: Vec<Instant>,
+    /// When the partition was created, and its number of replicas then.
+    pub created: Option<(Instant, usize)>,
+    /// The committed state of the partition.
+    pub(super) state: Option<PartitionSnapshot>,
+    /// The size of the largest batch, in bytes.
+    pub largest_batch: u32,
+    /// The content of each committed record at the end of the run.
+    pub digests: Vec<RecordDigest>,
+    /// The growth of the high watermark.
+    pub committed: OffsetTimeline,
+    /// The growth of the last stable offset.
+    pub stable: OffsetTimeline,
+    /// By replica, the first offset of an open transaction.
+    undecided: VecMap<Option<HostId>, Option<Offset>>,
     /// The highest log start offset of any replica.
     pub start: Offset,
     /// Each value that `start` has had, with its time.
-    starts: Vec<(Offset, Instant)>,
+    starts: OffsetTimeline,
     /// The high watermark of the newest leader.
     pub high_watermark: Offset,
     pub acks: Vec<Ack>,
@@ -75,10 +136,18 @@ impl SiteLog {
             cluster,
             id,
             is_deleted: false,
+            deleted_at: None,
             is_compacted: false,
-            has_lost_commits: false,
+            losses: Vec::new(),
+            created: None,
+            state: None,
+            largest_batch: 0,
+            digests: Vec::new(),
+            committed: OffsetTimeline::default(),
+            stable: OffsetTimeline::default(),
+            undecided: VecMap::new(),
             start: 0,
-            starts: Vec::new(),
+            starts: OffsetTimeline::default(),
             high_watermark: 0,
             acks: Vec::new(),
             sent_without_acks: BTreeMap::new(),
@@ -102,6 +171,7 @@ impl SiteLog {
             | Observation::Appended { log, role: AppendRole::Leader(_), .. }
             | Observation::HighWatermark { log, leader: Some(_), .. }
             | Observation::TransactionAborted { log, .. }
+            | Observation::FirstUndecided { log, .. }
             | Observation::LogStartAdvanced { log, .. }
             | Observation::CleaningBegan { log, .. } => Some(log).filter(|log| !log.is_metadata()),
             _ => None,
@@ -117,7 +187,9 @@ impl SiteLog {
                 if self.leader.is_none_or(|(newest, _)| newest <= leader_epoch) {
                     self.leader = Some((leader_epoch, host));
                     self.truncations.push((start, now));
-                    self.has_lost_commits |= start < self.high_watermark;
+                    if start < self.high_watermark {
+                        self.losses.push(now);
+                    }
                     self.high_watermark = self.high_watermark.min(start);
                     self.batches.truncate(self.batches.partition_point(|batch| batch.offsets.start < start));
                 }
@@ -128,7 +200,8 @@ impl SiteLog {
             Observation::HighWatermark { to, .. } if is_leader => {
                 self.high_watermark = self.high_watermark.max(to)
             }
-            Observation::HighWatermark { to, .. } => self.has_lost_commits |= self.is_reused(to - 1),
+            Observation::HighWatermark { to, .. } if self.is_reused(to - 1) => self.losses.push(now),
+            Observation::FirstUndecided { offset, .. } => _ = self.undecided.insert(host, offset),
             Observation::TransactionAborted { producer_id, first_offset, last_offset, .. } if is_leader => {
                 let later =
                     self.batches.iter_mut().rev().take_while(|batch| batch.offsets.start >= first_offset);
@@ -138,15 +211,20 @@ impl SiteLog {
             }
             Observation::LogStartAdvanced { to, .. } if to > self.start => {
                 self.start = to;
-                self.starts.push((to, now));
+                self.starts.advance(to, now);
             }
             Observation::CleaningBegan { .. } => self.is_compacted = true,
             _ => {}
         }
+        if is_leader {
+            let undecided = self.undecided.get(&host).copied().flatten().unwrap_or(Offset::MAX);
+            self.committed.advance(self.high_watermark, now);
+            self.stable.advance(self.high_watermark.min(undecided), now);
+        }
     }
 
     pub(super) fn on_deleted(&mut self, now: Instant) {
-        self.is_deleted = true;
+        (self.is_deleted, self.deleted_at) = (true, Some(now));
         self.truncations.push((0, now));
     }
 
@@ -184,6 +262,8 @@ impl SiteLog {
     }
 
     pub(super) fn on_partition_changed(&mut self, state: &PartitionSnapshot, now: Instant) {
+        self.created.get_or_insert((now, state.replicas.len()));
+        self.state = Some(state.clone());
         self.below_min_isr.push((now, state.leader.is_some() && (state.isr.len() as i32) < state.min_isr));
     }
 
@@ -199,6 +279,7 @@ impl SiteLog {
 
     fn append(&mut self, epoch: LeaderEpoch, batch: BatchSummary, is_leader: bool) {
         let offsets = batch.base_offset..batch.last_offset + 1;
+        self.largest_batch = self.largest_batch.max(batch.bytes);
         let began = self.epochs.keys().rfind(|(own, _)| *own == epoch).copied();
         self.epochs.entry(began.unwrap_or((epoch, Instant::ZERO))).or_insert(offsets.clone()).end =
             offsets.end;
@@ -218,14 +299,24 @@ impl SiteLog {
     }
 
     /// Returns whether a leader has appended a record at this offset that a later leader lacked.
-    fn is_reused(&self, offset: Offset) -> bool {
-        let mut later = self.epochs.values().skip_while(|offsets| !offsets.contains(&offset)).skip(1);
-        later.any(|offsets| offsets.start <= offset)
+    pub fn is_reused(&self, offset: Offset) -> bool {
+        self.reused_at(offset).is_some()
+    }
+
+    /// Returns when that later leader began.
+    pub fn reused_at(&self, offset: Offset) -> Option<Instant> {
+        let mut later = self.epochs.iter().skip_while(|(_, offsets)| !offsets.contains(&offset)).skip(1);
+        later.find(|(_, offsets)| offsets.start <= offset).map(|((_, began), _)| *began)
+    }
+
+    /// Returns the content that an offset has at the end of the run.
+    pub fn digest_at(&self, offset: Offset) -> Option<&RecordDigest> {
+        self.digests.get(self.digests.binary_search_by_key(&offset, |digest| digest.offset).ok()?)
     }
 
     /// Returns whether consumers may have read another record at this offset than the one that it has now.
     pub fn is_rewritten(&self, offset: Offset) -> bool {
-        self.has_lost_commits && self.is_reused(offset)
+        !self.losses.is_empty() && self.is_reused(offset)
     }
 
     /// Returns the record that an offset has at the end of the run.
@@ -252,9 +343,9 @@ impl SiteLog {
         self.is_deleted || offset < self.start
     }
 
-    /// Returns when the log start offset passed this offset, if it has.
+    /// Returns when the log start offset passed this offset, or else when the log was deleted.
     pub fn removed_at(&self, offset: Offset) -> Option<Instant> {
-        Some(self.starts.get(self.starts.partition_point(|(start, _)| *start <= offset))?.1)
+        self.starts.passed_at(offset).or(self.deleted_at)
     }
 
     fn batch_at(&self, offset: Offset) -> Option<&Batch> {
@@ -274,7 +365,7 @@ impl SiteLog {
 
     /// Returns whether consumers may have seen a marker for the record at this offset that the log has lost since.
     pub fn has_lost_marker(&self, offset: Offset) -> bool {
-        self.has_lost_commits
+        !self.losses.is_empty()
             && self.batch_at(offset).is_some_and(|batch| {
                 self.markers.iter().any(|(producer, decided)| {
                     *producer == batch.producer && decided.contains(&offset) && self.is_rewritten(decided.end)

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `log.rs` | one partition of one cluster |
 //! | `flow.rs` | the history of one MirrorMaker flow |
+//! | `interruptions.rs` | when a flow need not make progress |
 //! | `groups.rs` | the groups that a failover can move |
 //! | `producers.rs` | the producers that a failover can move |
 //! | `observe.rs` | updates the model with each event |
@@ -14,26 +15,30 @@
 mod copies;
 mod flow;
 mod groups;
+mod interruptions;
 mod log;
 mod observe;
 mod producers;
 mod progress;
 
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
-use broker::config::{BrokerConfig, TopicConfig};
+use broker::config::TopicConfig;
 use broker::ids::{Offset, ProducerId, TopicPartition};
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use broker::trace::TransactionState;
-use plan::{GroupProtocol, HostId, OffsetReset, Plan, ShorterRetention, Sites};
-use scenarios::model::{ConfigMap, Failover};
+use plan::config::MirrorTopic;
+use plan::{GroupProtocol, HostId, Plan, ShorterRetention, Sites};
+use scenarios::model::{AlterTarget, ConfigMap, Failover, Operation};
 
 pub use copies::{CopiedPartition, Record};
-pub use flow::{Flow, FlowPartition, OffsetPair, Read};
-pub use groups::{Jump, MissingOffset, MovableGroup};
-pub use log::{Ack, SiteLog};
+pub use flow::{AckedCopy, Flow, FlowPartition, OffsetPair, Pass, Read};
+pub use groups::{GroupCommit, Jump, MissingOffset, MovableGroup};
+pub use log::{Ack, RecordDigest, SiteLog};
 
+use self::interruptions::Interruptions;
 use self::producers::MovableProducer;
 use super::ContributingEvent;
 use crate::FinalLogs;
@@ -60,6 +65,8 @@ pub struct SiteFailover {
 pub struct FinalCluster {
     /// The records in the leaders' logs.
     pub logs: FinalLogs,
+    /// The content of those records.
+    pub digests: VecMap<TopicPartition, Vec<RecordDigest>>,
     /// What keeps the cluster from serving every client, if anything does.
     pub impairment: Option<String>,
     /// Whether a broker stays out of service, so that topics with many replicas cannot be created.
@@ -79,28 +86,34 @@ pub struct SiteModel {
     members: VecMap<HostId, Arc<str>>,
     /// The groups with `group.protocol=streams`, which MirrorMaker does not list.
     pub streams_groups: VecSet<String>,
-    /// The producers, consumers and members of the first cluster.
-    applications: VecSet<HostId>,
     transactional: VecSet<HostId>,
     /// The state of each transactional producer id, by cluster.
     transactions: VecMap<(usize, ProducerId), TransactionState>,
     pub producers: VecMap<HostId, MovableProducer>,
-    /// The group ids and input topics of the first cluster's readers that no failover moves.
-    pub unmovable_readers: Vec<(Arc<str>, String)>,
+    /// By cluster, the number of its groups that no failover moves.
+    fixed_groups: Vec<usize>,
     pub offsets: GroupOffsets,
-    /// By log and group, the offsets that were committed, oldest first.
-    commits: VecMap<(usize, Arc<str>), Vec<Offset>>,
+    /// By cluster, group and partition, the changes of the committed offset, oldest first.
+    pub commits: VecMap<(usize, Arc<str>, TopicPartition), Vec<GroupCommit>>,
+    /// The offsets to which an operator has reset a group.
+    requested_offsets: VecSet<(Arc<str>, TopicPartition, Offset)>,
+    /// By cluster and its id of a client, the periods in which the client has run.
+    client_runs: VecMap<(usize, HostId), Vec<Range<Instant>>>,
     /// By cluster and topic, the overrides that the topic was created with, and those that it has now.
     pub configs: VecMap<(usize, String), TopicConfigs>,
-    /// By cluster, the configs that provide the defaults of its topics.
-    defaults: Vec<BrokerConfig>,
+    /// The plan of each cluster.
+    pub plans: Vec<Plan>,
     pub lost: VecMap<usize, ContributingEvent>,
     pub failovers: Vec<SiteFailover>,
     /// The cluster to which the groups have last moved.
     pub groups_at: Option<usize>,
-    /// When a fault that may affect a flow last began or ended.
-    pub disturbed_at: Instant,
-    /// When a flow or a moved group last made progress.
+    /// When each client first received an injected error.
+    injected_errors: VecMap<HostId, Instant>,
+    /// The servers that are down, by cluster and its host id.
+    stopped_servers: VecSet<(usize, HostId)>,
+    /// The time and the number of each event at which an anomaly or a cause can begin.
+    events: Vec<(Instant, u64)>,
+    /// When a flow last made progress.
     progress_at: Instant,
     /// The following are set at the end of the run.
     pub clusters: Vec<FinalCluster>,
@@ -113,22 +126,37 @@ pub struct SiteModel {
 #[derive(Debug, Clone, Default)]
 pub struct TopicConfigs {
     pub created_at: Instant,
-    /// The names of the overrides that the topic has had since its creation.
-    pub initial: VecSet<String>,
+    /// The overrides after each change, with its time.
+    pub history: Vec<(Instant, ConfigMap)>,
     pub current: ConfigMap,
     /// The last value of each override that was deleted.
     pub deleted: ConfigMap,
 }
 
+impl TopicConfigs {
+    /// Returns the value of an override at the start of a period, and after each change of the topic within it.
+    pub fn values(&self, name: &str, period: RangeInclusive<Instant>) -> Vec<Option<&String>> {
+        let first =
+            self.history.iter().rfind(|(at, _)| at <= period.start()).and_then(|(_, all)| all.get(name));
+        let later = self.history.iter().filter(|(at, _)| at > period.start() && at <= period.end());
+        let mut values = Vec::from_iter([first].into_iter().chain(later.map(|(_, all)| all.get(name))));
+        values.dedup();
+        values
+    }
+}
+
 impl SiteModel {
-    /// Creates the model for the plan of the first cluster and its sites.
-    pub fn new(plan: &Plan, sites: &Sites) -> SiteModel {
+    /// Creates the model for the plan of the first cluster and its sites. `round_trip` is the longest usual one of the
+    /// network; `None` if it is too slow or lossy for time bounds.
+    pub fn new(plan: &Plan, sites: &Sites, round_trip: Option<Duration>) -> SiteModel {
+        let plans = Vec::from_iter(plan.clusters().cloned());
         let flows = sites.mirrors.iter().map(|mirror| Flow {
             name: sites.flow_name(mirror),
             planned: mirror.clone(),
             topics: VecMap::new(),
             partitions: VecMap::new(),
             requests: Vec::new(),
+            interruptions: Interruptions::new(mirror, &plans, round_trip),
             running: VecSet::new(),
             inactive: VecMap::new(),
             transactions: VecMap::new(),
@@ -140,14 +168,23 @@ impl SiteModel {
             group.topics.extend(member.topics.iter().cloned());
             group.reset_policy =
                 group.reset_policy.take().or(config.skipping_reset_policy().map(|policy| policy.to_string()));
-            group.needs_kraft |= config.is_assigned_by_broker();
-            group.needs_offsets |= config.auto_offset_reset == OffsetReset::None;
         }
         let members = plan.movable_members().chain(sites.all.iter().flat_map(|site| &site.standby_members));
         let producers =
             plan.producers.iter().chain(sites.all.iter().flat_map(|site| &site.standby_producers));
-        let streams =
-            plan.members.iter().filter(|one| one.config.typed().consumer.protocol == GroupProtocol::Streams);
+        let streams = plan
+            .clusters()
+            .flat_map(|cluster| &cluster.members)
+            .filter(|one| one.config.typed().consumer.protocol == GroupProtocol::Streams);
+        let mut fixed_groups = Vec::from_iter(plan.clusters().map(|cluster| {
+            let own = cluster.members.iter().filter(|member| !cluster.moved_clients.contains(&member.host));
+            let applications = cluster.applications.iter().map(|application| &application.group);
+            VecSet::from_iter(
+                own.map(|member| &member.group).chain(cluster.share_groups.keys()).chain(applications),
+            )
+            .len()
+        }));
+        fixed_groups[0] -= groups.len();
         SiteModel {
             sites: sites.clone(),
             logs: Vec::new(),
@@ -156,30 +193,25 @@ impl SiteModel {
             groups,
             members: members.map(|member| (member.host, member.group.as_str().into())).collect(),
             streams_groups: streams.map(|member| member.group.clone()).collect(),
-            applications: plan
-                .clients()
-                .into_iter()
-                .filter(|host| sites.mirrors.iter().all(|one| !one.nodes.contains(host)))
-                .collect(),
             transactional: VecSet::new(),
             transactions: VecMap::new(),
             producers: producers
                 .filter(|one| one.records.is_none())
                 .map(|one| (one.host, Default::default()))
                 .collect(),
-            unmovable_readers: plan
-                .unmovable_readers()
-                .iter()
-                .map(|&(id, topic)| (id.into(), topic.into()))
-                .collect(),
+            fixed_groups,
             offsets: VecMap::new(),
             commits: VecMap::new(),
             configs: VecMap::new(),
-            defaults: plan.clusters().map(|cluster| cluster.first_broker_config().clone()).collect(),
+            plans,
             lost: VecMap::new(),
             failovers: Vec::new(),
             groups_at: None,
-            disturbed_at: Instant::ZERO,
+            stopped_servers: VecSet::new(),
+            events: Vec::new(),
+            injected_errors: VecMap::new(),
+            client_runs: VecMap::new(),
+            requested_offsets: VecSet::new(),
             progress_at: Instant::ZERO,
             clusters: Vec::new(),
             copied: Vec::new(),
@@ -197,14 +229,16 @@ impl SiteModel {
         self.lost.contains_key(&cluster)
     }
 
-    /// Returns the cluster to which a failover has last moved the groups.
-    pub fn moved_groups_cluster(&self) -> Option<usize> {
-        self.groups_at
+    /// Returns the number of groups that were on a site when it was lost, and have not moved since.
+    pub fn lost_readers(&self) -> usize {
+        let movable = if self.is_lost(self.groups_at.unwrap_or(0)) { self.groups.len() } else { 0 };
+        self.lost.keys().map(|cluster| self.fixed_groups[*cluster]).sum::<usize>() + movable
     }
 
     /// Notes the loss of a site by this fault.
     pub fn lose_site(&mut self, cluster: usize, fault: ContributingEvent) {
-        self.lost.entry(cluster).or_insert(fault);
+        let at = self.lost.entry(cluster).or_insert(fault).at;
+        self.track_availability(at);
         for (&(own, producer), state) in &self.transactions {
             if (own, *state) == (cluster, TransactionState::PrepareCommit) {
                 let logs = self.logs.iter_mut().filter(|log| log.cluster == cluster);
@@ -239,16 +273,19 @@ impl SiteModel {
             .last_mut()
             .into_iter()
             .for_each(|last| last.groups_started = Some((now, self.offsets.clone())));
-        (self.groups_at, self.progress_at) = (Some(cluster), now);
-        self.groups
-            .values_mut()
-            .for_each(|group| (group.caught_up, group.exit, group.is_resuming) = (VecMap::new(), None, true));
+        self.groups_at = Some(cluster);
+        for group in self.groups.values_mut() {
+            group.caught_up.clear();
+            group.first_positions.clear();
+            (group.exit, group.is_resuming) = (None, true);
+        }
     }
 
     /// Completes the model with the final state of each cluster. `completed_at` is the time of the end, unless the run
     /// was stopped before it had settled.
     pub fn finish(&mut self, mut clusters: Vec<FinalCluster>, completed_at: Option<Instant>) {
         for log in self.logs.iter_mut().filter(|log| !log.is_deleted) {
+            log.digests = clusters[log.cluster].digests.remove(&log.id.partition).unwrap_or_default();
             log.finish(clusters[log.cluster].logs.remove(&log.id.partition));
         }
         (self.clusters, self.completed_at) = (clusters, completed_at);
@@ -283,10 +320,30 @@ impl SiteModel {
     /// Returns the effective configs of a topic of a cluster, if it exists.
     pub fn topic_config(&self, cluster: usize, topic: &str) -> Option<TopicConfig> {
         TopicConfig::resolve(
-            &self.defaults[cluster],
+            self.plans[cluster].first_broker_config(),
             &self.configs.get(&(cluster, topic.to_owned()))?.current,
         )
         .ok()
+    }
+
+    /// Returns every effective config that a topic can have had.
+    pub fn past_topic_configs(&self, cluster: usize, topic: &str) -> Vec<TopicConfig> {
+        let (plan, none) = (&self.plans[cluster], ConfigMap::new());
+        let mut brokers = Vec::from_iter(
+            plan.brokers().iter().map(|host| plan.hosts[host.0 as usize].config.typed().clone()),
+        );
+        for operation in plan.operations() {
+            if let Operation::Alter { whose: AlterTarget::Brokers | AlterTarget::Broker(_), config } =
+                operation
+            {
+                brokers.push(plan.first_broker_config().with_overrides([config]));
+            }
+        }
+        let history = self.configs.get(&(cluster, topic.to_owned())).into_iter().flat_map(|own| &own.history);
+        let overrides = history.map(|(_, values)| values).chain([&none]);
+        overrides
+            .flat_map(|own| brokers.iter().filter_map(|broker| TopicConfig::resolve(broker, own).ok()))
+            .collect()
     }
 
     /// Returns the config with which a flow's copy of a topic keeps less than the topic, if there is one.
@@ -297,6 +354,33 @@ impl SiteModel {
 
     pub fn name(&self, cluster: usize) -> &str {
         &self.sites.all[cluster].name
+    }
+
+    /// Returns the number of the last event up to this time at which an anomaly or a cause can have begun.
+    pub fn event_at(&self, time: Instant) -> u64 {
+        self.events[..self.events.partition_point(|(at, _)| *at <= time)]
+            .last()
+            .map_or(0, |(_, event)| *event)
+    }
+
+    /// Returns whether a client had received an injected error by this time.
+    pub fn has_injected_error(&self, client: Option<HostId>, time: Instant) -> bool {
+        client.and_then(|host| self.injected_errors.get(&host)).is_some_and(|at| *at <= time)
+    }
+
+    /// Returns the log of one of a flow's own topics, if it exists.
+    pub fn log_of_topic(&self, flow: &Flow, topic: &MirrorTopic) -> Option<&SiteLog> {
+        let cluster = if topic.is_on_source { flow.planned.from } else { flow.planned.to };
+        Some(&self.logs[self.log_of(cluster, &TopicPartition::new(topic.name.as_str(), 0))?])
+    }
+
+    /// Returns the logs that a partition has had, oldest first.
+    pub fn logs_of<'a>(
+        &'a self,
+        cluster: usize,
+        partition: &'a TopicPartition,
+    ) -> impl Iterator<Item = &'a SiteLog> {
+        self.logs.iter().filter(move |log| log.cluster == cluster && log.id.partition == *partition)
     }
 
     fn log_of(&self, cluster: usize, partition: &TopicPartition) -> Option<usize> {

@@ -4,21 +4,28 @@ use std::sync::Arc;
 
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LogId, Offset, TopicPartition};
+use broker::time::Instant;
 use broker::trace::{MetadataEvent, Observation};
 use plan::history::{Acks, HistoryEvent, MirrorEvent, PositionReason};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, MirrorConfig};
 
 use super::flow::{AckedCopy, Flow, Read};
-use super::groups::{Delivery, Jump};
+use super::groups::{Delivery, GroupCommit, Jump};
 use super::{Ack, SiteLog, SiteModel, TopicConfigs};
 use crate::ContributingEvent;
 
 impl SiteModel {
     /// Processes an event of a cluster, or of a client that uses it.
     pub fn observe(&mut self, cluster: usize, event: &TraceEvent) {
+        self.advance_time(event);
         match (&event.data, event.host) {
-            (EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }), _) => {
+            (
+                EventData::Node(Observation::OffsetCommitAccepted {
+                    group, partition, offset, member, ..
+                }),
+                _,
+            ) => {
                 let known = self
                     .offsets
                     .entry((cluster, group.clone(), partition.clone()))
@@ -27,9 +34,11 @@ impl SiteModel {
                     *known = (*offset, event.at);
                 }
                 let Some(log) = self.log_of(cluster, partition) else { return };
-                let commits = self.commits.entry((log, group.clone())).or_default();
-                if commits.last() != Some(offset) {
-                    commits.push(*offset);
+                let commits = self.commits.entry((cluster, group.clone(), partition.clone())).or_default();
+                if commits.last().is_none_or(|last| (last.offset, last.log) != (Some(*offset), log)) {
+                    let is_by_mirror = member.is_empty()
+                        && !self.requested_offsets.contains(&(group.clone(), partition.clone(), *offset));
+                    commits.push(GroupCommit { offset: Some(*offset), log, is_by_mirror, at: event.at });
                 }
                 if cluster == 0 && self.groups_at.is_none() {
                     self.groups
@@ -40,6 +49,10 @@ impl SiteModel {
             }
             (EventData::Node(Observation::OffsetForgotten { group, partition }), _) => {
                 self.offsets.remove(&(cluster, group.clone(), partition.clone()));
+                self.forget_commits(event.at, |key| (key.0, &key.1, &key.2) == (cluster, group, partition));
+            }
+            (EventData::Node(Observation::GroupDeleted { group }), _) => {
+                self.forget_commits(event.at, |key| (key.0, &key.1) == (cluster, group))
             }
             (
                 EventData::Node(Observation::TransactionChanged {
@@ -62,14 +75,43 @@ impl SiteModel {
                 if let Some(id) = SiteLog::subject(observation) {
                     let log = self.log_with_id(cluster, id);
                     self.logs[log].observe(host, observation, event.at);
+                    if self.logs[log].losses.last() == Some(&event.at) {
+                        self.track_availability(event.at);
+                    }
                 }
             }
             (EventData::Client(HistoryEvent::Mirror(data)), Some(host)) => {
                 self.on_mirror_event(host, event, data)
             }
             (EventData::Client(data), Some(host)) => self.on_client_event(cluster, host, event, data),
-            (EventData::World(data), _) => self.on_world_event(cluster, event, data),
+            (EventData::World(data), _) => {
+                self.on_world_event(cluster, event, data);
+                self.track_interruptions(cluster, event, data);
+            }
             _ => {}
+        }
+    }
+
+    fn advance_time(&mut self, event: &TraceEvent) {
+        use Observation::{BecameLeader, LogStartAdvanced, MetadataCommitted};
+        if let EventData::World(_)
+        | EventData::Node(BecameLeader { .. } | LogStartAdvanced { .. } | MetadataCommitted { .. })
+        | EventData::Client(HistoryEvent::Mirror(_) | HistoryEvent::Positioned { .. }) = event.data
+        {
+            self.events.push((event.at, event.event));
+            for flow in &mut self.flows {
+                flow.interruptions.now = event.at;
+            }
+        }
+    }
+
+    fn forget_commits(
+        &mut self,
+        at: Instant,
+        is_selected: impl Fn(&(usize, Arc<str>, TopicPartition)) -> bool,
+    ) {
+        for (_, commits) in self.commits.iter_mut().filter(|(key, _)| is_selected(key)) {
+            commits.extend(commits.last().map(|last| GroupCommit { offset: None, at, ..*last }));
         }
     }
 
@@ -101,14 +143,14 @@ impl SiteModel {
                 let configs = self.configs.entry((cluster, topic.to_owned())).or_insert_with(new);
                 if let Some(value) = value {
                     configs.current.insert(name.clone(), value.clone());
-                    configs.initial.extend((event.at == configs.created_at).then(|| name.clone()));
                 } else {
-                    configs.initial.remove(name);
                     configs.deleted.extend(configs.current.remove_entry(name));
                 }
+                configs.history.push((event.at, configs.current.clone()));
             }
-            _ => {}
+            _ => return,
         }
+        self.track_availability(event.at);
     }
 
     fn log_with_id(&mut self, cluster: usize, id: &LogId) -> usize {
@@ -128,6 +170,18 @@ impl SiteModel {
             let own = self.logs.iter_mut().filter(|log| log.cluster == cluster);
             own.for_each(|log| log.on_host_stopped(event.host, event.at));
         }
+        if let Some(host) = event.host {
+            let runs =
+                self.client_runs.entry((cluster, self.sites.all[cluster].ids.to_cluster(host))).or_default();
+            match (data, runs.last_mut()) {
+                (WorldEvent::ErrorInjected { .. }, _) => {
+                    _ = self.injected_errors.entry(host).or_insert(event.at)
+                }
+                (WorldEvent::Started { .. }, _) => runs.push(event.at..Instant::NEVER),
+                (WorldEvent::Stopped { .. }, Some(run)) => run.end = run.end.min(event.at),
+                _ => {}
+            }
+        }
         let mut flow =
             event.host.and_then(|host| self.flows.iter_mut().find(|flow| flow.planned.nodes.contains(&host)));
         if let (Some(flow), Some(node)) = (&mut flow, event.host)
@@ -136,13 +190,6 @@ impl SiteModel {
             flow.on_process_event(node, data, event.at);
         }
         match (data, flow) {
-            (WorldEvent::FaultFired { targets, .. }, _)
-                if cluster == 0
-                    && !targets.is_empty()
-                    && targets.iter().all(|host| self.applications.contains(host)) => {}
-            (WorldEvent::FaultFired { .. } | WorldEvent::FaultHealed { .. }, _) => {
-                self.disturbed_at = event.at
-            }
             (WorldEvent::Stopped { kind: StopKind::End }, _) => {}
             (WorldEvent::Started { .. }, Some(flow)) => flow.running.extend(event.host),
             (WorldEvent::Stopped { .. }, Some(flow)) => {
@@ -182,10 +229,11 @@ impl SiteModel {
             MirrorEvent::Copied { partition, records } => {
                 let Some(log) = self.target_log(&self.flows[index], partition) else { return };
                 let (at, is_transactional) = (event.at, self.flows[index].config().is_exactly_once);
-                self.flows[index]
-                    .partition(partition)
-                    .copies
-                    .extend(records.iter().map(|&record| AckedCopy { record, log, at }));
+                let own = self.flows[index].partition(partition);
+                let started =
+                    own.passes.iter().rposition(|pass| pass.host == event.host && pass.reset_to.is_none());
+                let Some(pass) = started else { return };
+                own.copies.extend(records.iter().map(|&record| AckedCopy { record, log, pass, at }));
                 if self.flows_of(self.logs[log].cluster, &self.logs[log].id.partition).next().is_some() {
                     let acks = records.iter().map(|one| Ack {
                         offset: one.downstream,
@@ -226,6 +274,7 @@ impl SiteModel {
             }
             HistoryEvent::ResetRequested { group, offsets, .. } => {
                 for (partition, offset) in offsets {
+                    self.requested_offsets.insert((group.clone(), partition.clone(), *offset));
                     let jump = self.jump(
                         cluster,
                         (partition, *offset),
@@ -257,11 +306,14 @@ impl SiteModel {
     ) -> bool {
         let logs = || self.logs.iter().enumerate().filter(|(_, log)| log.cluster == cluster);
         let has_lost_offsets =
-            logs().any(|(_, log)| log.has_lost_commits && *log.id.partition.topic == *OFFSETS_TOPIC);
-        let deleted = logs().filter(|(_, log)| log.is_deleted && log.id.partition == *partition);
-        deleted
-            .filter_map(|(index, _)| self.commits.get(&(index, group.clone())))
-            .any(|commits| commits.last() == Some(&offset) || has_lost_offsets && commits.contains(&offset))
+            logs().any(|(_, log)| !log.losses.is_empty() && *log.id.partition.topic == *OFFSETS_TOPIC);
+        let mut deleted = logs().filter(|(_, log)| log.is_deleted && log.id.partition == *partition);
+        deleted.any(|(index, _)| {
+            let commits =
+                self.commits_of(cluster, group, partition).iter().filter(|commit| commit.log == index);
+            let mut offsets = commits.rev().filter_map(|commit| commit.offset);
+            if has_lost_offsets { offsets.any(|own| own == offset) } else { offsets.next() == Some(offset) }
+        })
     }
 
     fn on_member_event(
@@ -272,6 +324,9 @@ impl SiteModel {
         data: &HistoryEvent,
     ) -> Option<()> {
         let (id, log) = (self.members.get(&host)?, self.log_of(cluster, partition)?);
+        if let HistoryEvent::Positioned { offset, .. } = data {
+            self.groups.get_mut(id)?.first_positions.entry(log).or_insert((*offset, event.at));
+        }
         match data {
             HistoryEvent::Polled { records, .. } => {
                 self.groups.get_mut(id)?.deliveries.push(Delivery {
@@ -280,7 +335,6 @@ impl SiteModel {
                     at: event.at,
                 });
                 self.groups.get_mut(id)?.resume(event.at);
-                self.progress_at = if self.groups_at.is_some() { event.at } else { self.progress_at };
             }
             HistoryEvent::CaughtUp { offset, .. } => {
                 self.groups.get_mut(id)?.caught_up.insert(log, *offset);

@@ -9,7 +9,7 @@ use super::{Flow, SiteModel};
 const RECENT: usize = 1_000;
 
 impl SiteModel {
-    /// Returns when a flow last copied a record, or a moved group received one.
+    /// Returns when a flow last copied a record.
     pub fn progress_at(&self) -> Instant {
         self.progress_at
     }
