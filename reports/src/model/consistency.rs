@@ -22,6 +22,15 @@ impl Report {
         for loss in lost.filter(|loss| loss.responsible.is_empty()) {
             out.push(format!("the permitted loss on {} has no responsible event", loss.partition));
         }
+        if let Some(ledger) = &self.ledger
+            && ledger.accounted() != self.clients.produced
+        {
+            out.push(format!(
+                "the ledger accounts for {} records, expected {}",
+                ledger.accounted(),
+                self.clients.produced
+            ));
+        }
         let broken = self.has_violation();
         let is_passing = matches!(self.verdict, Verdict::Pass | Verdict::PermittedLoss);
         if self.verdict == Verdict::Violation && !broken {

@@ -57,6 +57,7 @@ mod fault;
 mod guarantee;
 mod history;
 mod identity;
+mod ledger;
 mod mirror;
 mod museum;
 mod number;
@@ -92,6 +93,7 @@ pub use fault::{Fault, Goal, UnfiredFault, UnfiredReason};
 pub use guarantee::{FailureMode, Guarantee, GuaranteeDetails, GuaranteeSubject};
 pub use history::{AnomalyCount, HistoryAnomaly, HistoryReport, HistoryStep, Severity};
 pub use identity::{Checkpoint, Expected, Fingerprint, Phase, Reproduce, Scenario, TimeSpan, Tool};
+pub use ledger::{Ledger, ReaderTotals, RecordOutcome, RecordRange};
 pub use mirror::{
     ConfigDifference, LostSite, MirrorFlow, MirrorLag, Mirroring, MovedGroup, SiteFailover, TranslatedOffset,
 };

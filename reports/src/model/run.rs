@@ -108,6 +108,9 @@ pub struct Report {
     pub streams: BTreeMap<String, super::Stream>,
     /// The totals over all producers.
     pub clients: Clients,
+    /// What has become of every record; null if the run had no checker.
+    #[serde(default)]
+    pub ledger: Option<super::Ledger>,
     /// Which kinds of event, such as crashes or ISR shrinks, occurred in the run. Each kind has a counter.
     pub coverage: Coverage,
     /// The configs without effect, and the digest of the defaults.
@@ -166,6 +169,7 @@ impl Report {
             groups: BTreeMap::new(),
             share_groups: BTreeMap::new(),
             streams: BTreeMap::new(),
+            ledger: None,
             clients: Clients::default(),
             coverage: Coverage::default(),
             config: Config::default(),

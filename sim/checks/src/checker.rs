@@ -98,6 +98,8 @@ impl ActiveCheck {
 pub struct CheckResults {
     /// One finding per check, in the order of [`CHECKS`].
     pub findings: Vec<Finding>,
+    /// What has become of every record.
+    pub ledger: Option<reports::model::Ledger>,
     /// Counters of the situations that the run reached.
     pub coverage: Coverage,
     /// Measurements of failovers, ISR changes, elections and availability.
@@ -164,7 +166,7 @@ impl Checker {
     /// Processes one event. Does nothing once the cluster has lost its committed metadata, or replicas have diverged.
     pub fn observe(&mut self, event: &TraceEvent, observer: &mut dyn MeterObserver) {
         if self.stopped_at.is_some() {
-            return;
+            return self.model.count_sends(event);
         }
         let mut step = Step::default();
         self.model.observe(event, &mut step);
@@ -304,6 +306,7 @@ impl Checker {
         }
         self.model.finish_external_clients();
         self.model.finish_stream_records(end);
+        self.model.close_ledger(end);
         self.causes.finish(end, &self.model);
         let last = end.as_event();
         let summary = "no controller was ever elected".to_owned();
@@ -355,6 +358,7 @@ impl Checker {
         CheckResults {
             findings,
             coverage: self.coverage.clone(),
+            ledger: Some(self.model.ledger().totals(end, &self.model)),
             measurements,
             stopped_at: self.stopped_at,
             is_metadata_lost: self.causes.is_metadata_lost(),

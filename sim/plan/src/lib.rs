@@ -21,6 +21,7 @@
 //! | `zookeeper.rs` | the hosts of a cluster in ZooKeeper mode, and of its migration |
 //! | `model.rs` | [`Plan`] and its parts, lookups, digest |
 //! | `fault.rs` | [`PlannedFault`]: one scripted or random fault |
+//! | `fault_size.rs` | [`Plan::max_delay_of`]: the faults that are too small to cause a timeout |
 //! | `build.rs` | [`Plan::build`]: cluster, topics, clients, phases, faults |
 //! | `error.rs` | [`PlanError`] |
 //! | `replication_keys.rs` | [`ReplicationKeys`]: the names of the configs that determine a topic's replication |
@@ -63,6 +64,7 @@ pub mod config;
 mod error;
 mod external_clients;
 mod fault;
+mod fault_size;
 pub mod fixture;
 pub mod history;
 mod hosts;

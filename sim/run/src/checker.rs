@@ -185,7 +185,17 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         quorum_blocking_setting: quorum_misconfiguration(plan),
         replica_lag_time: plan.first_broker_config().replica_lag_time_max,
         has_steady_network: network_limits::is_network_steady(plan),
-        round_trip: network_limits::round_trip(plan),
+        round_trip: plan.max_latency() * 2,
+        minor_faults: btree_map(
+            plan.faults.iter().filter_map(|fault| Some((fault.id.clone(), plan.max_delay_of(fault)?))),
+        ),
+        harmless_delay: plan.harmless_delay(),
+        bridges: plan
+            .faults
+            .iter()
+            .filter(|fault| is_bridge(&fault.action))
+            .map(|fault| fault.id.clone())
+            .collect(),
         has_lossy_network: network_limits::is_lossy(plan),
         producer_id_expiration: plan.first_broker_config().producer_id_expiration,
         broker_session_timeout: plan.broker_session_timeout(),
@@ -413,6 +423,10 @@ fn clock_faults(plan: &Plan) -> BTreeMap<String, ClockFault> {
     }))
 }
 
+fn is_bridge(action: &FaultAction) -> bool {
+    matches!(action, FaultAction::Partition { shape: PartitionShape::Bridge { .. }, .. })
+}
+
 fn permanent_faults(plan: &Plan) -> BTreeMap<String, Impairment> {
     let effect = |action: &FaultAction| match action {
         FaultAction::Partition {
@@ -421,7 +435,7 @@ fn permanent_faults(plan: &Plan) -> BTreeMap<String, Impairment> {
             links: Links::All,
             ..
         } => Impairment::Isolated,
-        FaultAction::Partition { shape: PartitionShape::Bridge { .. }, .. } => Impairment::AnyHost,
+
         _ => Impairment::Degraded,
     };
     let permanent = plan.faults.iter().filter(|fault| fault.is_permanent);

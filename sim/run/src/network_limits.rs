@@ -1,22 +1,14 @@
 //! Determines whether the network is fast enough for the cluster's timeouts.
 
-use broker::time::Duration;
-use plan::{Plan, usual_range};
+use plan::Plan;
 
 /// With more packet loss than this, consecutive retransmissions can outlast a session.
 const HARMLESS_LOSS_PPM: u32 = 10_000;
 
-/// Returns twice the highest usual latency of any link.
-pub(super) fn round_trip(plan: &Plan) -> Duration {
-    let own = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
-    let slowest = own.chain([&plan.network.latency]).map(|latency| usual_range(latency).1).max();
-    Duration::from_micros(2 * slowest.unwrap_or(0))
-}
-
 /// Returns whether, without faults, follower fetches and broker heartbeats stay within their timeouts even if
 /// several consecutive messages have the highest usual latency. Source: REP-6, CTL-3.
 pub fn is_network_steady(plan: &Plan) -> bool {
-    let round = round_trip(plan);
+    let round = plan.max_latency() * 2;
     let (broker, session) = (plan.first_broker_config(), plan.broker_session_timeout());
     // A ZooKeeper client pings after a third of its session, and drops its connection after two thirds.
     let silence = if plan.is_zookeeper_mode() { session * 2 / 3 } else { broker.heartbeat_interval };

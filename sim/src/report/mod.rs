@@ -70,11 +70,14 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.panics = outcome.stats.panics.clone();
     report.delays = outcome.stats.delays(plan, outcome.at);
     report.elections = events::elections(outcome);
-    for (cluster, measured) in outcome.measurements().enumerate() {
+    for (cluster, results) in outcome.clusters().map(|own| &own.check_results).enumerate() {
         let site = plan.sites.as_ref().filter(|_| cluster > 0).map(|sites| &sites.all[cluster]);
+        if let Some(ledger) = &results.ledger {
+            report.ledger.get_or_insert_default().add(ledger, site.map(|site| site.name.as_str()));
+        }
         add_measurements(
             &mut report,
-            measured.clone(),
+            results.measurements.clone(),
             &site.map_or(String::new(), |site| format!("@{}", site.name)),
         );
     }

@@ -417,6 +417,12 @@ pub struct CheckerConfig {
     pub max_clock_loss: Duration,
     /// The faults with `for = "forever"`, by fault id.
     pub permanent_faults: BTreeMap<String, Impairment>,
+    /// The [size](plan::Plan::max_delay_of) of each minor fault, by fault id.
+    pub minor_faults: BTreeMap<String, Duration>,
+    /// [`plan::Plan::harmless_delay`].
+    pub harmless_delay: Duration,
+    /// The ids of the faults that cut links between other hosts than their targets.
+    pub bridges: BTreeSet<String>,
     /// The faults that change clocks, by fault id.
     pub clock_faults: BTreeMap<String, ClockFault>,
     /// A summary of the run's load and fault types, used to decide whether a recommended change is sufficient.
@@ -779,13 +785,11 @@ impl CheckerConfig {
     }
 }
 
-/// Which hosts a permanent network, disk or clock fault affects, and how.
+/// How a permanent network, disk or clock fault affects its targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Impairment {
     /// Its targets are cut off from all other hosts, for which they are as if down.
     Isolated,
     /// Its targets work in part.
     Degraded,
-    /// It can affect hosts other than its targets.
-    AnyHost,
 }

@@ -1,5 +1,6 @@
 //! How a run ended, and what its logs held then.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
@@ -57,6 +58,26 @@ impl FinalLog {
     /// Returns the records in offset order.
     pub fn iter(&self) -> impl Iterator<Item = FinalRecord> {
         self.runs.iter().flat_map(|(first, len)| (0..*len).map(|distance| first.plus(distance)))
+    }
+
+    /// Returns the first offset and the identities of each sequence of consecutive records that overlaps these offsets.
+    pub fn runs(&self, offsets: Range<Offset>) -> impl Iterator<Item = (Offset, Range<i64>)> {
+        let start =
+            self.runs.partition_point(|(first, len)| first.offset + Offset::from(*len) <= offsets.start);
+        self.runs[start..].iter().take_while(move |(first, _)| first.offset < offsets.end).map(
+            move |(first, len)| {
+                let (from, to) =
+                    (first.offset.max(offsets.start), offsets.end.min(first.offset + Offset::from(*len)));
+                let id = (first.value.0 as i64).wrapping_add(from - first.offset);
+                (from, id..id.saturating_add(to - from))
+            },
+        )
+    }
+
+    /// Returns whether the log has another record at the offset of one of these, which begin at `base`.
+    pub fn has_other_than(&self, base: Offset, ids: &Range<i64>) -> bool {
+        self.runs(base..base + (ids.end - ids.start))
+            .any(|(offset, own)| own.start != ids.start + (offset - base))
     }
 
     /// Returns the value of the record at an offset.

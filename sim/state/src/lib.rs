@@ -7,11 +7,13 @@
 //! |---|---|
 //! | `model/` | [`Model`]: hosts, faults, logs and clients; [`Step`]: the effect of one event on them |
 //! | `config.rs`, `stream_spec.rs`, [`outline`] | [`CheckerConfig`]: the settings, which come from the plan |
+//! | [`ledger`] | the outcome of every record, and what each reader has processed |
 //! | `end_of_run.rs` | [`EndOfRun`]: how the run ended, and the final logs |
 //! | [`ranges`] | sets and maps of offsets, stored as ranges |
 
 mod config;
 mod end_of_run;
+pub mod ledger;
 mod model;
 pub mod outline;
 pub mod ranges;

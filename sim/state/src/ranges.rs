@@ -48,6 +48,11 @@ impl RangeSet {
         self.ranges.range(..=number).next_back().is_some_and(|(_, end)| number < *end)
     }
 
+    /// Returns whether every number of `from..to` is a member.
+    pub fn covers(&self, from: i64, to: i64) -> bool {
+        self.ranges.range(..=from).next_back().is_some_and(|(_, end)| to <= *end)
+    }
+
     /// Returns the number after the highest member, or 0 if the set is empty.
     pub fn end(&self) -> i64 {
         self.ranges.last_key_value().map_or(0, |(_, end)| *end)
@@ -81,6 +86,18 @@ impl RangeSet {
         gaps.push((next, to));
         gaps.retain(|(from, to)| from < to);
         gaps
+    }
+}
+
+impl FromIterator<Range<i64>> for RangeSet {
+    fn from_iter<I: IntoIterator<Item = Range<i64>>>(ranges: I) -> RangeSet {
+        let mut sorted = Vec::from_iter(ranges.into_iter().map(|range| (range.start, range.end)));
+        sorted.sort_unstable();
+        let mut set = RangeSet::default();
+        for (from, to) in sorted {
+            set.insert_range(from, to);
+        }
+        set
     }
 }
 

@@ -19,6 +19,7 @@ pub mod deleted_by_request;
 pub mod detector;
 pub mod disk_damaged;
 pub mod external;
+pub mod false_duplicate;
 pub mod metadata_lost;
 pub mod mirror;
 pub mod no_eligible_leader;
@@ -73,6 +74,7 @@ causes! {
     SequenceReset(sequence_reset::ResetTrigger),
     ClientSetting(client_setting::ClientSetting),
     SendFailed(send_failed::SendFailure),
+    FalseDuplicate(false_duplicate::FalseDuplicate),
     StateExpired(state_expired::Expiry),
     Repartitioned(repartitioned::GrownTopic),
     NoEligibleLeader(no_eligible_leader::ClearedElr),
@@ -111,6 +113,7 @@ detectors! {
     auto_resets: client_setting::resets::AutoResets,
     assignments: blocked::assignments::Assignments,
     offset_resets: offsets_reset::OffsetResets,
+    false_duplicates: false_duplicate::FalseDuplicates,
     sequences: sequence_reset::Sequences,
     aborts: client_setting::aborts::Aborts,
     resent_writes: resent_write::ResentWrites,

@@ -78,7 +78,7 @@ impl Sends {
                             (quotas, outages),
                             model,
                         );
-                        exhausted_limit((host, partition), error, limits, delay, observed)
+                        exhausted_limit(host, error, limits, delay, observed)
                     }
                 };
                 (error, limit?)
@@ -185,17 +185,13 @@ fn topic_limit(rejection: Rejection, own: &SendLimits, configs: &[TopicConfig]) 
 
 /// Returns the limit on time or attempts that a batch has reached.
 fn exhausted_limit(
-    (host, partition): (HostId, &TopicPartition),
+    host: HostId,
     error: &str,
     own: &SendLimits,
     delay: Option<Delay>,
     Observed { step, model, .. }: Observed<'_>,
 ) -> Option<Limit> {
-    let age = model.elapsed_on(host, step.sent_at?);
-    // The parts of a batch that was split expire together, whenever their own records were sent.
-    let mut limits = model.past_topic_configs(&partition.topic).iter().map(|config| config.max_message_bytes);
-    let may_be_split = limits.any(|limit| u64::try_from(limit).is_ok_and(|limit| limit < own.batch_size));
-    let oldest = if may_be_split { model.elapsed_on(host, Instant::ZERO) } else { age };
+    let oldest = model.elapsed_on(host, step.batch_created_at?);
     if oldest >= own.delivery_timeout {
         return Some(Limit::DeliveryTimeout { ms: own.delivery_timeout.as_millis(), delay });
     }

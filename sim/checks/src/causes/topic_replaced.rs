@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use broker::collections::{VecMap, VecSet};
-use broker::ids::TopicPartition;
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
 use broker::trace::{MetadataEvent, Observation};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
@@ -40,8 +40,8 @@ impl Behaviour for ReplacedTopic {
         kind: CauseKind::TopicReplaced,
         recorded_when: "A topic is re-created, and a client carries over an offset, a leader epoch, an \
                 assignment or a partition count.",
-        scope: "Offsets below the end of the deleted partition, for readers that had a position in \
-                it; the input that a group receives again; the partition that a member cannot read; \
+        scope: "Offsets below the position that a reader had in the deleted partition when it was deleted, \
+            or got there later; the input that a group receives again; the partition that a member cannot read; \
                 the keys of later records, if a client re-created the topic with another partition count.",
         closes: "Never, unless the client kept a leader epoch of the deleted topic: then when the new \
                 partition reaches that epoch, or the group reads again.",
@@ -94,8 +94,8 @@ impl Behaviour for ReplacedTopic {
 /// Records what clients carry over from deleted topics.
 #[derive(Debug, Default)]
 pub struct ReplacedTopics {
-    /// The clients that had a position in a partition of a deleted topic.
-    deleted_topic_readers: VecSet<(HostId, TopicPartition)>,
+    /// The highest position of each client in a partition of a deleted topic, since that deletion.
+    old_positions: VecMap<(HostId, TopicPartition), Offset>,
     /// The generation of each member, and the topics that were deleted since it joined that generation.
     generations: VecMap<HostId, (i32, Vec<String>)>,
     /// The partitions in which a group has started with a leader epoch of the deleted topic, until it reads again.
@@ -112,7 +112,7 @@ impl Detector for ReplacedTopics {
             }
         }
         if !context.deleted_topics.is_empty() {
-            self.track_deleted_topic_readers(observed);
+            self.track_old_positions(observed, context);
         }
         let Some(host) = event.host else { return };
         match &event.data {
@@ -139,7 +139,8 @@ impl Detector for ReplacedTopics {
             EventData::Client(
                 HistoryEvent::Polled { partition, .. } | HistoryEvent::Positioned { partition, .. },
             ) => {
-                if model.deleted_logs(partition).next().is_some()
+                if (context.deleted_topics.contains_key(&*partition.topic)
+                    || model.deleted_logs(partition).next().is_some())
                     && let Some(group) = model.config().group_of(host)
                 {
                     self.on_read(host, (group.into(), partition.clone()), context, observed, taints);
@@ -156,7 +157,7 @@ impl Detector for ReplacedTopics {
     }
 
     fn finish(&self, _: &EndOfRun, context: &Context, model: &Model, taints: &mut Taints) {
-        for (host, partition) in &self.deleted_topic_readers {
+        for ((host, partition), position) in &self.old_positions {
             let log = model.log_of(partition).filter(|log| !model.log(*log).is_deleted);
             let Some((log, DeletedTopic { request, .. })) =
                 log.zip(context.deleted_topics.get(&*partition.topic))
@@ -167,7 +168,12 @@ impl Detector for ReplacedTopics {
                 .config()
                 .group_of(*host)
                 .map_or(Reader::Standalone, |group| Reader::Group(group.into()));
-            let scope = Subject::Reads(log, reader).over(0..model.deleted_topic_end(partition));
+            // A position also passes the markers and aborted records after the last delivered one.
+            let unread = |old: &LogModel| {
+                old.first_readable(*position, old.committed.end(), true).unwrap_or(Offset::MAX)
+            };
+            let end = model.deleted_logs(partition).map(unread).fold(*position, Offset::max);
+            let scope = Subject::Reads(log, reader).over(0..model.deleted_topic_end(partition).min(end));
             let cause = Cause::TopicReplaced(ReplacedTopic(partition.topic.clone(), Carryover::Offset));
             taints.add(Taint::caused_by(cause, scope, request.clone()));
         }
@@ -175,33 +181,54 @@ impl Detector for ReplacedTopics {
 }
 
 impl ReplacedTopics {
-    /// Notes the clients that have or get a position in a topic that is deleted.
-    fn track_deleted_topic_readers(&mut self, Observed { event, step, model }: Observed<'_>) {
+    fn add_old_position(&mut self, host: HostId, partition: &TopicPartition, offset: Offset) {
+        let highest = self.old_positions.entry((host, partition.clone())).or_default();
+        *highest = offset.max(*highest);
+    }
+
+    /// Notes the positions that clients have or get in a topic that is deleted.
+    fn track_old_positions(&mut self, Observed { event, step, model }: Observed<'_>, context: &Context) {
         if let Some(deletion) = &step.topic_deletion {
             for (host, client) in model.clients() {
-                let read = client
-                    .reads
-                    .keys()
-                    .map(|log| &model.log(*log).id.partition)
-                    .filter(|one| deletion.includes(one));
-                self.deleted_topic_readers.extend(read.map(|partition| (host, partition.clone())));
+                for (log, read) in &client.reads {
+                    let partition = &model.log(*log).id.partition;
+                    if let Some(position) = read.position
+                        && deletion.includes(partition)
+                    {
+                        self.add_old_position(host, partition, position);
+                    }
+                }
             }
         }
-        let (EventData::Client(data), Some(host)) = (&event.data, event.host) else {
-            return;
-        };
-        let (partition, offset) = match data {
-            HistoryEvent::Positioned { partition, offset, .. } => (partition, *offset),
-            HistoryEvent::Polled { partition, .. } => (partition, 0),
+        let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return };
+        let (partition, offset, is_committed) = match data {
+            HistoryEvent::Positioned { partition, offset, reason } => {
+                (partition, *offset, *reason == PositionReason::Committed)
+            }
+            HistoryEvent::Polled { partition, records } => {
+                (partition, records.last().map_or(0, |(last, _)| last + 1), false)
+            }
             _ => return,
         };
-        // ListOffsets names a topic and not its id, so a stale broker can return an offset of the deleted
-        // one.
-        let is_of_old = |log: &LogModel| log.is_deleted || offset > log.max_high_watermark;
-        if model.log_of(partition).is_some_and(|log| is_of_old(model.log(log)))
+        let Some((log, deletion)) =
+            model.log_of(partition).zip(context.deleted_topics.get(&*partition.topic))
+        else {
+            return;
+        };
+        // A coordinator can return an offset that was committed for the deleted topic.
+        let is_old_commit = is_committed
+            && model.config().group_of(host).is_some_and(|group| {
+                let commits = model.commits(&(group.into(), partition.clone()));
+                commits.iter().any(|commit| commit.offset == offset && commit.event < deletion.event)
+            });
+        // ListOffsets names a topic and not its id, so a stale broker can return an offset of the deleted one.
+        let log = model.log(log);
+        if is_old_commit
+            || log.is_deleted
+            || offset > log.max_high_watermark
             || !matches!(model.event_view(event), EventView::Unchanged)
         {
-            self.deleted_topic_readers.insert((host, partition.clone()));
+            self.add_old_position(host, partition, offset);
         }
     }
 

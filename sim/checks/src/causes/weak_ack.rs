@@ -97,7 +97,7 @@ impl WeakAcks {
             return;
         };
         if model.log_of(partition).is_none_or(|log| model.log(log).last_takeover_event == 0) {
-            self.disconnected_until.insert(host, event.at + model.config().round_trip);
+            self.disconnected_until.insert(host, event.at + model.round_trip());
         }
         if self.disconnected_until.get(&host).is_some_and(|until| event.at <= *until) {
             for value in values {

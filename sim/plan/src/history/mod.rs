@@ -290,7 +290,7 @@ pub enum HistoryEvent {
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER`. `identity`: the batch's producer id, producer epoch and base sequence.
     OutOfSequence { partition: TopicPartition, first: Value, identity: (i64, i16, i32), by: NodeId },
     /// A batch, given by its first and last record, will be sent again after this error. Only reported where
-    /// a retry can matter to the application: without idempotence, or with a limit on `retries`.
+    /// a retry can matter to the application: without idempotence, with a limit on `retries`, or if the batch is split.
     Retried { partition: TopicPartition, records: (Value, Value), error: String },
     /// The application failed to process the record at this offset, as it will every time.
     ProcessingFailed { partition: TopicPartition, offset: Offset, reaction: OnFailure },
@@ -331,6 +331,9 @@ pub enum HistoryEvent {
 
 /// The error with which a member exits after [`HistoryEvent::GroupFenced`].
 pub const FENCED_INSTANCE_ID: &str = "FENCED_INSTANCE_ID";
+
+/// The error that a producer takes for an acknowledgement without an offset.
+pub const DUPLICATE_SEQUENCE: &str = "DUPLICATE_SEQUENCE_NUMBER";
 
 /// The exception for a commit of a Java consumer that is no longer a member of its group.
 pub const COMMIT_FAILED: &str = "CommitFailedException";

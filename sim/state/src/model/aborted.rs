@@ -97,7 +97,8 @@ impl LogModel {
             .sum()
     }
 
-    fn written_between(&self, from: Offset, to: Offset, is_read_committed: bool) -> u64 {
+    /// Like [`LogModel::readable_between`], with the records that compaction has removed since.
+    pub fn written_between(&self, from: Offset, to: Offset, is_read_committed: bool) -> u64 {
         let aborted = if is_read_committed { self.aborted_between(from, to) } else { 0 };
         self.committed.count_data_records(from, to) - aborted
     }

@@ -9,7 +9,7 @@ use plan::history::{HistoryEvent, StreamEvent, Value, ValueRange};
 use plan::trace::{StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, SlowPoll};
 
-use super::{EventView, Model, Step};
+use super::{EventView, Model, Rejection, Step};
 use crate::GroupSpec;
 
 /// The number of consecutive slow transactions without a commit after which a member counts as stuck. Source:
@@ -74,6 +74,8 @@ pub struct Client {
     transaction_attempts: u32,
     /// The records in flight to each partition, oldest first, with the times at which they were sent.
     pending: VecMap<TopicPartition, VecDeque<(Value, Instant)>>,
+    /// For each partition, the last record and the creation time of the split batches that may be in flight, oldest first.
+    splits: VecMap<TopicPartition, Vec<(Value, Instant)>>,
     /// For each partition, the first and last record of each retry of a batch that may still be in flight.
     retries: VecMap<TopicPartition, Vec<(Value, Value)>>,
 }
@@ -145,6 +147,9 @@ impl Client {
         let batch = pending.partition_point(|(value, _)| value < first)
             ..pending.partition_point(|(value, _)| value <= last);
         let sent_at = pending.drain(batch).next().map(|(_, at)| at);
+        if let Some(splits) = self.splits.get_mut(partition) {
+            splits.retain(|(last, _)| pending.front().is_some_and(|(oldest, _)| oldest <= last));
+        }
         if let Some(retries) = self.retries.get_mut(partition) {
             retries.retain(|(_, last)| pending.front().is_some_and(|(oldest, _)| oldest <= last));
         }
@@ -167,6 +172,12 @@ impl Client {
         }
         let retries = self.retries.get(partition).into_iter().flatten();
         step.retries = retries.filter(|(from, to)| (from..=to).contains(&&first)).count() as u32;
+        let splits = self.splits.get(partition).into_iter().flatten();
+        step.batch_created_at = splits
+            .filter(|(last, _)| first <= *last)
+            .map(|(_, at)| *at)
+            .chain(self.sent_at(partition, first))
+            .min();
         step.sent_at = self.resolve(partition, values, now);
     }
 
@@ -293,7 +304,7 @@ impl Model {
         match data {
             HistoryEvent::Sent { values, partition } => client.send(partition, *values, event.at),
             HistoryEvent::Acked { partition, base_offset, values, is_idempotent, .. } => {
-                client.resolve(partition, values, event.at);
+                step.sent_at = client.resolve(partition, values, event.at);
                 client.indeterminate.remove(partition);
                 if let Some((base, value)) =
                     base_offset.zip(values.last().copied()).filter(|_| *is_idempotent)
@@ -320,6 +331,9 @@ impl Model {
                 let writer = self.config.producer_of(records.0);
                 retries.extend(writer.is_none_or(|one| one.limits.counts_retry(error)).then_some(*records));
                 step.sent_at = client.sent_at(partition, records.0);
+                if let (Some(Rejection::MessageTooLarge), Some(at)) = (Rejection::of(error), step.sent_at) {
+                    client.splits.entry(partition.clone()).or_default().push((records.1, at));
+                }
             }
             HistoryEvent::Bootstrap { is_done } => client.bootstrapped += if *is_done { 1 } else { -1 },
             HistoryEvent::BrokersKnown { brokers } => {

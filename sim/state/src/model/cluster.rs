@@ -183,8 +183,8 @@ impl Model {
         step: &mut Step,
     ) {
         self.on_election_request(data);
-        self.track_faults(event, data);
-        self.record_disturbance(host, data);
+        self.track_faults(event, data, step);
+        self.record_disturbance(host, data, step);
         if let WorldEvent::FaultFired { id, n, what: description, targets, .. } = data {
             let cause = ContributingEvent::fault(event, id, *n, description);
             for target in targets {

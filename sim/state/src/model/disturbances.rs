@@ -1,22 +1,23 @@
 //! The periods in which a fault or a failover can delay requests.
 //!
-//! A fault whose targets are all clients disturbs only those clients. Any other disturbs the nodes, and so
-//! every client. A client is also disturbed while it uses a connection that the network has dropped.
+//! A disturbance reaches the hosts of its fault. A partition needs only its replicas and the controllers, whereas a
+//! client can ask any broker for metadata. A client is also disturbed while it uses a connection that the network has
+//! dropped. Minor faults (see `faults.rs`) are no disturbances.
 
 use broker::time::{Duration, Instant};
 use plan::HostId;
 use plan::trace::{StopKind, WorldEvent};
 use scenarios::model::FaultType;
 
-use super::Model;
+use super::{ActiveFault, LogModel, Model, Step};
 
 /// Disturbances that ended this long ago are dropped. No bound of a check reaches that far back.
 const KEPT_FOR: Duration = Duration::from_secs(3_600);
 
 #[derive(Debug, Clone)]
 struct Disturbance {
-    /// The clients that the disturbance affects; empty if it affects a node.
-    clients: Vec<HostId>,
+    /// The hosts that the disturbance affects; empty if it can affect any.
+    reach: Vec<HostId>,
     from: Instant,
     until: Until,
 }
@@ -40,13 +41,23 @@ pub(super) struct Disturbances {
 }
 
 impl Disturbances {
-    fn add(&mut self, clients: Vec<HostId>, now: Instant, until: Until) {
+    fn add(&mut self, reach: Vec<HostId>, now: Instant, until: Until) {
         self.all.retain(|old| !matches!(old.until, Until::Time(end) if now - end > KEPT_FOR));
-        self.all.push(Disturbance { clients, from: now, until });
+        self.all.push(Disturbance { reach, from: now, until });
     }
 
     fn end(&mut self, until: &Until, now: Instant) {
         self.all.iter_mut().filter(|one| one.until == *until).for_each(|one| one.until = Until::Time(now));
+    }
+
+    /// Forgets the pause of a host if it has lasted for at most `limit`. Returns whether it has.
+    fn remove_pause(&mut self, host: HostId, now: Instant, limit: Duration) -> bool {
+        self.all.extract_if(.., |own| own.until == Until::Resumed(host) && now - own.from <= limit).count()
+            > 0
+    }
+
+    pub(super) fn on_healed(&mut self, id: &str, n: u32, now: Instant) {
+        self.end(&Until::Healed(id.to_owned(), n), now);
     }
 
     /// Records a coordinator's load, which disturbs only its own clients.
@@ -62,7 +73,7 @@ impl Disturbances {
 
     /// Records a disturbance of the nodes that has just ended.
     pub(super) fn add_past(&mut self, from: Instant, now: Instant) {
-        self.all.push(Disturbance { clients: Vec::new(), from, until: Until::Time(now) });
+        self.all.push(Disturbance { reach: Vec::new(), from, until: Until::Time(now) });
     }
 
     pub(super) fn controller_changed(&mut self, now: Instant) {
@@ -71,12 +82,10 @@ impl Disturbances {
         }
     }
 
-    /// Returns the start and, if it is over, the end of each disturbance of the nodes or of one of these
-    /// clients.
-    fn of<'a>(&'a self, clients: &'a [HostId]) -> impl Iterator<Item = (Instant, Option<Instant>)> + 'a {
-        let applies = |one: &&Disturbance| {
-            one.clients.is_empty() || one.clients.iter().any(|host| clients.contains(host))
-        };
+    /// Returns the start and, if it is over, the end of each disturbance of the selected hosts.
+    fn of(&self, is_needed: impl Fn(HostId) -> bool) -> impl Iterator<Item = (Instant, Option<Instant>)> {
+        let applies =
+            move |own: &&Disturbance| own.reach.is_empty() || own.reach.iter().any(|host| is_needed(*host));
         self.all
             .iter()
             .filter(applies)
@@ -85,36 +94,39 @@ impl Disturbances {
 }
 
 impl Model {
-    pub(super) fn record_disturbance(&mut self, host: Option<HostId>, data: &WorldEvent) {
+    pub(super) fn record_disturbance(&mut self, host: Option<HostId>, data: &WorldEvent, step: &mut Step) {
         if let (WorldEvent::Stopped { .. }, Some(host)) = (data, host) {
             self.end_loads(host, None);
         }
         host.into_iter().for_each(|host| self.track_dropped_connections(host, data));
         let now = self.now;
         let is_node = |host: &HostId| self.cluster.is_server(*host);
-        let clients = |hosts: &[HostId]| if hosts.iter().any(is_node) { Vec::new() } else { hosts.to_vec() };
         match (data, host) {
             (WorldEvent::FaultFired { id, n, kind, targets, .. }, _)
                 if self.can_delay(id, *kind, targets.iter().any(is_node)) =>
             {
-                let until =
-                    if self.is_lasting(id, *kind) { Until::Healed(id.clone(), *n) } else { Until::Time(now) };
-                self.disturbances.add(clients(targets), now, until);
-            }
-            (WorldEvent::FaultHealed { id, n }, _) => {
-                self.disturbances.end(&Until::Healed(id.clone(), *n), now)
+                match &step.fault {
+                    Some(ActiveFault { size: Some(_), .. }) => {}
+                    Some(fault) => {
+                        self.disturbances.add(fault.reach.clone(), now, Until::Healed(id.clone(), *n))
+                    }
+                    None => self.disturbances.add(targets.clone(), now, Until::Time(now)),
+                }
             }
             (WorldEvent::Stopped { kind: StopKind::End }, _) => {}
-            (WorldEvent::Paused, Some(host)) => {
-                self.disturbances.add(clients(&[host]), now, Until::Resumed(host))
+            (WorldEvent::Resumed, Some(host))
+                if self.disturbances.remove_pause(host, now, self.config.harmless_delay) =>
+            {
+                step.is_short_pause = true
             }
+            (WorldEvent::Paused, Some(host)) => self.disturbances.add(vec![host], now, Until::Resumed(host)),
             (
                 WorldEvent::Resumed | WorldEvent::Stopped { .. } | WorldEvent::Started { incarnation: 1.. },
                 Some(host),
             ) => {
                 self.disturbances.end(&Until::Resumed(host), now);
                 if is_node(&host) {
-                    self.disturbances.add(Vec::new(), now, Until::Time(now));
+                    self.disturbances.add(vec![host], now, Until::Time(now));
                 }
             }
             _ => {}
@@ -159,14 +171,20 @@ impl Model {
     ) -> impl Iterator<Item = (Instant, Option<Instant>)> {
         let dropped = self.dropped_connections().iter().filter(|one| clients.contains(&one.client));
         let write_behind = self.long_write_behind().map(|since| (since, None));
-        self.disturbances.of(clients).chain(dropped.map(|one| (one.from, one.to))).chain(write_behind)
+        self.disturbances
+            .of(move |host| self.is_server(host) || clients.contains(&host))
+            .chain(dropped.map(|one| (one.from, one.to)))
+            .chain(write_behind)
     }
 
     /// Returns whether the nodes and these clients have been fault-free since the start of the run, apart
     /// from dropped connections.
     pub fn has_had_no_fault(&self, clients: &[HostId]) -> bool {
         self.config.has_reliable_network()
-            && self.disturbances.of(clients).all(|(_, end)| end == Some(Instant::ZERO))
+            && self
+                .disturbances
+                .of(move |host| self.is_server(host) || clients.contains(&host))
+                .all(|(_, end)| end == Some(Instant::ZERO))
     }
 
     /// Returns the time since which the nodes and these clients have been fault-free: nothing has happened
@@ -175,6 +193,15 @@ impl Model {
     pub fn fault_free_since(&self, clients: &[HostId]) -> Option<Instant> {
         let start = Some(Instant::ZERO).filter(|_| self.config.has_reliable_network())?;
         self.disturbances_of(clients).try_fold(start, |latest, (_, end)| Some(latest.max(end?)))
+    }
+
+    /// Like [`Model::fault_free_since`], for only the hosts that a partition [needs](Model::is_needed_by).
+    pub fn partition_fault_free_since(&self, log: &LogModel) -> Option<Instant> {
+        if !self.config.has_reliable_network() || self.long_write_behind().is_some() {
+            return None;
+        }
+        let mut disturbances = self.disturbances.of(|host| self.is_needed_by(log, host));
+        disturbances.try_fold(Instant::ZERO, |latest, (_, end)| Some(latest.max(end?)))
     }
 
     /// Returns whether the nodes and these clients have been fault-free for this long, or since the start of

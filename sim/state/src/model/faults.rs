@@ -1,19 +1,48 @@
-//! Tracks the faults that are active.
+//! The faults that are active, each with its size and its reach.
+//!
+//! A *minor* fault only delays messages, by too little for a timeout: it extends time bounds by [`Model::fault_delay`]
+//! and suspends nothing. Any other fault suspends the bounds of the hosts that it reaches.
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use plan::HostId;
 use plan::trace::{TraceEvent, WorldEvent};
+use plan::{HostId, HostKind};
 use scenarios::model::FaultType;
 
-use super::Model;
+use super::{LogModel, Model, Step};
 use crate::ClockFault;
+
+/// The most delayed messages in a row that one bounded action needs, such as the start of a consumer. Source: ours.
+const MESSAGES_PER_BOUND: u32 = 60;
+
+/// A network, disk or clock fault that has fired and is not healed.
+#[derive(Debug, Clone)]
+pub struct ActiveFault {
+    /// The id of the fault in the plan.
+    pub id: String,
+    /// The number of this firing, from 1.
+    pub n: u32,
+    /// The type of the fault.
+    pub kind: FaultType,
+    /// The hosts whose links, disks or clocks it affects; empty if it can affect any.
+    pub reach: Vec<HostId>,
+    /// The most that it delays one message, if it is minor.
+    pub size: Option<Duration>,
+}
+
+impl ActiveFault {
+    /// Returns whether it can keep one of the selected hosts from working in time.
+    pub fn disturbs(&self, is_needed: impl Fn(HostId) -> bool) -> bool {
+        self.size.is_none() && (self.reach.is_empty() || self.reach.iter().any(|host| is_needed(*host)))
+    }
+}
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Faults {
-    /// The injected faults that have not been healed yet, by fault id and injection number.
-    active: VecSet<(String, u32)>,
+    active: Vec<ActiveFault>,
+    /// The highest sum of the sizes of minor faults that were active together.
+    max_delay: Duration,
     /// The last time that a lasting fault was healed, or a node started, stopped, paused or resumed.
     changed_at: Instant,
     /// By target and fault id, the clock faults that have fired, each with the time of its last firing.
@@ -29,12 +58,11 @@ impl Faults {
 }
 
 impl Model {
-    pub(super) fn track_faults(&mut self, event: &TraceEvent, data: &WorldEvent) {
-        self.track_impairments(data);
+    pub(super) fn track_faults(&mut self, event: &TraceEvent, data: &WorldEvent, step: &mut Step) {
         match data {
             WorldEvent::FaultFired { id, n, kind, targets, .. } => {
                 if self.is_lasting(id, *kind) {
-                    self.faults.active.insert((id.clone(), *n));
+                    step.fault = Some(self.activate(id, *n, *kind, targets));
                 }
                 let Some(clock) = self.config.clock_faults.get(id).copied() else { return };
                 self.faults
@@ -61,8 +89,13 @@ impl Model {
                 self.arrivals.insert(group.to_owned(), event.event);
                 self.add_failback_topics();
             }
-            WorldEvent::FaultHealed { id, n } if self.faults.active.remove(&(id.clone(), *n)) => {
-                self.faults.changed_at = event.at
+            WorldEvent::FaultHealed { id, n } => {
+                step.fault =
+                    self.faults.active.extract_if(.., |fault| (&fault.id, fault.n) == (id, *n)).next();
+                if step.fault.as_ref().is_some_and(|fault| fault.size.is_none()) {
+                    self.faults.changed_at = event.at;
+                }
+                self.disturbances.on_healed(id, *n, event.at);
             }
             _ if event.host.is_some_and(|host| self.is_server(host)) => self.faults.changed_at = event.at,
             _ => {}
@@ -94,15 +127,61 @@ impl Model {
             && !self.arrivals.contains_key(group)
     }
 
+    fn activate(&mut self, id: &str, n: u32, kind: FaultType, targets: &[HostId]) -> ActiveFault {
+        let others: Duration = self.faults.active.iter().filter_map(|fault| fault.size).sum();
+        let size = self
+            .config
+            .minor_faults
+            .get(id)
+            .copied()
+            .filter(|size| others + *size <= self.config.harmless_delay);
+        self.faults.max_delay = self.faults.max_delay.max(others + size.unwrap_or_default());
+        let reach = if self.config.bridges.contains(id) { Vec::new() } else { targets.to_vec() };
+        let fault = ActiveFault { id: id.to_owned(), n, kind, reach, size };
+        self.faults.active.push(fault.clone());
+        fault
+    }
+
+    /// Returns the network, disk and clock faults that are active, oldest first.
+    pub fn active_faults(&self) -> &[ActiveFault] {
+        &self.faults.active
+    }
+
+    /// Returns whether an active fault [disturbs](ActiveFault::disturbs) one of the selected hosts.
+    pub fn is_disturbed(&self, is_needed: impl Fn(HostId) -> bool) -> bool {
+        self.faults.active.iter().any(|fault| fault.disturbs(&is_needed))
+    }
+
+    /// Returns whether a partition needs this host to commit records and to elect a leader: it has a replica, or can
+    /// keep the metadata.
+    pub fn is_needed_by(&self, log: &LogModel, host: HostId) -> bool {
+        match self.config.hosts.get(host.0 as usize) {
+            Some(HostKind::Node { node_id, is_controller: false, .. }) if !self.uses_zookeeper() => {
+                log.partition.as_ref().is_none_or(|state| state.replicas.contains(node_id))
+            }
+            _ => self.is_server(host),
+        }
+    }
+
+    /// Returns the time by which the minor faults so far extend a time bound.
+    pub fn fault_delay(&self) -> Duration {
+        self.faults.max_delay * MESSAGES_PER_BOUND
+    }
+
+    /// Returns the longest usual round-trip time, with the minor faults so far.
+    pub fn round_trip(&self) -> Duration {
+        self.config.round_trip + self.faults.max_delay * 2
+    }
+
     /// Returns whether a fault of this type lasts until it is healed.
-    pub fn is_lasting(&self, id: &str, kind: FaultType) -> bool {
+    fn is_lasting(&self, id: &str, kind: FaultType) -> bool {
         !kind.is_instant() && self.config.clock_faults.get(id).is_none_or(|clock| clock.is_gradual)
     }
 
     /// Returns the time since which no network, disk or clock fault has been active and no node has changed
     /// its state. Returns `None` while such a fault is active.
     pub fn undisturbed_since(&self) -> Option<Instant> {
-        self.faults.active.is_empty().then_some(self.faults.changed_at)
+        (!self.is_disturbed(|_| true)).then_some(self.faults.changed_at)
     }
 
     /// Returns the most time that can have passed since an instant by the clock of this host.

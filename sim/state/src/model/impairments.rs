@@ -1,36 +1,21 @@
 //! The network, disk and clock faults that are never undone, and what they can keep from recovering.
 
-use broker::collections::VecMap;
 use plan::HostId;
-use plan::trace::WorldEvent;
 
 use super::{LogModel, Model};
 use crate::Impairment;
 
-/// The effect and the targets of each permanent fault, by fault id and firing number.
-pub(super) type Impairments = VecMap<(String, u32), (Impairment, Vec<HostId>)>;
-
 impl Model {
-    pub(super) fn track_impairments(&mut self, data: &WorldEvent) {
-        if let WorldEvent::FaultFired { id, n, kind, targets, .. } = data
-            && let Some(effect) = self.config.permanent_faults.get(id).copied()
-            && self.is_lasting(id, *kind)
-        {
-            let effect = if targets.is_empty() { Impairment::AnyHost } else { effect };
-            self.impairments.insert((id.clone(), *n), (effect, targets.clone()));
-        }
-    }
-
     /// Returns whether a permanent network, disk or clock fault has fired.
     pub fn has_impairment(&self) -> bool {
-        !self.impairments.is_empty()
+        self.active_faults()
+            .iter()
+            .any(|fault| fault.size.is_none() && self.config.permanent_faults.contains_key(&fault.id))
     }
 
     fn impairments_of(&self, host: HostId) -> impl Iterator<Item = Impairment> {
-        self.impairments
-            .values()
-            .filter(move |(effect, targets)| *effect == Impairment::AnyHost || targets.contains(&host))
-            .map(|(effect, _)| *effect)
+        let own = self.active_faults().iter().filter(move |fault| fault.disturbs(|target| target == host));
+        own.filter_map(|fault| self.config.permanent_faults.get(&fault.id).copied())
     }
 
     /// Returns whether a permanent network, disk or clock fault affects this host.

@@ -76,6 +76,7 @@ pub use data_work::ThrottledFollower;
 pub use dead_letters::DeadLetter;
 pub use evidence::{ContributingEvent, EvidenceStep, StepState};
 pub use external::{Affected, GroupProgress};
+pub use faults::ActiveFault;
 pub use migration::ElectionBlock;
 pub use offset_expiry::OffsetExpiryTracker;
 pub use offset_resets::{GroupRequest, OffsetMove};
@@ -124,7 +125,7 @@ pub struct Model {
     settings: Settings,
     throttles: throttles::ThrottleConfigs,
     faults: Faults,
-    impairments: impairments::Impairments,
+    pub(crate) ledger: crate::ledger::Ledger,
     /// The groups that a failover has moved to another cluster, each with that event.
     pub moved_groups: VecMap<String, ContributingEvent>,
     /// The event at which a failover last moved each group to this cluster.
@@ -179,7 +180,7 @@ impl Model {
             unclean: UncleanRules::default(),
             min_isr_changed: None,
             faults: Faults::default(),
-            impairments: VecMap::new(),
+            ledger: Default::default(),
             moved_groups: VecMap::new(),
             arrivals: VecMap::new(),
             departures: VecSet::new(),
@@ -576,6 +577,7 @@ impl Model {
         if self.config.has_external_clients {
             self.track_external_clients(event, step);
         }
+        self.update_ledger(event, step);
     }
 
     fn index(&mut self, id: &LogId) -> usize {

@@ -136,8 +136,10 @@ pub struct Step {
     /// The offset from which a follower has just diverged from its leader for good, because a leader in ZooKeeper mode
     /// wrote it twice in one epoch.
     pub diverged_at: Option<broker::ids::Offset>,
-    /// The send time of the first record of a failed or retried batch.
+    /// The send time of the first record of an acknowledged, failed or retried batch.
     pub sent_at: Option<Instant>,
+    /// When a failed batch was created. The parts of a batch that was split keep its time.
+    pub batch_created_at: Option<Instant>,
     /// The number of earlier retries of a failed or retried batch, if its producer has a limit on `retries`.
     pub retries: u32,
     /// For an acknowledgement without idempotence: the hash of the leader's log up to the end of the batch.
@@ -146,6 +148,12 @@ pub struct Step {
     pub is_summarised: bool,
     /// Whether the event is the first report that the deletion of a readable remote segment has started.
     pub is_remote_deletion: bool,
+    /// The network, disk or clock fault that the event has started or healed.
+    pub fault: Option<super::ActiveFault>,
+    /// Whether the event ends a pause that was too short for any timeout.
+    pub is_short_pause: bool,
+    /// The acknowledged batches that have left their log at this event.
+    pub departures: Vec<crate::ledger::Departure>,
     /// The topic that the event deleted.
     pub topic_deletion: Option<TopicDeletion>,
 }

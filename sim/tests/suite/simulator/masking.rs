@@ -4,7 +4,9 @@
 //! A prelude is a scenario fragment in `masking/`. It runs in a phase of its own before the scenario's
 //! clients start, once for each topic of the scenario. Its clients are its own, and it leaves the cluster
 //! healthy. The campaigns (`-- --ignored`) run all preludes in sequence before each scenario, and also
-//! each alone; `ONLY=R17` selects some of those.
+//! each alone; `ONLY=R17` selects some of those. `masking/overlap.rs` runs them during and after the bug.
+
+mod overlap;
 
 use std::sync::atomic::AtomicBool;
 
@@ -250,10 +252,14 @@ impl Case {
             _ => "every prelude".to_owned(),
         };
         Case {
-            title: format!("{} after {after}", plan.scenario),
+            title: format!("{} with {after}", plan.scenario),
             lengths_us: parts.iter().map(|part| part.prelude.seconds * 1_000_000).collect(),
             text: serde_json::to_string(&scenario).expect("TOML values are JSON values"),
         }
+    }
+
+    fn is_selected(&self) -> bool {
+        std::env::var("ONLY").unwrap_or_default().split(',').any(|only| self.title.contains(only))
     }
 
     /// Returns the plan in which each prelude has its phase, and everything else happens that much later.
@@ -485,8 +491,7 @@ fn violations(outcome: &Outcome) -> Vec<String> {
 
 fn museum_bugs_are_caught(files: impl Iterator<Item = String>, is_in_sequence: bool) {
     let mut cases: Vec<Case> = files.flat_map(|file| cases_of(&file, is_in_sequence)).collect();
-    let only = std::env::var("ONLY").unwrap_or_default();
-    cases.retain(|case| only.split(',').any(|only| case.title.contains(only)));
+    cases.retain(Case::is_selected);
     let mut misses = Vec::new();
     for seed in 1..=SEEDS {
         let results = run(&cases, seed, miss);

@@ -1,207 +1,46 @@
 //! The `group-reads-all` check (G-9): a group receives every record that it is expected to read.
 
-use std::ops::Range;
-use std::sync::Arc;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, TraceEvent};
+use state::ledger::{Reader, ReaderProgress};
+use state::{EndOfRun, LogModel, Model, Step};
 
-use broker::collections::VecMap;
-use broker::ids::{Offset, TopicPartition};
-use plan::HostId;
-use plan::history::{HistoryEvent, PositionReason, Value};
-use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use scenarios::model::OnFailure;
-use state::ranges::RangeSet;
-use state::{EndOfRun, GroupPartition, LogModel, Model, Step, TopicDeletion};
-
-use super::expected_starts::ExpectedStarts;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope};
 use crate::{Check, Findings, Interest};
 
-/// What the members of a group received of one partition.
-#[derive(Debug, Default)]
-struct GroupProgress {
-    /// The first offset that the group is expected to read.
-    start: Option<Offset>,
-    /// The offsets that were delivered to an application that takes time to process them.
-    received: RangeSet,
-    /// The offsets that a member has finished processing.
-    done: RangeSet,
-    /// The highest offset that the group has committed, or at which a member started by `auto.offset.reset`.
-    advanced_to: Offset,
-    /// The highest offset that a transaction is known to have committed, or at which a member has resumed.
-    confirmed: Offset,
-    /// The highest offset that the group has received, committed or started at.
-    reached: Offset,
-    /// The ranges that the group skipped without receiving them, in ascending order, each with the event.
-    jumps: Vec<(Range<Offset>, u64)>,
-    /// The offset of the last record whose processing always fails, and the reaction to it.
-    poison: Option<(Offset, OnFailure)>,
-    /// The event of the last failover to this cluster after which the group has had a position.
-    arrival: u64,
-}
-
-impl GroupProgress {
-    fn jump(&mut self, to: Offset, event: u64) {
-        if to > self.reached {
-            self.jumps.push((std::mem::replace(&mut self.reached, to)..to, event));
-        }
-    }
-
-    /// Marks the delivered records of `from..to` as done.
-    fn processed(&mut self, mut from: Offset, to: Offset) {
-        for (gap, end) in self.received.gaps(from, to).into_iter().chain([(to, to)]) {
-            if from < gap {
-                self.done.insert_range(from, gap);
-            }
-            from = end;
-        }
-    }
-
-    /// Notes a position after a failover. `failover-reads-all` covers what the first one skips.
-    fn arrive(&mut self, offset: Offset, arrival: u64) {
-        if std::mem::replace(&mut self.arrival, arrival) != arrival {
-            self.start.get_or_insert(offset);
-            if self.advanced_to < offset {
-                self.done.insert_range(self.advanced_to, offset);
-            }
-        }
-    }
-
-    fn confirm(&mut self, offset: Offset) {
-        self.confirmed = self.confirmed.max(offset);
-    }
-
-    /// Forgets that records were processed unless a committed offset covers them.
-    fn keep_confirmed(&mut self) {
-        let end = self.confirmed.max(self.advanced_to);
-        for range in std::mem::take(&mut self.done).ranges().filter(|range| range.start < end) {
-            self.done.insert_range(range.start, range.end.min(end));
-        }
-    }
-
-    fn advance_to(&mut self, offset: Offset, event: u64) {
-        self.jump(offset, event);
-        self.advanced_to = self.advanced_to.max(offset);
-    }
-
-    /// Returns the unprocessed offset ranges in `from..to`, each with the trace event at which the group
-    /// skipped it, if it did.
-    fn gaps(&self, from: Offset, to: Offset) -> Vec<(Range<Offset>, Option<u64>)> {
-        let mut parts = Vec::new();
-        for (mut from, to) in self.done.gaps(from, to) {
-            let later = &self.jumps[self.jumps.partition_point(|(jump, _)| jump.end <= from)..];
-            for (jump, event) in later.iter().take_while(|(jump, _)| jump.start < to) {
-                parts.extend([
-                    (from..jump.start, None),
-                    (jump.start.max(from)..jump.end.min(to), Some(*event)),
-                ]);
-                from = jump.end;
-            }
-            let split = self.advanced_to.max(from).min(to);
-            parts.extend([(from..split, None), (split..to, None)]);
-        }
-        parts.retain(|(part, _)| !part.is_empty());
-        parts
-    }
-}
-
-/// Every committed record from where a group began ([`ExpectedStarts`]) was delivered to one of its members
+/// Every committed record from where a group began was delivered to one of its members
 /// and processed, at least once: up to the end of the log if the run has settled, and otherwise up to the
 /// group's committed offset. Source: G-9.
 ///
 /// A transactional application has processed a record when the transaction that it was read for has not
 /// aborted, and the group is known to have committed a later offset.
 #[derive(Debug, Default)]
-pub struct GroupReadsAll {
-    expected_start: ExpectedStarts,
-    read: VecMap<GroupPartition, GroupProgress>,
-    /// What members have received and not finished: partition, first offset and end.
-    in_progress: VecMap<HostId, Vec<(TopicPartition, Offset, Offset)>>,
-}
+pub struct GroupReadsAll;
 
 impl GroupReadsAll {
-    fn progress_mut(&mut self, group: &str, partition: &TopicPartition) -> &mut GroupProgress {
-        self.read.entry((Arc::from(group), partition.clone())).or_default()
-    }
-
-    fn on_poll(
-        &mut self,
-        (host, group, partition): (HostId, &str, &TopicPartition),
-        (records, event): (&[(Offset, Value)], u64),
-        model: &Model,
-    ) {
-        let spec = &model.config().groups[group];
-        let read = self.read.entry((Arc::from(group), partition.clone())).or_default();
-        for run in records.chunk_by(|one, next| one.0 + 1 == next.0) {
-            let (from, to) = (run[0].0, run[run.len() - 1].0 + 1);
-            read.jump(from, event);
-            read.reached = read.reached.max(to);
-            match spec.has_processing_time || spec.output_topic.is_some() {
-                true => {
-                    read.received.insert_range(from, to);
-                    self.in_progress.entry(host).or_default().push((partition.clone(), from, to));
-                }
-                false => read.done.insert_range(from, to),
-            }
-        }
-    }
-
-    /// Ends a member's work on what it has received, and marks those records as done if `is_done`.
-    fn finish_processing(&mut self, host: HostId, group: &str, is_done: bool) {
-        let mut failing = Vec::new();
-        for (partition, from, mut to) in
-            self.in_progress.remove(&host).filter(|_| is_done).unwrap_or_default()
-        {
-            if failing.contains(&partition) {
-                continue;
-            }
-            let read = self.progress_mut(group, &partition);
-            if let Some((poison, reaction)) = read.poison
-                && (from..to).contains(&poison)
-                && !read.done.contains(poison)
-            {
-                match reaction {
-                    OnFailure::Skip => read.processed(poison + 1, to),
-                    OnFailure::Retry | OnFailure::Crash => failing.push(partition),
-                }
-                to = poison;
-            }
-            if from < to {
-                read.done.insert_range(from, to);
-            }
-        }
-    }
-
-    /// Adds what the external members of a group have committed, and what they have fetched or, if the
-    /// application reports it, processed.
-    fn add_external_members(&mut self, group: &str, log: usize, model: &Model) {
-        let (reads, id, partition) =
-            (&model.external().reads, Arc::from(group), &model.log(log).id.partition);
-        let Some(external) = reads.groups.get(&(log, Arc::clone(&id))) else { return };
-        let (passed, _) = reads.passed_by(log, external);
-        let is_reporting = reads.reporting.contains(&(id, partition.topic.clone()));
-        let read = self.progress_mut(group, partition);
-        for range in if is_reporting { &external.processed } else { &passed }.ranges() {
-            read.done.insert_range(range.start, range.end);
-        }
-        read.advanced_to = read.advanced_to.max(external.committed_offset().unwrap_or(0));
-    }
-
     /// Reports what a group has not received of one log.
-    fn check(&mut self, group: &str, log: usize, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+    fn check(
+        (group, log, read): (&str, usize, &ReaderProgress),
+        end: &EndOfRun,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
         let (partition, committed) = (&model.log(log).id.partition, model.log(log).committed.end());
         let spec = &model.config().groups[group];
-        let (expected_start, is_read_committed) =
-            (self.expected_start.start_offset(group, partition), spec.is_read_committed);
-        let (read, state) = (&*self.progress_mut(group, partition), model.log(log));
+        let (is_read_committed, state) = (spec.is_read_committed, model.log(log));
         // `failover-reads-all` covers what a moved group had not passed.
         let to = match model.moved_groups.contains_key(group) {
             true => committed.min(read.advanced_to),
             false if end.is_drained => committed,
             false => committed.min(state.start.max(read.advanced_to)),
         };
-        let from = read.start.unwrap_or(expected_start);
-        findings.evaluations += u64::from(read.start.is_some() || from < to);
+        let from = read.start;
+        findings.evaluations += u64::from(read.has_started || from < to);
         for (gap, jump) in read.gaps(from, to) {
+            // `acked-writes-durable` reports what the deletion of a topic has taken from its readers.
+            if state.is_deleted && jump.is_none() {
+                continue;
+            }
             let Some(first) = state.first_readable(gap.start, gap.end, is_read_committed) else { continue };
             let summary = match first < read.advanced_to || jump.is_some() {
                 true => format!(
@@ -238,114 +77,29 @@ fn with_skip_event(anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anoma
 
 impl Check for GroupReadsAll {
     fn interest(&self) -> Interest {
-        let client = Interest::GROUP_CLIENT.and(Interest::POLLED).and(Interest::POSITIONED);
-        client.and(Interest::TRANSACTION).and(Interest::STARTED).and(Interest::STOPPED)
+        Interest::POLLED
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
-        let Some((host, group)) = event.host.and_then(|host| Some((host, model.config().group_of(host)?)))
-        else {
-            return;
-        };
-        self.expected_start.observe(event, model);
-        if let EventData::Client(HistoryEvent::Positioned { partition, offset, .. }) = &event.data
-            && let Some(arrival) = model.arrivals.get(group)
+        if let (EventData::Client(HistoryEvent::Polled { records, .. }), Some(host)) =
+            (&event.data, event.host)
+            && model.config().group_of(host).is_some()
         {
-            self.progress_mut(group, partition).arrive(*offset, *arrival);
+            findings.examined += records.len() as u64;
         }
-        let is_transform = || model.config().groups[group].output_topic.is_some();
-        match &event.data {
-            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
-                // The outcome of its transaction is unknown; `exactly-once` checks the output.
-                self.finish_processing(host, group, is_transform());
-            }
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
-                findings.examined += records.len() as u64;
-                self.on_poll((host, group, partition), (records, event.event), model);
-            }
-            EventData::Client(HistoryEvent::Processed { partition, offsets: (from, to) }) => {
-                self.progress_mut(group, partition).processed(*from, *to);
-                // After a failed record, the rest of the poll has to be received again.
-                let in_progress = self.in_progress.entry(host).or_default();
-                in_progress.retain(|(other, first, _)| other != partition || !(*from..*to).contains(first));
-            }
-            EventData::Client(HistoryEvent::ProcessingFailed { partition, offset, reaction }) => {
-                self.progress_mut(group, partition).poison = Some((*offset, *reaction));
-                let continues = *reaction == OnFailure::Skip;
-                self.in_progress.entry(host).or_default().retain_mut(
-                    |(other, first, end)| match is_transform() {
-                        _ if other != partition => true,
-                        // Its transaction can still commit the records before the failure.
-                        true => {
-                            *end = if continues { *end } else { (*end).min(*offset) };
-                            first < end
-                        }
-                        false => continues && *first > *offset,
-                    },
-                );
-            }
-            EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {
-                let committed = self.in_progress.get(&host).filter(|_| *is_committed == Some(true));
-                for (partition, _, to) in committed.cloned().unwrap_or_default() {
-                    self.progress_mut(group, &partition).confirm(to);
-                }
-                self.finish_processing(host, group, *is_committed != Some(false));
-            }
-            EventData::Client(HistoryEvent::Positioned {
-                partition,
-                offset,
-                reason: PositionReason::Committed,
-            }) => self.progress_mut(group, partition).confirm(*offset),
-            EventData::Client(HistoryEvent::Positioned {
-                partition,
-                offset,
-                reason: PositionReason::Start | PositionReason::Reset,
-            }) => {
-                let expected_start = self.expected_start.start_offset(group, partition).min(*offset);
-                let read = self.progress_mut(group, partition);
-                read.start.get_or_insert(expected_start);
-                read.advance_to(*offset, event.event);
-            }
-            EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
-                for (partition, offset) in offsets {
-                    self.progress_mut(group, partition).advance_to(*offset, event.event);
-                }
-            }
-            _ => {}
-        }
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.read.retain(|(_, partition), _| !deletion.includes(partition));
-        self.in_progress
-            .values_mut()
-            .for_each(|in_progress| in_progress.retain(|(partition, ..)| !deletion.includes(partition)));
-        self.expected_start.on_topic_deleted(&deletion.topic);
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (group, spec) in model.config().groups.iter().filter(|(group, _)| !model.awaits_failover(group)) {
-            if spec.poison.iter().any(|poison| poison.record.is_some())
-                && !self.read.iter().any(|((own, _), read)| **own == **group && read.poison.is_some())
-            {
-                findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");
+            let mut has_failed = false;
+            for (log, read) in model.ledger().reads_of(&Reader::Group(group.as_str().into())) {
+                has_failed |= read.poison.is_some();
+                if spec.subscribes_to(&model.log(log).id.partition.topic) {
+                    Self::check((group, log, read), end, model, findings);
+                }
             }
-            // A running member will finish the records that it has received.
-            spec.members.iter().for_each(|member| self.finish_processing(*member, group, true));
-            for (log, _) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
-                if model.is_mixed_group(group) {
-                    self.add_external_members(group, log, model);
-                }
-                if spec.output_topic.is_some() {
-                    self.progress_mut(group, &model.log(log).id.partition).keep_confirmed();
-                }
-                self.check(group, log, end, model, findings);
+            if !has_failed && spec.poison.iter().any(|poison| poison.record.is_some()) {
+                findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");
             }
         }
     }
@@ -355,8 +109,9 @@ impl Check for GroupReadsAll {
 mod tests {
     use broker::ids::TopicId;
     use broker::trace::Observation;
-    use plan::Misconfiguration;
-    use plan::trace::CrashMode;
+    use plan::history::PositionReason;
+    use plan::trace::{CrashMode, StopKind, WorldEvent};
+    use plan::{HostId, Misconfiguration};
     use reports::model::Anomaly as Harm;
     use state::{CheckerConfig, GroupSpec};
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::{AppendRole, Election, Observation};
@@ -217,8 +217,6 @@ impl Check for IsrShrinks {
 #[derive(Debug, Default)]
 pub struct IsrStable {
     recovery_time: Duration,
-    /// The faults that have fired and not yet healed.
-    active: VecSet<(String, u32)>,
     last_fault_at: Instant,
     /// How often each replica left the ISR during fault-free periods.
     left: VecMap<(usize, NodeId), u32>,
@@ -234,24 +232,9 @@ impl IsrStable {
         let hosts = 0..model.config().hosts.len() as u32;
         let mut nodes = hosts.map(plan::HostId).filter(|host| model.is_server(*host));
         model.config().has_steady_network
-            && self.active.is_empty()
+            && !model.is_disturbed(|host| model.is_server(host))
             && now - self.last_fault_at >= self.recovery_time
             && nodes.all(|node| model.is_running(node))
-    }
-
-    fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent) {
-        match data {
-            // The end of the run stops every host, which must not end the fault-free period.
-            WorldEvent::Stopped { kind: StopKind::End } => return,
-            WorldEvent::FaultFired { id, n, kind, .. } if !kind.is_instant() => {
-                self.active.insert((id.clone(), *n));
-            }
-            WorldEvent::FaultHealed { id, n } => {
-                self.active.remove(&(id.clone(), *n));
-            }
-            _ => {}
-        }
-        self.last_fault_at = event.at;
     }
 
     /// Counts the replicas that this change removes from the ISR. Describes one that has now left too often
@@ -302,7 +285,12 @@ impl Check for IsrStable {
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         if let EventData::World(data) = &event.data {
-            return self.on_world_event(event, data);
+            // The end of the run stops every host, which must not end the fault-free period.
+            let is_end = matches!(data, WorldEvent::Stopped { kind: StopKind::End });
+            if !is_end && step.fault.as_ref().is_none_or(|fault| fault.size.is_none()) {
+                self.last_fault_at = event.at;
+            }
+            return;
         }
         let Some(change) = &step.partition else { return };
         findings.examined += 1;

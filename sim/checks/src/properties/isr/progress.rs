@@ -7,7 +7,7 @@ use state::{LogModel, Model};
 
 use crate::{Check, Findings, Interest, Violation};
 
-/// Checks that while the cluster is [fault-free](Model::fault_free_since) and a partition is
+/// Checks that while a partition is [fault-free](Model::partition_fault_free_since) and
 /// [writable](Model::is_writable), its high watermark reaches what every member of the ISR holds. Source:
 /// REP-5.
 ///
@@ -41,18 +41,22 @@ impl Check for HighWatermarkAdvances {
     }
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        let Some(fault_free_since) = model.fault_free_since(&[]) else { return };
-        let bound = model.config().replica_lag_time * 3 / 2 + model.nodes_clock_loss() + Self::SLACK;
-        if event.at - fault_free_since <= bound {
-            return;
+        let bound = model.config().replica_lag_time * 3 / 2
+            + model.nodes_clock_loss()
+            + model.fault_delay()
+            + Self::SLACK;
+        let applies =
+            |log| model.partition_fault_free_since(log).is_some_and(|since| event.at - since > bound);
+        if model.logs().any(|(_, log)| log.partition.is_some() && applies(log)) {
+            findings.count_comparison(1);
         }
-        findings.count_comparison(1);
         for (index, log) in model.logs() {
             let Some(waited) = log.uncommitted_since().map(|since| event.at - since.max(log.changed_at))
             else {
                 continue;
             };
             if waited > bound
+                && applies(log)
                 && model.is_writable(log)
                 && is_replicated(log, model)
                 && self.reported.insert(index)

@@ -14,6 +14,7 @@ use broker::zookeeper::ZooKeeperEvent;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
+use scenarios::model::FaultType;
 use state::{CheckerConfig, ContributingEvent, GroupSpec, LogModel, Model, Step};
 
 use super::{partitions, running_host};
@@ -25,15 +26,14 @@ use crate::{Check, Findings, Interest, Violation};
 /// CTL-3, CTL-5.
 ///
 /// The time counts from the last event that can restart a session: a change of the controller or of a replica's
-/// broker, or a network, disk or clock fault of a node. A longer wait across such events counts as skipped. The
+/// broker, or a network, disk or clock fault that reaches the partition.
+/// A longer wait across such events counts as skipped. The
 /// quorum is healthy if it commits a record that the controller wrote after the deadline. ZooKeeper has no such
 /// records: it is healthy while it has a quorum and no network, disk or clock fault is active.
 #[derive(Debug, Default)]
 pub struct LeaderElected {
     /// The partitions that need a leader, by log.
     waiting: VecMap<usize, PendingElection>,
-    /// The network, disk and clock faults of nodes that have not been healed.
-    active: VecSet<(String, u32)>,
     reported: VecSet<usize>,
     evaluated_at: Instant,
 }
@@ -54,9 +54,10 @@ impl PendingElection {
     }
 }
 
-/// Returns whether a fault has targets, and all of them are clients.
-fn targets_only_clients(targets: &[HostId], model: &Model) -> bool {
-    !targets.is_empty() && targets.iter().all(|host| !model.is_server(*host))
+/// Returns whether a process starts, stops, or resumes after a pause in which a timeout can have expired.
+fn changes_process(event: &TraceEvent, step: &Step) -> bool {
+    use WorldEvent::{Resumed, Started, Stopped};
+    matches!(event.data, EventData::World(Started { .. } | Stopped { .. } | Resumed)) && !step.is_short_pause
 }
 
 fn needs_leader(log: &LogModel, model: &Model) -> bool {
@@ -89,15 +90,9 @@ impl LeaderElected {
         "a partition got no leader in time, but another fault may have delayed the election";
 
     /// Returns whether this event can delay the elections of all partitions.
-    fn delays_all_elections(&mut self, event: &TraceEvent, model: &Model) -> bool {
+    fn delays_all_elections(event: &TraceEvent, step: &Step, model: &Model) -> bool {
         match &event.data {
-            EventData::World(WorldEvent::FaultFired { id, n, kind, targets, .. }) => {
-                let delays = !kind.is_instant() && !targets_only_clients(targets, model);
-                self.active.extend(delays.then(|| (id.clone(), *n)));
-                delays
-            }
-            EventData::World(WorldEvent::FaultHealed { id, n }) => self.active.remove(&(id.clone(), *n)),
-            EventData::World(_) => {
+            EventData::World(_) if changes_process(event, step) => {
                 let is_server =
                     event.host.is_some_and(|host| model.cluster().ensemble().servers().contains(&host));
                 is_server || event.host == model.cluster().controller()
@@ -116,7 +111,8 @@ impl LeaderElected {
             return;
         };
         let is_zookeeper_mode = model.cluster().is_zookeeper_mode();
-        let bound = model.broker_session_timeout() + model.nodes_clock_loss() + Self::SLACK;
+        let bound =
+            model.broker_session_timeout() + model.nodes_clock_loss() + model.fault_delay() + Self::SLACK;
         let before = std::mem::take(&mut self.waiting);
         let elapsed = event.at - std::mem::replace(&mut self.evaluated_at, event.at);
         for (index, log) in partitions(model).filter(|(_, log)| needs_leader(log, model)) {
@@ -134,7 +130,11 @@ impl LeaderElected {
             let is_overdue = match is_zookeeper_mode {
                 true => {
                     event.at - since > bound
-                        && self.active.is_empty()
+                        && !model.is_disturbed(|host| model.is_server(host))
+                        && model
+                            .config()
+                            .zookeepers()
+                            .all(|host| model.cluster().state(host) != HostState::Paused)
                         && model.config().has_reliable_network()
                 }
                 false => {
@@ -167,11 +167,15 @@ impl Check for LeaderElected {
         Interest::TICK.and(Interest::CONTROLLER).and(Interest::OTHER_NODE).and(changes)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
-        let delays_all = self.delays_all_elections(event, model);
-        let host = event.host.filter(|_| matches!(event.data, EventData::World(_)));
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+        let delays_all = Self::delays_all_elections(event, step, model);
+        let host = event.host.filter(|_| changes_process(event, step));
         for (log, election) in self.waiting.iter_mut() {
-            if delays_all || host.is_some_and(|host| model.log(*log).replica(host).is_some()) {
+            let is_needed = |host| model.is_needed_by(model.log(*log), host);
+            if delays_all
+                || step.fault.as_ref().is_some_and(|fault| fault.disturbs(is_needed))
+                || host.is_some_and(|host| model.log(*log).replica(host).is_some())
+            {
                 election.restart();
             }
         }
@@ -198,15 +202,18 @@ impl Check for LeaderElected {
 /// The bound is two sessions (a member that dies while it joins keeps its place until the rebalance is over),
 /// two polls' work and [`PartitionsReassigned::SLACK`]. It counts from the last change of a node, a member
 /// or the metadata that the group uses, and only while the coordinator can write and no network, disk or clock
-/// fault of a node or a member is active.
+/// fault disturbs a host that the group needs.
 ///
 /// After a fault that is not a member's death a member may wait `max.poll.interval.ms` for a response
-/// that never comes, so the bound counts from the end of that time. If all running members are new, their first
+/// that never comes, so the bound counts from the end of that time, unless all have committed offsets since.
+/// If all running members are new, their first
 /// join replaces the polls. A late reassignment that another fault may have delayed counts as skipped.
 #[derive(Debug, Default)]
 pub struct PartitionsReassigned {
     /// The assignments of the running members.
     assigned: VecMap<HostId, Vec<TopicPartition>>,
+    /// When each member last committed offsets.
+    committed_at: VecMap<HostId, Instant>,
     groups: VecMap<String, GroupFailover>,
     evaluated_at: Instant,
 }
@@ -217,9 +224,10 @@ struct GroupFailover {
     /// The partitions of dead members that no member has been assigned since, each with the time of that death plus
     /// the time for which the group could not rebalance.
     orphans: VecMap<TopicPartition, Instant>,
-    /// The faults of nodes and members that last until they are healed.
-    active: VecSet<(String, u32)>,
+    /// The last time at which a fault can have lost a request between a member and its coordinator.
     last_cluster_fault: Option<Instant>,
+    /// The last time at which a fault of another broker can have delayed a request for metadata.
+    last_distant_fault: Option<Instant>,
     /// The last time at which a change or an active fault can have delayed a rebalance.
     last_delay: Instant,
     /// The anomaly to report at the end, when it is known whether the group is blocked.
@@ -227,28 +235,34 @@ struct GroupFailover {
 }
 
 impl GroupFailover {
-    fn on_world_event(&mut self, group: &GroupSpec, event: &TraceEvent, data: &WorldEvent, model: &Model) {
-        let is_node = |host: &HostId| model.is_server(*host);
-        let is_member = |host: &HostId| group.members.contains(host);
-        match data {
-            WorldEvent::FaultFired { id, n, kind, targets, .. } => {
-                let has_member = targets.iter().any(is_member);
-                if model.is_lasting(id, *kind) && (has_member || !targets_only_clients(targets, model)) {
-                    self.active.insert((id.clone(), *n));
-                    self.last_cluster_fault = Some(event.at);
-                } else if targets.iter().any(is_node) {
-                    self.last_cluster_fault = Some(event.at);
-                } else if has_member {
+    fn on_world_event(&mut self, group: (&str, &GroupSpec), event: &TraceEvent, step: &Step, model: &Model) {
+        let is_needed = |host| needs(group, host, model);
+        match (&step.fault, &event.data) {
+            (Some(fault), _) if fault.disturbs(is_needed) => self.last_cluster_fault = Some(event.at),
+            (Some(fault), _) if fault.disturbs(|host| model.is_server(host)) => {
+                self.last_distant_fault = Some(event.at)
+            }
+            (Some(_), _) => {}
+            // A pause loses no request.
+            (None, EventData::World(WorldEvent::FaultFired { kind, targets, .. }))
+                if *kind != FaultType::Pause =>
+            {
+                for &host in targets {
+                    match (is_needed(host), model.is_server(host)) {
+                        (true, true) => self.last_cluster_fault = Some(event.at),
+                        (true, false) => self.last_delay = event.at,
+                        (false, true) => self.last_distant_fault = Some(event.at),
+                        (false, false) => {}
+                    }
+                }
+            }
+            (None, _) => {
+                if changes_process(event, step)
+                    && event.host.is_some_and(|host| model.is_server(host) || is_needed(host))
+                {
                     self.last_delay = event.at;
                 }
             }
-            WorldEvent::FaultHealed { id, n } if self.active.remove(&(id.clone(), *n)) => {
-                self.last_cluster_fault = Some(event.at)
-            }
-            _ if event.host.is_some_and(|host| is_node(&host) || is_member(&host)) => {
-                self.last_delay = event.at
-            }
-            _ => {}
         }
     }
 
@@ -275,6 +289,16 @@ fn writes_to((name, group): (&str, &GroupSpec), topic: &str, model: &Model) -> b
     }
 }
 
+/// Returns whether a rebalance needs this host: a member, or a node for the group's offsets or output.
+fn needs((name, group): (&str, &GroupSpec), host: HostId, model: &Model) -> bool {
+    let Some(offsets) = model.offsets_log(name).filter(|_| model.is_server(host)) else {
+        return model.is_server(host) || group.members.contains(&host);
+    };
+    let mut logs = partitions(model)
+        .filter(|(index, log)| *index == offsets || writes_to((name, group), &log.id.partition.topic, model));
+    logs.any(|(_, log)| model.is_needed_by(log, host) || log.replica(host).is_some())
+}
+
 /// Returns whether a committed metadata record can delay a group's rebalance.
 fn delays_rebalance(record: &MetadataEvent, (name, group): (&str, &GroupSpec), model: &Model) -> bool {
     let uses = |topic: &str| {
@@ -293,13 +317,15 @@ fn delays_rebalance(record: &MetadataEvent, (name, group): (&str, &GroupSpec), m
 impl PartitionsReassigned {
     /// The extra time allowed for heartbeat intervals, backoffs and the rebalance itself.
     const SLACK: Duration = Duration::from_secs(20);
+    /// The extra time for requests for metadata or for the coordinator that time out at an unrelated broker.
+    const METADATA_TIMEOUTS: Duration = Duration::from_secs(70);
     const SUSPENDED: &str = "a dead member's partition was not reassigned in time, but another fault may have \
                              delayed the rebalance";
 
-    fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent, model: &Model) {
+    fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent, step: &Step, model: &Model) {
         for (name, state) in self.groups.iter_mut() {
             let group = &model.config().groups[name];
-            state.on_world_event(group, event, data, model);
+            state.on_world_event((name, group), event, step, model);
             if let (WorldEvent::Stopped { .. }, Some(host)) = (data, event.host)
                 && group.members.contains(&host)
             {
@@ -307,6 +333,21 @@ impl PartitionsReassigned {
                 state.orphans.extend(partitions.map(|partition| (partition, event.at)));
             }
         }
+    }
+
+    /// Returns when no member can still be waiting for a response that was lost in a fault at this time: each has
+    /// committed offsets since, or its JoinGroup request has timed out.
+    fn recovered_at(&self, group: &GroupSpec, fault: Instant, model: &Model) -> Instant {
+        let has_recovered = |host: &HostId| {
+            !model.is_running(*host)
+                || self.committed_at.get(host).is_some_and(|at| *at > fault + group.session_timeout.1)
+        };
+        fault
+            + if group.members.iter().all(has_recovered) {
+                group.session_timeout.1.min(group.rebalance_timeout)
+            } else {
+                group.rebalance_timeout
+            }
     }
 
     /// Returns whether no running member has had an assignment since it started.
@@ -325,14 +366,16 @@ impl PartitionsReassigned {
         } else {
             group.max_processing_time * 2
         };
-        group.session_timeout.1 * 2 + rejoin + config.max_clock_loss + Self::SLACK
+        group.session_timeout.1 * 2 + rejoin + config.max_clock_loss + model.fault_delay() + Self::SLACK
     }
 
     /// Returns whether a fault is active that can delay a rebalance.
-    fn is_suspended(&self, state: &GroupFailover, group: &GroupSpec, model: &Model) -> bool {
-        !state.active.is_empty()
-            || model.write_behind_since().is_some()
+    fn is_suspended(&self, (name, group): (&str, &GroupSpec), model: &Model) -> bool {
+        model.is_disturbed(|host| {
+            needs((name, group), host, model) || self.has_only_new_members(group) && model.is_server(host)
+        }) || model.write_behind_since().is_some()
             || model.open_dropped_connection(&group.members).is_some()
+            || model.cluster().nodes().any(|(_, host)| model.cluster().state(host) == HostState::Paused)
             || !model.config().has_steady_network
             || self.has_only_new_members(group) && !model.are_all_brokers_available()
     }
@@ -370,13 +413,18 @@ impl PartitionsReassigned {
             state.last_delay = event.at;
             return;
         }
-        if self.is_suspended(state, group, model) {
+        if self.is_suspended((name, group), model) {
             state.last_delay = event.at;
         } else {
             findings.count_comparison(1);
         }
-        let bound = self.bound(group, model);
-        let recovered = state.last_cluster_fault.map(|fault| fault + group.rebalance_timeout);
+        let mut bound = self.bound(group, model);
+        if model.is_disturbed(|host| model.is_server(host))
+            || state.last_distant_fault.is_some_and(|at| at + Self::METADATA_TIMEOUTS > since)
+        {
+            bound += Self::METADATA_TIMEOUTS;
+        }
+        let recovered = state.last_cluster_fault.map(|fault| self.recovered_at(group, fault, model));
         if event.at <= since + bound {
             return;
         }
@@ -417,12 +465,15 @@ impl Check for PartitionsReassigned {
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
         match (&event.data, event.host) {
-            (EventData::World(data), _) => self.on_world_event(event, data, model),
+            (EventData::World(data), _) => self.on_world_event(event, data, step, model),
             (EventData::Client(HistoryEvent::GroupAssigned { group, partitions, .. }), Some(host)) => {
                 if let Some(state) = self.groups.get_mut(&**group) {
                     state.orphans.retain(|one, _| !partitions.contains(one));
                 }
                 self.assigned.insert(host, partitions.clone());
+            }
+            (EventData::Client(HistoryEvent::OffsetsCommitted { .. }), Some(host)) => {
+                self.committed_at.insert(host, event.at);
             }
             (EventData::Client(HistoryEvent::GroupFenced { .. }), Some(host)) => {
                 _ = self.assigned.remove(&host)

@@ -3,77 +3,110 @@
 //! - `acked-writes-durable` (H-1, P-13): records acknowledged with `acks=all` are not lost.
 //! - `acked-when-committed` (REP-10): a write with `acks=all` is acknowledged only after it is committed.
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use broker::ids::Offset;
-use broker::time::Instant;
 use plan::HostId;
-use plan::history::{Acks, HistoryEvent, Value};
+use plan::history::{Acks, HistoryEvent};
 use plan::trace::{EventData, TraceEvent};
-use state::{ContributingEvent, EndOfRun, FinalLog, HashChain, LogModel, Model, Step, TopicDeletion};
+use state::ledger::{Absence, AckedBatch, Departure, UnplacedRecords};
+use state::{ContributingEvent, EndOfRun, LogModel, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 use crate::{Check, Findings, Interest, Violation};
 
-/// One acknowledged batch, or several old adjacent ones that were merged to save memory.
-#[derive(Debug, Clone)]
-struct AckedRange {
-    end: Offset,
-    /// The hash of the log up to the end of the batch, on a replica that reported it as committed.
-    hash: Option<u64>,
-    /// Whether the batch was acknowledged with `acks=all`.
-    is_acks_all: bool,
-    /// Whether this is a summarised range of committed batches. It is split where only a part is lost or
-    /// deleted.
-    is_summarised: bool,
-    /// Whether other records had replaced the batch when its offsets were summarised. Its hash cannot be compared
-    /// afterwards.
-    is_overwritten: bool,
-    /// Whether the first records of the batch were deleted.
-    is_partly_deleted: bool,
-    /// The event of the (first) acknowledgement, and its time.
-    acked: (u64, Instant),
-}
+/// Checks that every acknowledged record is in the log of each later leader, at the acknowledged offset, and
+/// in the final leader's log. Source: H-1, P-13, KIP-101.
+///
+/// The ledger looks for them when a leader takes over, when records are deleted, and at the end of the run. That
+/// consumers receive the record follows from `reads-monotonic` and `offsets-consistent`.
+#[derive(Debug, Default)]
+pub struct AckedDurable;
 
-/// The base offset of a batch and its first record. Two leaders may acknowledge different batches at one
-/// offset.
-type BatchKey = (Offset, Value);
-
-impl AckedRange {
-    /// Returns whether this is one whole batch, whose key names the record at its offset.
-    fn is_whole_batch(&self) -> bool {
-        !self.is_summarised && !self.is_partly_deleted
+impl Check for AckedDurable {
+    fn interest(&self) -> Interest {
+        let deletions =
+            Interest::LOG_OPENED.and(Interest::TRUNCATED).and(Interest::LOG_START).and(Interest::METADATA);
+        Interest::ACKED.and(Interest::BECAME_LEADER).and(deletions)
     }
 
-    fn is_in(&self, chain: &HashChain, log: &LogModel) -> bool {
-        match self.hash {
-            _ if self.is_overwritten => false,
-            _ if self.is_summarised && chain.is_anchored() => {
-                self.end <= chain.divergence_offset(&log.committed)
-            }
-            Some(hash) if chain.is_anchored() && self.end >= chain.merged_end() => {
-                chain.has_hash_at(self.end, hash)
-            }
-            _ => self.end <= chain.end(),
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        if let EventData::Client(HistoryEvent::Acked { base_offset: Some(_), values, .. }) = &event.data {
+            findings.examined += values.len() as u64;
+        }
+        report(&step.departures, event, model, findings);
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let ledger = model.ledger();
+        report(&ledger.final_departures, &end.as_event(), model, findings);
+        report_absent(|acks| acks != Acks::None, model, findings);
+        findings.skip(ledger.without_leader, "the partition has no leader at the end");
+        findings.skip(ledger.on_stopped_leader, "the run ended before a stopped leader was replaced");
+    }
+}
+
+fn report(departures: &[Departure], event: &TraceEvent, model: &Model, findings: &mut Findings) {
+    findings.evaluations = model.ledger().comparisons;
+    for departure in departures {
+        let Some(leader) = departure.lacked_by else {
+            findings.anomaly(deleted(departure, model));
+            continue;
+        };
+        let is_forked = |batch: &AckedBatch| model.log(departure.log).is_forked_at(batch.offsets.start);
+        let (acks_all, weak): (Vec<_>, Vec<_>) =
+            departure.batches.iter().cloned().partition(|batch| batch.is_acks_all);
+        // One anomaly for each stretch that has one explanation: weak batches by producer, the others by offset.
+        let weak = weak.chunk_by(|batch, next| batch.first().load() == next.first().load());
+        for lost in weak.chain(acks_all.chunk_by(|batch, next| is_forked(batch) == is_forked(next))) {
+            let mut anomaly = missing(lost, (departure.log, leader), event, model);
+            // A deletion does not account for what was lost before it.
+            anomaly
+                .scopes
+                .retain(|scope| !departure.is_deleted || scope.subject != Subject::Log(departure.log));
+            findings.anomaly(anomaly);
         }
     }
 }
 
-/// Checks that every acknowledged record is in the log of each later leader, at the acknowledged offset, and
-/// in the final leader's log. Source: H-1, P-13, KIP-101.
-///
-/// It is evaluated when a leader takes over, when records are deleted, and at the end of the run. That
-/// consumers receive the record follows from `reads-monotonic` and `offsets-consistent`.
-#[derive(Debug, Default)]
-pub struct AckedDurable {
-    /// The acknowledged batches, by log.
-    acked_ranges: BTreeMap<usize, BTreeMap<BatchKey, AckedRange>>,
+/// Reports the records with the selected `acks` that were acknowledged without an offset, and are in no log.
+pub fn report_absent(selects: fn(Acks) -> bool, model: &Model, findings: &mut Findings) {
+    let mut evidence = VecMap::new();
+    for (records, absence) in model.ledger().absent.iter().filter(|(records, _)| selects(records.acks)) {
+        let UnplacedRecords { partition, log, ids, acks, acked: (event, at) } = records.clone();
+        let count = (ids.end - ids.start) as u64;
+        match absence {
+            Absence::Unsettled => findings.skip(count, "the run ended before the partition had settled"),
+            Absence::MayBeRemoved => findings.skip(
+                count,
+                "records that were acknowledged without an offset may have been deleted or compacted unread",
+            ),
+            Absence::Lost => {
+                let how = if acks == Acks::None {
+                    "produced with acks=0"
+                } else {
+                    "acknowledged without an offset"
+                };
+                let first = evidence.entry(log).or_insert_with(|| ContributingEvent {
+                    fault: None,
+                    event,
+                    at,
+                    partition: None,
+                    description: format!("records for {partition} are {how}"),
+                });
+                let summary = format!("{partition} lacks {count} records that were {how} at {at}");
+                let anomaly = Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], summary);
+                findings.anomaly(
+                    anomaly.in_log(log).since(event).with_record_count(count).with_evidence([first.clone()]),
+                );
+            }
+        }
+    }
 }
 
-/// Returns the first offset, the end and the number of records of some batches.
-fn extent(lost: &[(BatchKey, AckedRange)]) -> Option<(Offset, Offset, u64)> {
-    let (from, to) = (lost.first()?.0.0, lost.iter().map(|(_, range)| range.end).max()?);
-    Some((from, to, lost.iter().map(|((base, _), range)| (range.end - base) as u64).sum()))
+/// Returns the first offset, the end and the number of records of one or more batches.
+fn extent(batches: &[AckedBatch]) -> (Offset, Offset, u64) {
+    let end = batches.iter().map(|batch| batch.offsets.end).fold(0, Offset::max);
+    (batches[0].offsets.start, end, batches.iter().map(AckedBatch::count).sum())
 }
 
 /// Returns whether every application that reads a log has read it up to `to`. `group-reads-all` checks
@@ -87,335 +120,51 @@ fn was_read(log: usize, to: Offset, model: &Model) -> bool {
         && readers.all(|one| model.client(one.host).reads.get(&log).is_some_and(|read| read.highest >= to))
 }
 
-/// Reports batches that were deleted with their topic, or from the start of their log.
-fn report_deleted(log: usize, batches: &[(BatchKey, AckedRange)], model: &Model, findings: &mut Findings) {
-    findings.evaluations += batches.len() as u64;
-    let Some((from, to, records)) = extent(batches) else { return };
-    let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
+/// Returns the anomaly for batches that were deleted with their topic, or from the start of their log.
+fn deleted(&Departure { log, ref batches, .. }: &Departure, model: &Model) -> Anomaly {
+    let (from, to, records) = extent(batches);
+    let kind =
+        if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
     let partition = &model.log(log).id.partition;
     let summary = format!(
         "{records} acknowledged records of {partition} were deleted, but no request or retention rule covers them"
     );
-    findings.anomaly(
-        Anomaly::new(kind, [Subject::Log(log).over(from..to)], summary)
-            .at(log, from..to)
-            .with_record_count(records),
-    );
+    Anomaly::new(kind, [Subject::Log(log).over(from..to)], summary)
+        .at(log, from..to)
+        .with_record_count(records)
 }
 
-/// Returns whether a batch had already been lost from its log before its offsets were deleted.
-fn was_lost_earlier(key: &BatchKey, range: &AckedRange, log: &LogModel, leader: &HashChain) -> bool {
-    let is_absent = match range.end <= log.committed.end() {
-        true => range.end >= log.committed.start() && !range.is_in(&log.committed, log),
-        false => !range.is_acks_all && !range.is_in(leader, log),
-    };
-    is_absent && !is_confirmed(key, range, None, log) || is_read_as_other(key, range, log)
-}
-
-/// Reports batches whose offsets were deleted. The deletion does not account for those that were lost before.
-fn report_removed(
-    event: &TraceEvent,
-    index: usize,
-    mut batches: Vec<(BatchKey, AckedRange)>,
-    model: &Model,
-    findings: &mut Findings,
-) {
-    let log = model.log(index);
-    if let Some(host) = log.last_leader.and_then(|node| model.host_of(node)) {
-        let leader = log.replica(host).map_or(&log.committed, |replica| &replica.chain);
-        let lost = batches.extract_if(.., |(key, range)| was_lost_earlier(key, range, log, leader));
-        for mut anomaly in report_missing(event, (index, host), lost.collect(), model) {
-            anomaly.scopes.retain(|scope| scope.subject != Subject::Log(index));
-            findings.anomaly(anomaly);
-        }
-    }
-    report_deleted(index, &batches, model, findings);
-}
-
-/// Returns the anomalies for batches that the leader on `host` does not have.
-fn report_missing(
-    event: &TraceEvent,
-    (log, host): (usize, HostId),
-    lost: Vec<(BatchKey, AckedRange)>,
-    model: &Model,
-) -> Vec<Anomaly> {
-    let mut anomalies = Vec::new();
+/// Returns the anomaly for batches that the leader on `host` does not have.
+fn missing(lost: &[AckedBatch], (log, host): (usize, HostId), event: &TraceEvent, model: &Model) -> Anomaly {
     let (name, LogModel { id, newest_epoch: epoch, .. }) = (model.name(host), model.log(log));
-    let (acks_all, weak): (Vec<_>, Vec<_>) = lost.into_iter().partition(|(_, range)| range.is_acks_all);
-    // One anomaly for each stretch that has one explanation: weak batches by producer, the others by offset.
-    let weak = weak.chunk_by(|one, next| one.0.1.load() == next.0.1.load());
-    for lost in
-        weak.chain(acks_all.chunk_by(|one, next| {
-            model.log(log).is_forked_at(one.0.0) == model.log(log).is_forked_at(next.0.0)
-        }))
-    {
-        let Some((from, to, records)) = extent(lost) else { continue };
-        let ((base, value), AckedRange { end, is_acks_all, acked: (acked, at), .. }) = lost[0].clone();
-        let (are, last) = if records == 1 {
-            ("record is", String::new())
-        } else {
-            ("records are", format!(" to @{}", to - 1))
-        };
-        let partition = &id.partition;
-        let summary = format!(
-            "{records} acknowledged {are} not in the log of {name}, the leader of epoch {epoch}: {partition}@{from}{last}"
-        );
-        let subjects = [Subject::Branch(log), Subject::Log(log), Subject::Replica(log, host)];
-        let mut scopes: Vec<Scope> =
-            subjects.into_iter().filter(|_| is_acks_all).map(|one| one.over(from..to)).collect();
-        let newest = lost.iter().map(|((_, value), _)| value.0).fold(value.0, u64::max);
-        let records_of = |partition| Subject::Records(partition).over(value.0 as i64..newest as i64 + 1);
-        scopes.extend(
-            [None].into_iter().chain((!is_acks_all).then(|| Some(partition.clone()))).map(records_of),
-        );
-        let evidence = match is_acks_all {
-            true => ContributingEvent {
-                fault: None,
-                event: acked,
-                at,
-                partition: None,
-                description: format!("offsets {base}..{end} of {partition} are acknowledged"),
-            },
-            false => ContributingEvent::event(event, format!("{name} leads epoch {epoch}")),
-        };
-        let anomaly =
-            Anomaly::new(AnomalyKind::Lost, scopes, summary).at(log, from..to).with_record_count(records);
-        let producer = model.config().producer_of(value).map(|writer| Observer::Producer(writer.host));
-        anomalies.push(anomaly.since(acked).seen_by(producer).with_evidence([evidence]));
-    }
-    anomalies
-}
-
-/// Returns the hash of the acknowledged content up to `end`: that of the committed log, or of a replica whose
-/// high watermark covers it (a stale leader may also acknowledge, and its ISR upholds that guarantee). For
-/// `acks=1` it is that of the leader's log, or of any replica if the leader has nothing there, as after a
-/// late response from an earlier leader.
-fn acked_content_hash(model: &Model, log: &LogModel, end: Offset, acks: Acks) -> Option<u64> {
-    if log.committed.end() >= end {
-        return log.committed.hash_at(end);
-    }
-    let replicas = || log.replicas.values().filter(|replica| replica.chain.is_anchored());
-    let committed = replicas().filter(|replica| replica.high_watermark >= end);
-    if acks != Acks::Leader {
-        return committed.filter_map(|replica| replica.chain.hash_at(end)).next();
-    }
-    let leader = log.last_leader.and_then(|node| model.host_of(node)).and_then(|host| log.replica(host));
-    let leaders = leader.filter(|replica| replica.chain.is_anchored());
-    leaders.into_iter().chain(committed).chain(replicas()).find_map(|replica| replica.chain.hash_at(end))
-}
-
-/// Returns whether the final log holds another record at the offset of an acknowledged one.
-fn is_replaced((base, value): &BatchKey, final_log: Option<&FinalLog>) -> bool {
-    final_log.and_then(|log| log.value_at(*base)).is_some_and(|other| other != *value)
-}
-
-/// Returns whether a record that was acknowledged with `acks=1` is known to be at its offset. Its hash may
-/// then be that of another leader's batch of equal size.
-fn is_confirmed(
-    (base, value): &BatchKey,
-    range: &AckedRange,
-    final_log: Option<&FinalLog>,
-    log: &LogModel,
-) -> bool {
-    let is_in_final_log = || final_log.and_then(|log| log.value_at(*base)) == Some(*value);
-    let is_read = || !log.is_forked_at(*base) && log.delivered_at(*base).any(|read| read == *value);
-    !range.is_acks_all && range.is_whole_batch() && (is_in_final_log() || is_read())
-}
-
-/// Returns whether consumers received another record at an offset that was acknowledged with `acks=1`. This
-/// tells apart two batches of equal size that two leaders appended there.
-fn is_read_as_other((base, value): &BatchKey, range: &AckedRange, log: &LogModel) -> bool {
-    !range.is_acks_all
-        && range.is_whole_batch()
-        && !log.is_forked_at(*base)
-        && log.delivered_at(*base).any(|read| read != *value)
-}
-
-impl AckedDurable {
-    /// Splits an entry that merges several old batches in two, if `at` lies inside it.
-    fn split(&mut self, log: usize, at: Offset) {
-        let acked_ranges = self.acked_ranges.entry(log).or_default();
-        let last = acked_ranges.range_mut(..(at, Value(0))).rfind(|(_, range)| range.is_summarised);
-        if let Some((&(_, value), range)) = last.filter(|(_, range)| at < range.end) {
-            let rest = range.clone();
-            range.end = at;
-            acked_ranges.insert((at, value), rest);
-        }
-    }
-
-    /// Splits a committed batch at a new log start offset. DeleteRecords can move it into a batch.
-    fn split_deleted_batch(&mut self, index: usize, start: Offset, log: &LogModel) {
-        let acked_ranges = self.acked_ranges.entry(index).or_default();
-        let inside = acked_ranges.range_mut(..(start, Value(0))).find(|(key, range)| {
-            start < range.end && range.is_in(&log.committed, log) && !is_read_as_other(key, range, log)
-        });
-        if let Some((&(_, value), range)) = inside {
-            let rest = AckedRange { is_partly_deleted: true, ..range.clone() };
-            // The log has no hash inside a batch.
-            (range.end, range.hash) = (start, None);
-            acked_ranges.insert((start, value), rest);
-        }
-    }
-
-    /// Removes and returns the acknowledged batches of a log, from this offset on, for which `should_take` is
-    /// true.
-    fn take(
-        &mut self,
-        log: usize,
-        from: Offset,
-        mut should_take: impl FnMut(&BatchKey, &AckedRange) -> bool,
-    ) -> Vec<(BatchKey, AckedRange)> {
-        self.split(log, from);
-        let acked_ranges = self.acked_ranges.entry(log).or_default();
-        acked_ranges.extract_if((from, Value(0)).., |key, range| should_take(key, range)).collect()
-    }
-}
-
-impl Check for AckedDurable {
-    fn interest(&self) -> Interest {
-        let deletions = Interest::LOG_OPENED.and(Interest::TRUNCATED).and(Interest::LOG_START);
-        Interest::ACKED.and(Interest::BECAME_LEADER).and(deletions)
-    }
-
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        if let EventData::Client(HistoryEvent::Acked {
-            partition,
-            acks,
-            base_offset: Some(base),
-            values,
-            ..
-        }) = &event.data
-        {
-            let Some((log, first)) = model.log_of(partition).zip(values.first()) else { return };
-            findings.examined += values.len() as u64;
-            let end = base + values.len() as Offset;
-            let state = model.log(log);
-            let appended = step.acked_hash.filter(|_| *acks == Acks::Leader);
-            let hash = appended.or_else(|| acked_content_hash(model, state, end, *acks));
-            let range = AckedRange {
-                end,
-                hash,
-                is_acks_all: *acks == Acks::All,
-                is_summarised: false,
-                is_overwritten: false,
-                is_partly_deleted: false,
-                acked: (event.event, event.at),
-            };
-            // After an unclean election a leader can write again at offsets that its predecessor had deleted.
-            match end <= state.start.min(state.committed.end()) && !state.is_forked_at(*base) {
-                true => report_removed(event, log, vec![((*base, *first), range)], model, findings),
-                false => _ = self.acked_ranges.entry(log).or_default().insert((*base, *first), range),
-            }
-        }
-        let Some((log, host)) = step.log.zip(event.host) else { return };
-        if let Some(deletion) = &step.deletion {
-            self.split(log, deletion.to);
-            self.split_deleted_batch(log, deletion.to, model.log(log));
-            let acked_ranges = self.acked_ranges.entry(log).or_default();
-            // A stale leader can delete offsets at which the fate of a batch with `acks=1` is still open.
-            let decided = deletion.to.min(model.log(log).committed.end());
-            let batches = acked_ranges.extract_if(..(deletion.to, Value(0)), |_, range| {
-                range.end <= if range.is_acks_all { deletion.to } else { decided }
-            });
-            report_removed(event, log, batches.collect(), model, findings);
-        }
-        if let Some(replica) = model.log(log).replica(host).filter(|_| step.takeover.is_some()) {
-            // The new leader has everything below the end of what is committed now.
-            let lost = self.take(log, model.log(log).committed.end(), |_, range| {
-                findings.evaluations += 1;
-                !range.is_in(&replica.chain, model.log(log))
-            });
-            findings.evaluations += u64::from(!self.acked_ranges[&log].is_empty());
-            report_missing(event, (log, host), lost, model).into_iter().for_each(|one| findings.anomaly(one));
-        }
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        event: &TraceEvent,
-        model: &Model,
-        findings: &mut Findings,
-    ) {
-        for (log, acked_ranges) in
-            self.acked_ranges.extract_if(.., |log, _| deletion.includes(&model.log(*log).id.partition))
-        {
-            report_removed(event, log, acked_ranges.into_iter().collect(), model, findings);
-        }
-    }
-
-    fn summarise(&mut self, index: usize, model: &Model) {
-        let log = model.log(index);
-        // The end of the run shows which of two batches at one offset is in the log.
-        let is_certain = |key: &BatchKey, range: &AckedRange| {
-            let is_ambiguous = log.is_forked_at(key.0)
-                || model.config().producer_of(key.1).is_none_or(|one| one.transactional_id.is_some());
-            range.is_summarised || range.hash.is_some() && !is_ambiguous && !is_read_as_other(key, range, log)
-        };
-        let acked_ranges = self.acked_ranges.entry(index).or_default();
-        for (key, range) in acked_ranges.range_mut(..(log.summary.end, Value(0))) {
-            range.is_overwritten |=
-                range.end <= log.summary.end && was_lost_earlier(key, range, log, &log.committed);
-        }
-        let old = acked_ranges.extract_if(..(log.summary.end, Value(0)), |key, range| {
-            range.end <= log.summary.end && is_certain(key, range) && range.is_in(&log.committed, log)
-        });
-        let mut ranges: Vec<(BatchKey, AckedRange)> = Vec::new();
-        for (key, range) in old {
-            match ranges
-                .last_mut()
-                .filter(|(_, last)| (last.end, last.is_acks_all) == (key.0, range.is_acks_all))
-            {
-                Some((_, last)) => last.end = range.end,
-                None => ranges.push((key, AckedRange { hash: None, is_summarised: true, ..range })),
-            }
-        }
-        acked_ranges.extend(ranges);
-    }
-
-    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        for (index, log) in model.logs() {
-            let host = model.final_leader(log).and_then(|node| model.host_of(node));
-            // A site can be lost before the election after a restart. `mirror-copies-all` reports its records.
-            let leader = host.and_then(|host| Some((host, log.replica(host)?)));
-            let Some((host, replica)) =
-                leader.filter(|(_, own)| !end.is_site_lost || own.led_until == u64::MAX)
-            else {
-                findings.skip(
-                    self.acked_ranges.get(&index).map_or(0, BTreeMap::len) as u64,
-                    "the partition has no leader at the end",
-                );
-                continue;
-            };
-            if let Some(stopped) =
-                model.leader_of(log).filter(|leader| *leader != host).and_then(|leader| log.replica(leader))
-            {
-                // Until the election, the leader may return with the uncommitted `acks=1` records that only it has.
-                let undecided = self.take(index, log.committed.end(), |_, range| {
-                    !range.is_acks_all
-                        && range.is_in(&stopped.chain, log)
-                        && !range.is_in(&replica.chain, log)
-                });
-                findings.skip(undecided.len() as u64, "the run ended before a stopped leader was replaced");
-            }
-            // Two leaders, or one that took a batch for a retry, may have acknowledged different records at
-            // one offset.
-            let is_ambiguous = log.appends_by_epoch.len() > 1
-                || model.config().has_transactions()
-                || model.config().has_standalone_transactions();
-            let final_log = end.logs.get(&log.id.partition).filter(|_| is_ambiguous);
-            self.split(index, replica.chain.divergence_offset(&log.committed));
-            let lost = self.take(index, 0, |key, range| {
-                findings.evaluations += 1;
-                !range.is_in(&replica.chain, log) && !is_confirmed(key, range, final_log, log)
-                    || range.is_whole_batch() && is_replaced(key, final_log)
-                    || is_read_as_other(key, range, log)
-            });
-            report_missing(&end.as_event(), (index, host), lost, model)
-                .into_iter()
-                .for_each(|one| findings.anomaly(one));
-        }
-    }
+    let ((from, to, records), value) = (extent(lost), lost[0].first());
+    let AckedBatch { ref offsets, is_acks_all, acked: (acked, at), .. } = lost[0];
+    let (are, last) =
+        if records == 1 { ("record is", String::new()) } else { ("records are", format!(" to @{}", to - 1)) };
+    let partition = &id.partition;
+    let summary = format!(
+        "{records} acknowledged {are} not in the log of {name}, the leader of epoch {epoch}: {partition}@{from}{last}"
+    );
+    let subjects = [Subject::Branch(log), Subject::Log(log), Subject::Replica(log, host)];
+    let mut scopes: Vec<Scope> =
+        subjects.into_iter().filter(|_| is_acks_all).map(|one| one.over(from..to)).collect();
+    let newest = lost.iter().map(|batch| batch.first().0).fold(value.0, u64::max);
+    let records_of = |partition| Subject::Records(partition).over(value.0 as i64..newest as i64 + 1);
+    scopes.extend([None].into_iter().chain((!is_acks_all).then(|| Some(partition.clone()))).map(records_of));
+    let evidence = match is_acks_all {
+        true => ContributingEvent {
+            fault: None,
+            event: acked,
+            at,
+            partition: None,
+            description: format!("offsets {offsets:?} of {partition} are acknowledged"),
+        },
+        false => ContributingEvent::event(event, format!("{name} leads epoch {epoch}")),
+    };
+    let anomaly =
+        Anomaly::new(AnomalyKind::Lost, scopes, summary).at(log, from..to).with_record_count(records);
+    let producer = model.config().producer_of(value).map(|writer| Observer::Producer(writer.host));
+    anomaly.since(acked).seen_by(producer).with_evidence([evidence])
 }
 
 /// Checks that when a batch is acknowledged with `acks=all`, some leader has already committed all of it.

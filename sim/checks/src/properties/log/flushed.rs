@@ -81,7 +81,9 @@ impl FlushedBeforeAck {
             return;
         }
         let (log, host) = replica;
-        if allowed > 0 && !model.is_fault_free_for(BACKGROUND_FLUSH_TIME, &[]) {
+        if allowed > 0
+            && !(model.fault_delay().is_zero() && model.is_fault_free_for(BACKGROUND_FLUSH_TIME, &[]))
+        {
             findings.skip(1, "a fault may have delayed several background flushes");
         } else if self.reported.insert(log) {
             let summary = format!(

@@ -23,7 +23,7 @@ mod tasks;
 mod throttled;
 mod truncation;
 
-pub use acked::{AckedDurable, AckedWhenCommitted};
+pub use acked::{AckedDurable, AckedWhenCommitted, report_absent};
 pub use compaction::{CompactionKeepsLatest, CompactionLag, OrderKept, TombstonesSeen};
 pub use flushed::FlushedBeforeAck;
 pub use matching::{LogBounds, LogMatching, TrueHighWatermarkMonotone, agrees_below_high_watermark};

@@ -3,16 +3,13 @@
 //! - `writes-succeed`: every record that an application sends is acknowledged.
 //! - `no-fatal-errors`: no client exits with an error.
 
-use std::collections::BTreeMap;
-
 use broker::ids::TopicPartition;
-use plan::history::{FENCED_INSTANCE_ID, HistoryEvent, Value};
+use plan::history::{Acks, DUPLICATE_SEQUENCE, FENCED_INSTANCE_ID, HistoryEvent, Value};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::ranges::RangeSet;
-use state::{ACKED_BY_DELETED_TOPIC, ContributingEvent, EndOfRun, Model, Rejection, Step, TopicDeletion};
+use state::{ACKED_BY_DELETED_TOPIC, EndOfRun, Model, Rejection, Step};
 
-use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::properties::log::report_absent;
 use crate::{Check, Findings, Interest, Violation, WHOLE_TOPIC};
 
 /// Every record that an application sends is acknowledged or, with `acks=0`, is in the log at the end.
@@ -21,10 +18,7 @@ use crate::{Check, Findings, Interest, Violation, WHOLE_TOPIC};
 /// A transactional application retries aborted work, which `exactly-once` checks. Of its sends, only
 /// rejections count here.
 #[derive(Debug, Default)]
-pub struct WritesSucceed {
-    /// For each partition, the first event that sent records with `acks=0`, and all records sent that way.
-    sent_without_acks: BTreeMap<TopicPartition, (ContributingEvent, RangeSet)>,
-}
+pub struct WritesSucceed;
 
 /// Reports records that failed with this error.
 fn report_failed(
@@ -60,7 +54,7 @@ impl Check for WritesSucceed {
         Interest::ACKED.and(Interest::FAILED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         match &event.data {
             EventData::Client(HistoryEvent::Failed { partition, error, values, .. }) => {
                 report_failed(event, partition.clone(), (error, values), model, findings);
@@ -82,19 +76,13 @@ impl Check for WritesSucceed {
                 is_idempotent,
             }) => {
                 findings.count_comparison(values.len() as u64);
-                if base_offset.is_none() && *acks == plan::history::Acks::None {
-                    let first = || {
-                        ContributingEvent::event(
-                            event,
-                            format!("records are produced to {partition} with acks=0"),
-                        )
-                    };
-                    let (_, sent) = self
-                        .sent_without_acks
-                        .entry(partition.clone())
-                        .or_insert_with(|| (first(), RangeSet::default()));
-                    values.iter().for_each(|value| _ = sent.insert(value.0 as i64));
-                } else if base_offset.is_none()
+                let is_injected = event
+                    .host
+                    .zip(step.sent_at)
+                    .is_some_and(|(host, at)| model.client(host).was_injected(DUPLICATE_SEQUENCE, at));
+                if base_offset.is_none()
+                    && *acks != Acks::None
+                    && !is_injected
                     && !is_idempotent
                     && model.deleted_logs(partition).next().is_none()
                 {
@@ -117,58 +105,10 @@ impl Check for WritesSucceed {
         }
     }
 
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        findings: &mut Findings,
-    ) {
-        for (_, (_, values)) in
-            self.sent_without_acks.extract_if(.., |partition, _| deletion.includes(partition))
-        {
-            findings.skip(values.count(), REMOVED);
-        }
-    }
-
-    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        for (partition, (first, values)) in std::mem::take(&mut self.sent_without_acks) {
-            let log =
-                model.log_of(&partition).filter(|_| end.is_drained && end.logs.contains_key(&partition));
-            let Some((index, log)) = log.map(|index| (index, model.log(index))) else {
-                findings.skip(values.count(), "the run ended before the partition had settled");
-                continue;
-            };
-            let mut in_log = RangeSet::default();
-            written_records(log, end).for_each(|(_, value)| _ = in_log.insert(value.0 as i64));
-            let lost = values.ranges().flatten().filter(|value| !in_log.contains(*value));
-            let mut lost: Vec<Value> = lost.map(|value| Value(value as u64)).collect();
-            if log.start > 0 || log.compacted.end > 0 {
-                // A record that was read at an offset which deletion and compaction have not reached is lost
-                // all the same.
-                let removed_end = log.start.max(log.compacted.end).min(log.committed.end());
-                let mut read = RangeSet::default();
-                log.delivered
-                    .range((removed_end, Value(0))..)
-                    .for_each(|(_, value)| _ = read.insert(value.0 as i64));
-                let unknown = lost.extract_if(.., |value| !read.contains(value.0 as i64));
-                findings.skip(unknown.count() as u64, REMOVED);
-            }
-            let total = lost.len();
-            for lost in lost.chunk_by(|one, next| one.0 + 1 == next.0) {
-                let summary =
-                    format!("{partition} lacks {total} of the records that were produced with acks=0");
-                let ids = lost[0].0 as i64..lost[0].0 as i64 + lost.len() as i64;
-                let anomaly = Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], summary);
-                findings.anomaly(
-                    anomaly.in_log(index).with_record_count(lost.len() as u64).with_evidence([first.clone()]),
-                );
-            }
-        }
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        report_absent(|acks| acks == Acks::None, model, findings);
     }
 }
-
-const REMOVED: &str = "records sent with acks=0 may have been deleted or compacted";
 
 /// No client exits with an error, and no static member is fenced. Source: KIP-345, KIP-1050; ours.
 #[derive(Debug, Default)]

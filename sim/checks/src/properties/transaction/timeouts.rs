@@ -15,7 +15,7 @@ use state::{Model, Step};
 use crate::{Check, Findings, Interest, Violation};
 
 /// A coordinator times out a transaction no earlier than the producer's `transaction.timeout.ms` after it
-/// began. While the cluster is [fault-free](Model::fault_free_since), it does so at its next scan. Source:
+/// began. While its partition is [fault-free](Model::partition_fault_free_since), it does so at its next scan. Source:
 /// KIP-98; `TransactionCoordinator.abortTimedOutTransactions`.
 #[derive(Debug, Default)]
 pub struct TransactionTimeouts {
@@ -147,7 +147,7 @@ impl Check for TransactionTimeouts {
             let log =
                 log.filter(|log| log.newest_epoch == reported.coordinator_epoch && model.is_writable(log));
             let (Some(log), Some(fault_free_since), Some(timeout)) =
-                (log, model.fault_free_since(&[]), timeouts(id, model).max())
+                (log, log.and_then(|log| model.partition_fault_free_since(log)), timeouts(id, model).max())
             else {
                 continue;
             };
@@ -162,7 +162,7 @@ impl Check for TransactionTimeouts {
             let expired_at = reported.since + timeout + error;
             let working_since = fault_free_since.max(log.changed_at).max(log.resumed_at);
             findings.count_comparison(1);
-            if event.at > expired_at.max(working_since) + scan + error + SLACK
+            if event.at > expired_at.max(working_since) + scan + error + model.fault_delay() + SLACK
                 && log.uncommitted_since().is_none()
             {
                 let description = format!(

@@ -226,7 +226,9 @@ impl Producer {
     }
 
     fn report_retry(&self, id: BatchId, error: ErrorCode, out: &mut Outputs) {
-        let matters = self.sequences.is_none() || self.config.retries < UNLIMITED_RETRIES;
+        let matters = self.sequences.is_none()
+            || self.config.retries < UNLIMITED_RETRIES
+            || error == ErrorCode::MessageTooLarge;
         let Some(batch) = self.accumulator.get(id).filter(|_| matters) else { return };
         let (partition, records) =
             (batch.partition.clone(), (batch.values[0], batch.values[batch.values.len() - 1]));

@@ -1,0 +1,110 @@
+//! Gives each record one outcome, and counts them.
+
+use broker::ids::Offset;
+use plan::history::Value;
+use reports::model::{ReaderTotals, RecordOutcome, RecordRange};
+
+use super::batches::AckedBatches;
+use super::{Ledger, Reader};
+use crate::ranges::RangeSet;
+use crate::{EndOfRun, LogModel, Model};
+
+/// The order in which outcomes apply to a record that has several entries: a retry can have written it twice, and a send
+/// can fail although it was written.
+const PRECEDENCE: [RecordOutcome; 6] = {
+    use RecordOutcome::*;
+    [InLog, Removed, Lost, NeverSent, Failed, Unknown]
+};
+
+impl Ledger {
+    /// Enters the acknowledged records that the last leader of a log has, or had until it compacted them.
+    pub(super) fn enter_remaining(&mut self, acked: &AckedBatches, log: &LogModel, model: &Model) {
+        let in_no_tier = RangeSet::from_iter(model.offsets_in_no_tier(log));
+        for (base, ids) in acked.0.values().flat_map(|batch| batch.runs()) {
+            let ids_at = |(from, to): (Offset, Offset)| ids.start + (from - base)..ids.start + (to - base);
+            let end = base + (ids.end - ids.start);
+            if base < log.compacted.end {
+                self.enter(RecordOutcome::Removed, Some(ids.clone()), model.now());
+            }
+            for (from, to) in log.compacted.retained_ranges(base, end) {
+                self.enter(
+                    RecordOutcome::InLog,
+                    in_no_tier.gaps(from, to).into_iter().map(ids_at),
+                    model.now(),
+                );
+                self.enter(
+                    RecordOutcome::Lost,
+                    in_no_tier.overlaps(from, to).into_iter().map(ids_at),
+                    model.now(),
+                );
+            }
+        }
+    }
+
+    /// Returns the ledger as the report has it.
+    pub fn totals(&self, end: &EndOfRun, model: &Model) -> reports::model::Ledger {
+        let mut totals = reports::model::Ledger { sent: self.sent.count(), ..Default::default() };
+        let mut open = self.sent.clone();
+        for outcome in PRECEDENCE {
+            let entries = self.entries.iter().filter(|(own, ..)| *own == outcome);
+            let mut claimed = Vec::from_iter(entries.clone().map(|(_, ids, _)| ids.clone()));
+            match outcome {
+                RecordOutcome::InLog => claimed
+                    .extend(end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids)),
+                RecordOutcome::Unknown => claimed.extend(open.ranges()),
+                _ => {}
+            }
+            let claimed = RangeSet::from_iter(claimed);
+            let own = Vec::from_iter(open.ranges().flat_map(|ids| claimed.overlaps(ids.start, ids.end)));
+            *totals.count_mut(outcome) = own.iter().map(|(from, to)| (to - from) as u64).sum();
+            open = open
+                .ranges()
+                .flat_map(|ids| claimed.gaps(ids.start, ids.end))
+                .map(|(from, to)| from..to)
+                .collect();
+            for &(from, to) in
+                own.iter().take(RecordRange::MAX_PER_OUTCOME).filter(|_| outcome != RecordOutcome::InLog)
+            {
+                let at =
+                    entries.clone().find(|(_, ids, _)| ids.contains(&from)).map_or(end.at, |(.., at)| *at);
+                let first = Value(from as u64);
+                let producer = model.config().producer_of(first).map(|producer| model.name(producer.host));
+                totals.ranges.push(RecordRange {
+                    outcome,
+                    producer,
+                    incarnation: first.producer() % Value::INCARNATIONS,
+                    first: first.n(),
+                    count: (to - from) as u64,
+                    t_us: at.0,
+                });
+            }
+        }
+        self.count_reads(&mut totals, model);
+        totals
+    }
+
+    fn count_reads(&self, totals: &mut reports::model::Ledger, model: &Model) {
+        let config = model.config();
+        for ((reader, log), read) in &self.reads.all {
+            let (name, is_read_committed) = match reader {
+                Reader::Consumer(host) => (model.name(*host), config.isolation(*host) == Some(true)),
+                Reader::Group(id) => (format!("group {id}"), config.groups[&**id].is_read_committed),
+                Reader::ShareGroup(id) => {
+                    (format!("share group {id}"), config.share_groups[id].is_read_committed())
+                }
+            };
+            let log = model.log(*log);
+            let end = log.committed.end();
+            let ReaderTotals { processed, pending, skipped } = totals.readers.entry(name).or_default();
+            for (from, to) in read.done.ranges().flat_map(|done| read.elsewhere.gaps(done.start, done.end)) {
+                *processed += log.written_between(from, to, is_read_committed);
+            }
+            let passed = if log.is_deleted { end } else { read.advanced_to.max(log.start).max(read.start) };
+            for (gap, jump) in read.gaps(0, end) {
+                let split = if jump.is_some() { gap.end } else { passed.clamp(gap.start, gap.end) };
+                *skipped += log.written_between(gap.start, split, is_read_committed);
+                *pending += log.written_between(split, gap.end, is_read_committed);
+            }
+        }
+    }
+}

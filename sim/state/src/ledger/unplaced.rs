@@ -1,0 +1,164 @@
+//! Records that were acknowledged without an offset: with `acks=0`, or as duplicates. They are looked for by identity.
+
+use std::ops::Range;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use plan::history::{Acks, HistoryEvent};
+use plan::trace::{EventData, TraceEvent};
+use reports::model::RecordOutcome;
+
+use super::{Ledger, id_ranges};
+use crate::ranges::RangeSet;
+use crate::{EndOfRun, LogModel, Model};
+
+/// Consecutive records of one acknowledgement without an offset.
+#[derive(Debug, Clone)]
+pub struct UnplacedRecords {
+    /// The partition to which they were sent.
+    pub partition: TopicPartition,
+    /// The index of its log at that time, if it had one.
+    pub log: Option<usize>,
+    /// The identities of the records.
+    pub ids: Range<i64>,
+    /// The producer's `acks`.
+    pub acks: Acks,
+    /// The event of the acknowledgement, and its time.
+    pub acked: (u64, Instant),
+}
+
+/// What it means that records were not found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Absence {
+    /// They are lost.
+    Lost,
+    /// They may be among records that were deleted or compacted before any client had seen them.
+    MayBeRemoved,
+    /// The run has ended before their partition had settled.
+    Unsettled,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Unplaced {
+    records: Vec<UnplacedRecords>,
+    /// By log, the offsets whose record an acknowledgement or a delivery has named.
+    identified: VecMap<usize, RangeSet>,
+    /// By log, the delivered records whose offset no acknowledgement had named: first offset and identities.
+    delivered: VecMap<usize, Vec<(Offset, Range<i64>)>>,
+}
+
+impl Unplaced {
+    pub fn observe(&mut self, event: &TraceEvent, model: &Model) -> Option<()> {
+        match &event.data {
+            EventData::Client(HistoryEvent::Acked { partition, acks, base_offset: None, values, .. }) => {
+                let (log, acked) = (model.log_of(partition), (event.event, event.at));
+                for ids in id_ranges(values) {
+                    self.records.push(UnplacedRecords {
+                        partition: partition.clone(),
+                        log,
+                        ids,
+                        acks: *acks,
+                        acked,
+                    });
+                }
+            }
+            EventData::Client(HistoryEvent::Acked {
+                partition,
+                acks: Acks::All,
+                base_offset: Some(base),
+                values,
+                ..
+            }) => {
+                let (log, end) = (model.log_of(partition)?, base + values.len() as Offset);
+                self.identified.entry(log).or_default().insert_range(*base, end);
+                // A consumer can receive records just before their producer has the response.
+                let delivered = self.delivered.get_mut(&log)?;
+                while delivered
+                    .pop_if(|(offset, ids)| *base <= *offset && *offset + (ids.end - ids.start) <= end)
+                    .is_some()
+                {}
+            }
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                let log = model.log_of(partition)?;
+                let identified = self.identified.entry(log).or_default();
+                for run in records
+                    .chunk_by(|record, next| (record.0 + 1, record.1.0.wrapping_add(1)) == (next.0, next.1.0))
+                {
+                    let (offset, id, count) = (run[0].0, run[0].1.0 as i64, run.len() as i64);
+                    if !identified.covers(offset, offset + count) {
+                        identified.insert_range(offset, offset + count);
+                        self.delivered.entry(log).or_default().push((offset, id..id.saturating_add(count)));
+                    }
+                }
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// Returns whether a log has removed a record of which no client has learned the identity.
+    fn has_removed_unidentified(&self, index: usize, log: &LogModel) -> bool {
+        let end = removed_end(log);
+        let gaps = self.identified.get(&index).map_or_else(|| vec![(0, end)], |known| known.gaps(0, end));
+        // Two records can have had an offset of a fork, and a deleted topic can have had uncommitted records.
+        log.is_deleted
+            || log.forks.iter().any(|fork| fork.offsets.start < end)
+            || gaps.iter().any(|(from, to)| log.committed.count_data_records(*from, *to) > 0)
+    }
+}
+
+/// Returns the offset below which a log may have deleted or compacted records.
+fn removed_end(log: &LogModel) -> Offset {
+    if log.is_deleted {
+        log.committed.end()
+    } else {
+        log.start.max(log.compacted.end).min(log.committed.end())
+    }
+}
+
+impl Ledger {
+    /// Looks for the records without an offset in the final logs, and among the delivered records that were removed.
+    pub(super) fn close_unplaced(&mut self, end: &EndOfRun, model: &Model) {
+        let unplaced = std::mem::take(&mut self.unplaced);
+        let (mut found, mut above) = (Vec::new(), Vec::new());
+        for (log, delivered) in &unplaced.delivered {
+            let log = model.log(*log);
+            for (offset, ids) in delivered {
+                let split = ids.start.saturating_add(removed_end(log) - offset).clamp(ids.start, ids.end);
+                if !log.is_forked_at(*offset) {
+                    found.push(ids.start..split);
+                }
+                above.push(split..ids.end);
+            }
+        }
+        self.enter(RecordOutcome::Removed, RangeSet::from_iter(found.clone()).ranges(), end.at);
+        if unplaced.records.is_empty() {
+            return;
+        }
+        found.extend(end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids));
+        let (found, above) = (RangeSet::from_iter(found), RangeSet::from_iter(above));
+        let is_uncertain = Vec::from_iter(
+            model.all_logs().map(|(index, log)| unplaced.has_removed_unidentified(index, log)),
+        );
+        for records in &unplaced.records {
+            let log = records.log.or(model.log_of(&records.partition));
+            // A producer drops the offset from the response of a topic that it knows to be deleted.
+            let may_be_removed = log.is_some_and(|log| is_uncertain[log])
+                || records.acks != Acks::None && model.deleted_logs(&records.partition).next().is_some();
+            for (from, to) in found.gaps(records.ids.start, records.ids.end) {
+                let absence = if may_be_removed && !above.contains(from) {
+                    Absence::MayBeRemoved
+                } else if end.is_drained && end.logs.contains_key(&records.partition) {
+                    Absence::Lost
+                } else {
+                    Absence::Unsettled
+                };
+                if absence == Absence::Lost {
+                    self.enter(RecordOutcome::Lost, Some(from..to), records.acked.1);
+                }
+                self.absent.push((UnplacedRecords { ids: from..to, log, ..records.clone() }, absence));
+            }
+        }
+    }
+}
