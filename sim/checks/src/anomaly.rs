@@ -4,6 +4,7 @@
 //! A check names the exact subject. It cannot see the causes: `causes::Taints::explain` decides.
 
 use std::ops::Range;
+use std::panic::Location;
 use std::sync::Arc;
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
@@ -283,6 +284,8 @@ pub struct Anomaly {
     pub scopes: Vec<Scope>,
     /// The message to show if the anomaly is a violation: subject, expectation and observation.
     pub summary: String,
+    /// See [`crate::Violation::rule`].
+    pub rule: &'static Location<'static>,
     /// The log concerned.
     pub log: Option<usize>,
     /// The partition under which the anomaly is listed if it is explained; by default the partition of `log`.
@@ -315,11 +318,13 @@ pub struct Anomaly {
 
 impl Anomaly {
     /// Returns an anomaly of one record, detected as it happens.
+    #[track_caller]
     pub fn new(kind: AnomalyKind, scopes: impl IntoIterator<Item = Scope>, summary: String) -> Anomaly {
         Anomaly {
             kind,
             scopes: scopes.into_iter().collect(),
             summary,
+            rule: Location::caller(),
             log: None,
             reported_partition: None,
             cluster: None,

@@ -6,7 +6,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::MetadataQuorum;
 use plan::trace::{Blocked, EventData, TraceEvent};
-use state::{CheckerConfig, EndOfRun, EventView, Model, Step, TopicDeletion};
+use state::{CheckerConfig, EndOfRun, EventView, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::causes::{Causes, Observed};
@@ -54,16 +54,6 @@ pub trait Check: Send {
     /// Checks a client event that refers to a deleted topic rather than to the re-created topic of the same
     /// name.
     fn observe_deleted_topic(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
-    /// Updates the check's state when a topic is deleted, after which responses about its records no longer
-    /// need to hold.
-    fn on_topic_deleted(
-        &mut self,
-        _deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-    }
     /// Frees memory after the model has stopped tracking old records of a log individually. The check may
     /// compress its state for the records below `Summary::end` into ranges.
     fn summarise(&mut self, _log: usize, _model: &Model) {}
@@ -179,12 +169,6 @@ impl Checker {
         }
         self.causes.observe(event, &step, &self.model);
         self.stopped_at = self.causes.is_metadata_lost().then_some(event.event);
-        if let Some(deletion) = &step.topic_deletion {
-            for checker in &mut self.checks {
-                checker.check.on_topic_deleted(deletion, event, &self.model, &mut checker.findings);
-                checker.classify_anomalies(event, &self.model, &self.causes);
-            }
-        }
         if let Some(log) = step.log.filter(|_| step.is_summarised) {
             self.checks.iter_mut().for_each(|checker| checker.check.summarise(log, &self.model));
         }

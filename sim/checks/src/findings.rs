@@ -1,6 +1,7 @@
 //! The results of checks: violations, permitted losses and counts.
 
 use std::ops::Range;
+use std::panic::Location;
 
 use broker::collections::{VecMap, VecSet, sort};
 use broker::ids::{Offset, TopicPartition};
@@ -32,6 +33,8 @@ pub struct Violation {
     pub group: Option<String>,
     /// Whether the violation is about the offset that is stored for `group` and `partition`.
     pub is_about_stored_offset: bool,
+    /// The rule that is violated, as the place in its check that reports it. It identifies the violation in other runs.
+    pub rule: &'static Location<'static>,
     /// A one-sentence description of the violation.
     pub summary: String,
     /// The evidence, oldest first.
@@ -43,6 +46,7 @@ impl Violation {
     const MAX_EVIDENCE_STEPS: usize = 12;
 
     /// Returns a violation that was detected at `event` and concerns the log with this index.
+    #[track_caller]
     pub fn detected_at(event: &TraceEvent, model: &Model, log: Option<usize>, summary: String) -> Violation {
         let mut steps = model.evidence(log, Self::MAX_EVIDENCE_STEPS);
         if steps.last().is_none_or(|last| last.event < event.event) {
@@ -57,12 +61,14 @@ impl Violation {
             offsets: None,
             group: None,
             is_about_stored_offset: false,
+            rule: Location::caller(),
             summary,
             steps,
         }
     }
 
     /// Returns a violation that was detected at the end of the run.
+    #[track_caller]
     pub fn detected_at_end(end: &EndOfRun, model: &Model, log: Option<usize>, summary: String) -> Violation {
         Violation {
             event: end.event,
@@ -72,6 +78,7 @@ impl Violation {
             offsets: None,
             group: None,
             is_about_stored_offset: false,
+            rule: Location::caller(),
             summary,
             steps: model.evidence(log, Self::MAX_EVIDENCE_STEPS),
         }

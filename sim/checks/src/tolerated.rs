@@ -195,6 +195,7 @@ fn violation(
         None => anomaly.summary.clone(),
     };
     let mut violation = Violation::detected_at(event, model, anomaly.log, summary);
+    violation.rule = anomaly.rule;
     violation.offsets = offsets.map(inclusive);
     violation.group.clone_from(&anomaly.group);
     violation.is_about_stored_offset = anomaly.is_about_stored_offset;

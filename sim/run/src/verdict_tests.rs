@@ -50,6 +50,7 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         offsets: None,
         group: None,
         is_about_stored_offset: false,
+        rule: std::panic::Location::caller(),
         summary: "it is gone".to_owned(),
         steps: Vec::new(),
     };

@@ -191,13 +191,13 @@ impl Symptom {
         CHECKS.iter().any(|row| row.name == self.check && row.kind == kind)
     }
 
-    /// Permitted anomalies are compared by their causes. A violation has no cause, only a message.
+    /// Permitted anomalies are compared by their causes, and violations by their rules.
     fn is_similar_to(&self, other: &Symptom) -> bool {
         use SymptomKind::{Permitted, Violated};
         self.check == other.check
             && match (&self.seen, &other.seen) {
                 (Permitted(a), Permitted(b)) => a.anomaly == b.anomaly && a.cause.is_similar_to(&b.cause),
-                (Violated(a), Violated(b)) => normalize(&a.summary) == normalize(&b.summary),
+                (Violated(a), Violated(b)) => a.rule == b.rule,
                 _ => false,
             }
     }

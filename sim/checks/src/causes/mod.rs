@@ -215,18 +215,14 @@ impl Causes {
         }
         self.context.observe(observed, taints);
         self.detectors.observe(observed, &self.context, taints);
-        if matches!(event.data, EventData::Node(_)) {
-            return self.exits.observe_node(observed);
-        }
-        let Context { outages, failure, oversized, shared_ids, .. } = &self.context;
-        match self
-            .stream_timeouts
-            .observe(observed, outages)
-            .or_else(|| self.detectors.shares.exit(observed, taints))
-        {
-            Some(exit) => self.exits.record(observed, exit, taints),
-            None => self.exits.observe(observed, failure.clone(), (oversized, shared_ids), taints),
-        }
+        let known = match event.data {
+            EventData::Node(_) => None,
+            _ => self
+                .stream_timeouts
+                .observe(observed, &self.context.outages)
+                .or_else(|| self.detectors.shares.exit(observed, taints)),
+        };
+        self.exits.observe(observed, known, &self.context, taints);
     }
 
     /// Records the causes that depend on the state in which the run ends.

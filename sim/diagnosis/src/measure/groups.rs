@@ -8,7 +8,6 @@ use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{MetadataEvent, Observation};
 use checks::measure::micros;
-use checks::properties::group::ExpectedStarts;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
@@ -79,7 +78,6 @@ pub struct GroupMeter {
     states: VecMap<String, GroupState>,
     /// The time since which each idle member has had no assignment.
     idle: VecMap<HostId, Instant>,
-    expected_start: ExpectedStarts,
     /// By group and partition: the first offset that the group should read, and the offsets that were
     /// delivered.
     delivered: VecMap<(String, TopicPartition), (Offset, RangeSet)>,
@@ -92,7 +90,6 @@ impl GroupMeter {
         if model.config().groups.is_empty() {
             return;
         }
-        self.expected_start.observe(event, model);
         self.readers.observe(event, model);
         match (&event.data, event.host) {
             (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) if is_first => {
@@ -135,7 +132,6 @@ impl GroupMeter {
             MetadataEvent::TopicDeleted { topic, .. } => {
                 self.readers.on_topic_deleted(topic);
                 self.states.values_mut().for_each(|state| state.redeliveries.on_topic_deleted(topic));
-                self.expected_start.on_topic_deleted(topic);
                 self.delivered.retain(|(_, partition), _| *partition.topic != **topic);
             }
             _ => {}
@@ -189,14 +185,13 @@ impl GroupMeter {
             }
             HistoryEvent::Positioned { partition, offset, .. } => {
                 let key = (group.to_owned(), partition.clone());
-                let start = self.expected_start.start_offset(group, partition).min(*offset);
+                let start = model.first_expected(group, partition).min(*offset);
                 self.delivered.entry(key).or_insert_with(|| (start, RangeSet::default()));
             }
             HistoryEvent::Polled { partition, records } => {
                 let key = (group.to_owned(), partition.clone());
                 // In a re-created topic, members continue without a position event.
-                let expected_start =
-                    || (self.expected_start.start_offset(group, partition), RangeSet::default());
+                let expected_start = || (model.first_expected(group, partition), RangeSet::default());
                 let (_, delivered) = self.delivered.entry(key).or_insert_with(expected_start);
                 let offsets = records.iter().map(|(offset, _)| *offset);
                 delivered.insert_polled(records);

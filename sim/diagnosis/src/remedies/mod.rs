@@ -164,7 +164,7 @@ impl<'a> Remedies<'a> {
                 cause.outage().and_then(|outage| self.of_permanent_outage(outage, topic))
             }
             Cause::QuerySemantics(QueryRule::Row(DifferenceCause::Late)) => self.correct_timestamps(),
-            Cause::Blocked(BlockReason::Exited(_)) if self.has_grown_stream_input() => Some(Remedy::suggest(
+            Cause::Blocked(BlockReason::Exited { .. }) if self.has_grown_stream_input() => Some(Remedy::suggest(
                 "resetting the application (kafka-streams-application-reset), so that it creates its internal topics \
                  with the new partition count"
                     .to_owned(),

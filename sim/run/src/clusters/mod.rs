@@ -24,7 +24,7 @@ use plan::trace::EventData;
 use plan::{HostId, HostIds, Plan, Sites};
 use state::SiteModel;
 
-use super::network_limits::{is_lossy, is_network_steady, round_trip};
+use super::network_limits::{is_lossy, is_network_steady};
 use super::recorder::Recorder;
 
 /// How often a failover and the end of the run look whether the flows and groups have caught up. Source: ours.
@@ -91,7 +91,7 @@ impl ClusterSet {
             clusters: clusters.collect(),
             cluster_of,
             recording: 0,
-            model: SiteModel::new(&plan, sites, is_reliable.then(|| round_trip(&plan))),
+            model: SiteModel::new(&plan, sites, is_reliable.then(|| plan.max_latency() * 2)),
             clients: failover::Clients::of(&plan),
             failovers: VecDeque::new(),
             next_poll: None,

@@ -19,6 +19,7 @@ mod unplaced;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
@@ -189,6 +190,14 @@ impl Model {
     /// Returns the ledger.
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
+    }
+
+    /// Returns [`ReaderProgress::start`] of a group in a partition.
+    pub fn first_expected(&self, group: &str, partition: &TopicPartition) -> Offset {
+        let read = self
+            .log_of(partition)
+            .and_then(|log| self.ledger.reads.all.get(&(Reader::Group(group.into()), log)));
+        read.map_or(0, |read| read.start)
     }
 
     /// Enters the records that an event sends or fails. [`Model::observe`] does this; call it for the events after the

@@ -106,8 +106,12 @@ impl ReaderProgress {
 
     /// Notes a position after a failover. `failover-reads-all` covers what the first one skips.
     fn arrive(&mut self, offset: Offset, arrival: u64) {
-        if std::mem::replace(&mut self.arrival, arrival) == arrival { return; }
-        if !std::mem::replace(&mut self.has_started, true) { self.start = offset; }
+        if std::mem::replace(&mut self.arrival, arrival) == arrival {
+            return;
+        }
+        if !std::mem::replace(&mut self.has_started, true) {
+            self.start = offset;
+        }
         for (from, to) in self.done.gaps(self.advanced_to, offset) {
             self.done.insert_range(from, to);
             self.elsewhere.insert_range(from, to);
@@ -172,7 +176,14 @@ impl Reads {
         match data {
             WorldEvent::Started { .. } if self.started.insert(reader.clone()) => {
                 for log in reader.logs(model) {
-                    self.progress_mut(&reader, log).start = model.log(log).committed.end();
+                    self.progress_mut(&reader, log).start = match &reader {
+                        // A group that a failover has moved here continues at its translated offset.
+                        Reader::Group(id) if model.arrivals.contains_key(&**id) => model
+                            .commits(&(id.clone(), model.log(log).id.partition.clone()))
+                            .last()
+                            .map_or(0, |commit| commit.offset),
+                        _ => model.log(log).committed.end(),
+                    };
                 }
             }
             // The outcome of a transform's transaction is unknown; `exactly-once` checks the output.
@@ -230,7 +241,11 @@ impl Reads {
             }
             HistoryEvent::Positioned { partition, offset, reason } => {
                 let read = self.progress_mut(reader, model.log_of(partition)?);
-if let Reader::Group(id) = reader && let Some(arrival) = model.arrivals.get(&**id) { read.arrive(*offset, *arrival); }
+                if let Reader::Group(id) = reader
+                    && let Some(arrival) = model.arrivals.get(&**id)
+                {
+                    read.arrive(*offset, *arrival);
+                }
                 if *reason == PositionReason::Committed {
                     read.confirm(*offset);
                 } else if matches!(reason, PositionReason::Start | PositionReason::Reset) {
@@ -339,7 +354,9 @@ if let Reader::Group(id) = reader && let Some(arrival) = model.arrivals.get(&**i
         for (host, _) in model.clients() {
             let Some(reader) = Reader::of(host, model) else { continue };
             self.finish_processing(host, &reader, true);
-if self.started.contains(&reader) || !model.config().moved_clients.contains(&host) { readers.insert(reader); }
+            if self.started.contains(&reader) || !model.config().moved_clients.contains(&host) {
+                readers.insert(reader);
+            }
         }
         for reader in &readers {
             for log in reader.logs(model) {

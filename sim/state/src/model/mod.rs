@@ -93,7 +93,7 @@ pub use stream_records::{InputStage, ReceivedRecord, StreamRecords, WrittenRecor
 pub use summary::{SUMMARISED, Summary};
 pub use throttles::is_throttle_config;
 pub use tiers::{KnownSegment, agreeing};
-pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, TopicDeletion};
+pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, PartitionKey, TopicDeletion};
 pub use zookeeper::UnnoticedRestart;
 
 /// The checker's model of the cluster, built from the trace and shared by all checks.

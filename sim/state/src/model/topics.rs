@@ -38,7 +38,7 @@ pub enum EventView {
     Unchanged,
     /// The event is replaced by this one.
     Replaced(Box<TraceEvent>),
-    /// The event concerns a deleted topic and is passed only to [`crate::Check::observe_deleted_topic`].
+    /// The event concerns a deleted topic and is passed only to `Check::observe_deleted_topic`.
     DeletedTopic,
 }
 
@@ -51,8 +51,8 @@ pub struct Topics {
     newest: VecMap<String, TopicId>,
     /// The topic id that each client knows for a name. If absent, the first id is assumed.
     known: VecMap<(HostId, String), TopicId>,
-    /// Names of topics that were ever deleted.
-    deleted: VecSet<String>,
+    /// The event and the time of the last deletion of each name.
+    deleted: VecMap<String, (u64, Instant)>,
     /// The operator's deletion request, by topic.
     deletion_requests: VecMap<String, ContributingEvent>,
     /// The topics whose last requested deletion lets clients create them again.
@@ -67,7 +67,34 @@ pub struct Topics {
     last_polled_topic: VecMap<(HostId, TopicPartition), Option<TopicId>>,
 }
 
+/// A partition of the topic that has had a name between two deletions. State that is kept under this key does not
+/// carry over to a re-created topic.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PartitionKey {
+    /// The name and the number of the partition.
+    pub name: TopicPartition,
+    after_deletion: Option<u64>,
+}
+
 impl Model {
+    /// Returns the event and the time at which a topic of this name was last deleted.
+    pub fn last_deletion(&self, topic: &str) -> Option<(u64, Instant)> {
+        self.topics.deleted.get(topic).copied()
+    }
+
+    /// Returns the key of the partition that has this name now.
+    pub fn key_of(&self, partition: &TopicPartition) -> PartitionKey {
+        PartitionKey {
+            name: partition.clone(),
+            after_deletion: self.last_deletion(&partition.topic).map(|(event, _)| event),
+        }
+    }
+
+    /// Returns the name of a partition, unless its topic has been deleted.
+    pub fn existing<'a>(&self, key: &'a PartitionKey) -> Option<&'a TopicPartition> {
+        (self.key_of(&key.name) == *key).then_some(&key.name)
+    }
+
     /// Returns whether a client has re-created this topic, which then has the brokers' defaults.
     pub fn is_auto_created(&self, topic: &str) -> bool {
         self.topics.auto_created.contains_key(topic)
@@ -99,7 +126,7 @@ impl Topics {
         }
         match (&event.data, event.host) {
             (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) if is_first => {
-                self.on_metadata_record(data, event.at)
+                self.on_metadata_record(data, event.event, event.at)
             }
             (EventData::Client(HistoryEvent::Polled { partition, .. }), Some(host))
                 if !self.deleted.is_empty() =>
@@ -141,12 +168,12 @@ impl Topics {
         }
     }
 
-    fn on_metadata_record(&mut self, data: &MetadataEvent, at: Instant) -> Option<TopicDeletion> {
+    fn on_metadata_record(&mut self, data: &MetadataEvent, event: u64, at: Instant) -> Option<TopicDeletion> {
         match data {
             MetadataEvent::TopicCreated { topic, topic_id } => {
                 self.first.entry(topic.clone()).or_insert(*topic_id);
                 self.newest.insert(topic.clone(), *topic_id);
-                match self.deleted.contains(topic) && self.created_on_demand.contains(topic) {
+                match self.deleted.contains_key(topic) && self.created_on_demand.contains(topic) {
                     true => _ = self.auto_created.insert(topic.clone(), (at, *topic_id)),
                     false => _ = self.auto_created.remove(topic),
                 }
@@ -161,7 +188,7 @@ impl Topics {
             MetadataEvent::TopicDeleted { topic, topic_id } => {
                 self.first.entry(topic.clone()).or_insert(*topic_id);
                 self.newest.retain(|_, id| id != topic_id);
-                self.deleted.insert(topic.clone());
+                self.deleted.insert(topic.clone(), (event, at));
                 Some(TopicDeletion {
                     topic: topic.clone(),
                     request: self.deletion_requests.get(topic).cloned(),
@@ -236,7 +263,7 @@ impl Topics {
     /// Returns whether the client still knows this partition's topic by the id of a deleted topic.
     fn knows_deleted_topic(&self, host: HostId, partition: &TopicPartition) -> bool {
         let topic = &*partition.topic;
-        self.deleted.contains(topic) && self.known(host, topic).as_ref() != self.newest.get(topic)
+        self.deleted.contains_key(topic) && self.known(host, topic).as_ref() != self.newest.get(topic)
     }
 
     /// Returns whether the records that the client received last belong to a deleted topic. It may still
@@ -245,6 +272,6 @@ impl Topics {
         let topic = &*partition.topic;
         let of = self.last_polled_topic.get(&(host, partition.clone())).copied();
         let of = of.unwrap_or_else(|| self.first.get(topic).copied());
-        self.deleted.contains(topic) && (of.is_none() || of.as_ref() != self.newest.get(topic))
+        self.deleted.contains_key(topic) && (of.is_none() || of.as_ref() != self.newest.get(topic))
     }
 }

@@ -15,11 +15,11 @@ use reports::model::ProcessExit;
 use state::{ContributingEvent, Model};
 use streams::topology::Topology;
 
+use super::exit_cause::{CommitFailure, ExitCause};
 use crate::anomaly::Subject;
 use crate::causes::behaviour::CauseDescription;
 use crate::causes::blocked::BlockReason;
 use crate::causes::blocked::failed_commits::ProcessChanges;
-use crate::causes::blocked::oversized::OversizedBatches;
 use crate::causes::blocked::refused_members::{OldSession, UNRELEASED_INSTANCE_ID};
 use crate::causes::blocked::shared_ids::SharedIds;
 use crate::causes::client_setting::aborts::expired_id;
@@ -29,22 +29,10 @@ use crate::causes::scopes::records_of;
 use crate::causes::send_failed::{RECORD_TOO_LARGE, SendFailure, exceeded_size_limit};
 use crate::causes::stale_authority::{fenced_by_late_join, fenced_by_new_coordinator};
 use crate::causes::taint::TaintId;
-use crate::causes::{Cause, Observed, Taint, Taints};
+use crate::causes::{Cause, Context, Observed, Taint, Taints};
 
 /// The error for a producer id that the transaction coordinator does not know.
 const UNKNOWN_ID: &str = "INVALID_PRODUCER_ID_MAPPING";
-
-/// The reason for an exit after a failed upgrade of a group (`ConsumerGroup.fromClassicGroup`), and what to try.
-const FAILED_UPGRADE: (&str, &str) = (
-    "with group.protocol=consumer, it cannot join a classic group during that group's first rebalance",
-    "starting it once the classic members have their assignments, or group.initial.rebalance.delay.ms=0",
-);
-
-/// The same after an epoch bump (KIP-360). The epoch before it is not persisted (`TransactionLogValue`).
-const RETRIED_BUMP: (&str, &str) = (
-    "its coordinator failed after granting a new epoch, and the next one did not recognise the retry",
-    "creating a new producer after a fencing error",
-);
 
 /// What happened to one client since it started.
 #[derive(Debug, Default)]
@@ -70,7 +58,7 @@ struct Incarnation {
     /// The session that an earlier process of this static member may have left at the group coordinator.
     old_session: OldSession,
     /// The error of its first commit that failed for a legitimate reason, with that reason.
-    failed_commit: Option<(String, &'static str)>,
+    failed_commit: Option<(String, CommitFailure)>,
     /// The recorded cause that explains why the client exited.
     exit: Option<TaintId>,
 }
@@ -98,17 +86,50 @@ pub struct Exits {
 }
 
 impl Exits {
-    /// Processes an event of a broker.
-    pub fn observe_node(&mut self, Observed { event, model, .. }: Observed<'_>) {
-        match &event.data {
-            EventData::Node(Observation::GroupUpgradeFailed { group }) => {
-                self.failed_upgrades.push((group.clone(), event.at));
+    /// Processes one event. `known` is the cause of the exit that it reports, if another module has found it.
+    pub fn observe(
+        &mut self,
+        observed: Observed<'_>,
+        known: Option<Taint>,
+        context: &Context,
+        taints: &mut Taints,
+    ) {
+        let Observed { event, model, .. } = observed;
+        let Some(host) = event.host else { return };
+        if let EventData::Node(data) = &event.data {
+            return self.on_node_event(data, model);
+        }
+        self.follow(host, observed, context, taints);
+        let exit = match &event.data {
+            _ if known.is_some() => known,
+            EventData::Client(HistoryEvent::GroupFenced { group, is_written }) => {
+                let is_overtaken = self.clients[&host].has_late_predecessor;
+                fenced_by_new_coordinator(host, group, *is_written, observed, taints)
+                    .or_else(|| fenced_by_late_join(host, group, observed).filter(|_| is_overtaken))
+                    .or_else(|| self.explain_error(host, &ExitReason::fatal(FENCED_INSTANCE_ID), observed))
             }
-            EventData::Node(Observation::TransactionChanged {
-                transactional_id,
-                state: TransactionState::Empty,
-                ..
-            }) => {
+            EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
+                if kind.is_error_exit() && !model.is_server(host) =>
+            {
+                // `GroupFenced` has reported it.
+                if reason.error() == Some(FENCED_INSTANCE_ID)
+                    && reason.detail() != Some(ProcessExit::FAILED_COMMIT)
+                {
+                    return;
+                }
+                self.explain(host, reason, observed, context, taints)
+            }
+            _ => return,
+        };
+        self.clients.entry(host).or_default().exit = exit.and_then(|taint| taints.add(taint));
+    }
+
+    fn on_node_event(&mut self, data: &Observation, model: &Model) {
+        match data {
+            Observation::GroupUpgradeFailed { group } => {
+                self.failed_upgrades.push((group.clone(), model.now()))
+            }
+            Observation::TransactionChanged { transactional_id, state: TransactionState::Empty, .. } => {
                 for producer in model.config().producers_with_id(transactional_id) {
                     self.clients.entry(producer.host).or_default().was_bumped = true;
                 }
@@ -117,147 +138,114 @@ impl Exits {
         }
     }
 
-    /// Processes a client or world event. If the event is a failed send, `failure` is its cause.
-    pub fn observe(
-        &mut self,
-        observed: Observed<'_>,
-        failure: Option<Cause>,
-        (oversized, shared_ids): (&OversizedBatches, &SharedIds),
-        taints: &mut Taints,
-    ) {
-        let Observed { event, model, .. } = observed;
-        let Some(host) = event.host else { return };
-        if matches!(event.data, EventData::World(_) | EventData::Client(HistoryEvent::GroupAssigned { .. })) {
-            self.clients.entry(host).or_default().old_session.observe(host, observed);
-        }
-        if let Some(taint) = self.after_failed_commit(host, observed) {
-            self.clients.entry(host).or_default().exit = taints.add(taint);
-            return;
-        }
-        let exit = match &event.data {
-            EventData::World(WorldEvent::Started { incarnation }) => {
-                let is_paused = |(_, node)| model.cluster().state(node) == HostState::Paused;
-                let has_late_predecessor = *incarnation > 0
-                    && (model.undisturbed_since().is_none() || model.cluster().nodes().any(is_paused));
-                let Incarnation { exit, old_session, .. } = self.clients.remove(&host).unwrap_or_default();
-                self.clients.insert(
-                    host,
-                    Incarnation { has_late_predecessor, old_session, ..Incarnation::default() },
-                );
-                return exit.into_iter().for_each(|exit| taints.get_mut(exit).closed = Some(event.event));
-            }
-            EventData::Client(
-                data @ (HistoryEvent::Failed { .. }
-                | HistoryEvent::TransactionBegun
-                | HistoryEvent::TransactionEnded { .. }),
-            ) => {
-                return self.clients.entry(host).or_default().observe(host, data, failure, model);
-            }
-            EventData::World(WorldEvent::Paused) => {
-                self.clients.entry(host).or_default().paused_at = event.at;
-                return;
-            }
-            EventData::World(WorldEvent::Resumed) => {
-                self.clients.entry(host).or_default().resumed_at = Some(event.at);
-                return;
-            }
-            EventData::Client(HistoryEvent::OutOfSequence { partition, first, identity, .. }) => {
-                let cause = taints.at(&Subject::Records(Some(partition.clone())), first.0 as i64);
-                self.clients.entry(host).or_default().has_explained_gap =
-                    cause.is_some() || has_deleted_sequence(partition, identity.0, model);
-                return;
-            }
-            EventData::Client(HistoryEvent::GroupFenced { group, is_written }) => {
-                let is_overtaken = self.clients.get(&host).is_some_and(|own| own.has_late_predecessor);
-                fenced_by_new_coordinator(host, group, *is_written, observed, taints)
-                    .or_else(|| fenced_by_late_join(host, group, observed).filter(|_| is_overtaken))
-                    .or_else(|| {
-                        let reason = ExitReason::fatal(FENCED_INSTANCE_ID);
-                        self.clients.entry(host).or_default().fatal_response(host, &reason, observed)
-                    })
-            }
-            EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
-                if !kind.is_controlled_shutdown()
-                    && !model.is_server(host)
-                    && reason.error() != Some(FENCED_INSTANCE_ID) =>
-            {
-                let own = self.clients.entry(host).or_default();
-                own.fatal_response(host, reason, observed)
-                    .or_else(|| {
-                        let group = model.config().group_of(host);
-                        let group = group.filter(|_| reason.error() == Some("UNKNOWN_SERVER_ERROR"))?;
-                        oversized.taint(group, Subject::Client(host), own.received_since(event.at), model)
-                    })
-                    .or_else(|| {
-                        let since = own.received_since(event.at);
-                        let (why, advice) = match reason.error()? {
-                            "UNKNOWN_SERVER_ERROR"
-                                if take_failed_upgrade(&mut self.failed_upgrades, host, since, model) =>
-                            {
-                                FAILED_UPGRADE
-                            }
-                            "PRODUCER_FENCED" if own.has_retried_bump(host, model) => RETRIED_BUMP,
-                            _ => return None,
-                        };
-                        self.explained.push(ExplainedExit {
-                            host,
-                            at: event.at,
-                            reason: why.to_owned(),
-                            suggestion: Some(advice.to_owned()),
-                        });
-                        exit_because(why, host, reason, observed)
-                    })
-                    .or_else(|| {
-                        let taint = fenced_by_initialisation(host, reason, shared_ids, observed)?;
-                        let CauseDescription { reason, suggestion } = taint.text();
-                        self.explained.push(ExplainedExit { host, at: event.at, reason, suggestion });
-                        Some(taint)
-                    })
-                    .or_else(|| own.exit_taint(host, reason, observed, taints))
-            }
-            _ => return,
-        };
-        self.clients.entry(host).or_default().exit = exit.and_then(|taint| taints.add(taint));
-    }
-
-    /// Processes an exit whose cause is already known.
-    pub fn record(&mut self, observed: Observed<'_>, exit: Taint, taints: &mut Taints) {
-        let Some(host) = observed.event.host else { return };
-        self.changes.0.insert(host, observed.event.at);
-        let own = self.clients.entry(host).or_default();
-        own.old_session.observe(host, observed);
-        own.exit = taints.add(exit);
-    }
-
-    /// Tracks failed commits. Returns the cause to record if the event is an exit after a legitimate one.
-    fn after_failed_commit(
-        &mut self,
-        host: HostId,
-        Observed { event, model, .. }: Observed<'_>,
-    ) -> Option<Taint> {
+    /// Updates what is known of a client's process.
+    fn follow(&mut self, host: HostId, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
         use WorldEvent::{Paused, Resumed, Started, Stopped};
+        let (Observed { event, model, .. }, own) = (observed, self.clients.entry(host).or_default());
+        own.old_session.observe(host, observed);
         if let EventData::World(Started { .. } | Stopped { .. } | Paused | Resumed) = event.data {
             self.changes.0.insert(host, event.at);
         }
         match &event.data {
+            EventData::World(Started { incarnation }) => {
+                let is_paused = |(_, node)| model.cluster().state(node) == HostState::Paused;
+                let has_late_predecessor = *incarnation > 0
+                    && (model.undisturbed_since().is_none() || model.cluster().nodes().any(is_paused));
+                let Incarnation { exit, old_session, .. } = std::mem::take(own);
+                *own = Incarnation { has_late_predecessor, old_session, ..Incarnation::default() };
+                if let Some(exit) = exit {
+                    taints.get_mut(exit).closed = Some(event.event);
+                }
+            }
+            EventData::World(Paused) => own.paused_at = event.at,
+            EventData::World(Resumed) => own.resumed_at = Some(event.at),
+            EventData::Client(
+                data @ (HistoryEvent::Failed { .. }
+                | HistoryEvent::TransactionBegun
+                | HistoryEvent::TransactionEnded { .. }),
+            ) => own.observe(host, data, context.failure.clone(), model),
+            EventData::Client(HistoryEvent::OutOfSequence { partition, first, identity, .. }) => {
+                let cause = taints.at(&Subject::Records(Some(partition.clone())), first.0 as i64);
+                own.has_explained_gap = cause.is_some() || has_deleted_sequence(partition, identity.0, model);
+            }
             EventData::Client(HistoryEvent::CommitFailed { error }) => {
-                let own = self.clients.entry(host).or_default();
-                let why = self.changes.explain((host, error), own.received_since(event.at), model)?;
-                own.failed_commit.get_or_insert((error.clone(), why));
-                None
+                if let Some(why) = self.changes.explain((host, error), own.received_since(event.at), model) {
+                    own.failed_commit.get_or_insert((error.clone(), why));
+                }
             }
-            EventData::World(Stopped { kind: StopKind::Halt { reason } })
-                if reason.detail() == Some(ProcessExit::FAILED_COMMIT) =>
-            {
-                let (error, why) = self.clients.get(&host)?.failed_commit.as_ref()?;
-                let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));
-                let text = format!("the application exits when an offset commit fails: {error} ({why})");
-                let cause = Cause::Blocked(BlockReason::Exited(text));
-                (reason.error() == Some(error))
-                    .then(|| Taint::caused_by(cause, Subject::Client(host).whole(), exit))
-            }
-            _ => None,
+            _ => {}
         }
+    }
+
+    /// Returns the cause to record for an exit, if it is legitimate.
+    fn explain(
+        &mut self,
+        host: HostId,
+        reason: &ExitReason,
+        observed: Observed<'_>,
+        context: &Context,
+        taints: &Taints,
+    ) -> Option<Taint> {
+        let Observed { event, model, .. } = observed;
+        if let Some(taint) = self.explain_error(host, reason, observed) {
+            return Some(taint);
+        }
+        if let Some(taint) = fenced_by_initialisation(host, reason, &context.shared_ids, observed) {
+            let CauseDescription { reason, suggestion } = taint.text();
+            self.explained.push(ExplainedExit { host, at: event.at, reason, suggestion });
+            return Some(taint);
+        }
+        let own = self.clients.get_mut(&host)?;
+        if reason.error() == Some("UNKNOWN_SERVER_ERROR")
+            && let Some(group) = model.config().group_of(host)
+            && let Some(taint) =
+                context.oversized.taint(group, Subject::Client(host), own.received_since(event.at), model)
+        {
+            return Some(taint);
+        }
+        own.exit_taint(host, reason, observed, taints)
+    }
+
+    /// Returns the cause to record if the client exits with an error code that it could legitimately receive.
+    fn explain_error(
+        &mut self,
+        host: HostId,
+        reason: &ExitReason,
+        Observed { event, model, .. }: Observed<'_>,
+    ) -> Option<Taint> {
+        let (error, own) = (reason.error()?, self.clients.get(&host)?);
+        let since = own.received_since(event.at);
+        let mut refusals = model.config().groups.values().flat_map(|group| &group.refusals);
+        let cause = match error {
+            _ if reason.detail() == Some(ProcessExit::FAILED_COMMIT)
+                && let Some((failed, why)) = &own.failed_commit
+                && failed == error =>
+            {
+                ExitCause::FailedCommit(*why)
+            }
+            _ if model.client(host).was_injected(error, since) => ExitCause::Injected,
+            _ if refusals.any(|(member, refusal)| *member == host && refusal == error) => {
+                ExitCause::RefusedConfig
+            }
+            UNRELEASED_INSTANCE_ID if own.old_session.may_be_open(host, model) => ExitCause::OldSession,
+            "PRODUCER_FENCED" if own.has_abandoned_transaction => ExitCause::AbandonedTransaction,
+            "PRODUCER_FENCED" if own.has_retried_bump(host, model) => ExitCause::RetriedBump,
+            "OUT_OF_ORDER_SEQUENCE_NUMBER" if own.has_explained_gap => ExitCause::SequenceGap,
+            "UNKNOWN_SERVER_ERROR" if take_failed_upgrade(&mut self.failed_upgrades, host, since, model) => {
+                ExitCause::FailedUpgrade
+            }
+            _ => return None,
+        };
+        if let Some((why, suggestion)) = cause.reason().zip(cause.suggestion()) {
+            self.explained.push(ExplainedExit {
+                host,
+                at: event.at,
+                reason: why.to_owned(),
+                suggestion: Some(suggestion.to_owned()),
+            });
+        }
+        let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));
+        Some(Taint::caused_by(exited(error, cause), Subject::Client(host).whole(), exit))
     }
 
     /// Returns the recorded cause of a client's exit, if it was legitimate and the client has not restarted.
@@ -280,16 +268,8 @@ fn take_failed_upgrade(
     index.map(|index| failures.remove(index)).is_some()
 }
 
-/// Returns the cause to record for an exit with an error code that the client received for a legitimate reason.
-fn exit_because(
-    why: &str,
-    host: HostId,
-    reason: &ExitReason,
-    Observed { event, model, .. }: Observed<'_>,
-) -> Option<Taint> {
-    let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));
-    let cause = Cause::Blocked(BlockReason::Exited(format!("{} ({why})", reason.error()?)));
-    Some(Taint::caused_by(cause, Subject::Client(host).whole(), exit))
+fn exited(error: impl ToString, cause: ExitCause) -> Cause {
+    Cause::Blocked(BlockReason::Exited { error: error.to_string(), cause })
 }
 
 /// Returns the leader epoch of a transactional producer's partition of `__transaction_state`.
@@ -333,34 +313,6 @@ impl Incarnation {
         if self.resumed_at == Some(now) { self.paused_at } else { now }
     }
 
-    /// Returns the cause to record if the client exits with an error code that it could legitimately receive.
-    fn fatal_response(
-        &self,
-        host: HostId,
-        reason: &ExitReason,
-        observed @ Observed { event, model, .. }: Observed<'_>,
-    ) -> Option<Taint> {
-        let error = reason.error()?;
-        let mut refusals = model.config().groups.values().flat_map(|group| &group.refusals);
-        let why = match error {
-            _ if model.client(host).was_injected(error, self.received_since(event.at)) => {
-                "injected by a fault"
-            }
-            _ if refusals.any(|one| one.0 == host && one.1 == error) => {
-                "the coordinator refuses the member's configs"
-            }
-            UNRELEASED_INSTANCE_ID if self.old_session.may_be_open(host, model) => {
-                "an earlier session of the member has not expired"
-            }
-            "PRODUCER_FENCED" if self.has_abandoned_transaction => {
-                "after an injected INVALID_PRODUCER_ID_MAPPING"
-            }
-            "OUT_OF_ORDER_SEQUENCE_NUMBER" if self.has_explained_gap => "the leader lacks earlier batches",
-            _ => return None,
-        };
-        exit_because(why, host, reason, observed)
-    }
-
     /// Returns whether the producer's epoch was bumped after an abort, and its coordinator has changed since.
     fn has_retried_bump(&self, host: HostId, model: &Model) -> bool {
         self.was_bumped
@@ -393,14 +345,14 @@ impl Incarnation {
             })
         } else if let Some(name) = name.filter(|name| config.streams.contains_key(*name)) {
             match follows_topic_change(error, name, model, taints) {
-                true => Cause::Blocked(BlockReason::Exited(reason.to_string())),
+                true => exited(reason, ExitCause::TopicChange),
                 false => partial_topology(name, model).filter(|_| !is_error_code(error))?,
             }
         } else if is_fenced
             && self.has_timed_out
             && name.is_none_or(|name| config.groups[name].exits_when_fenced)
         {
-            Cause::Blocked(BlockReason::Exited(reason.to_string()))
+            exited(reason, ExitCause::TransactionTimeout)
         } else if let Some(cause) = expired_id(host, model).filter(|_| error == UNKNOWN_ID) {
             cause
         } else if is_fenced || error == UNKNOWN_ID {

@@ -6,6 +6,8 @@ use plan::HostId;
 use plan::history::{COMMIT_FAILED, FENCED_INSTANCE_ID, REBALANCING};
 use state::{GroupSpec, Model};
 
+use super::exit_cause::CommitFailure;
+
 /// The errors of a commit whose member is not in the group's current generation.
 const MEMBERSHIP_ERRORS: [&str; 6] = [
     "REBALANCE_IN_PROGRESS",
@@ -28,19 +30,19 @@ impl ProcessChanges {
         (host, error): (HostId, &str),
         received_since: Instant,
         model: &Model,
-    ) -> Option<&'static str> {
+    ) -> Option<CommitFailure> {
         let config = model.config();
         let group = config.groups.values().find(|group| group.exit_on_failed_commit.contains(&host))?;
         if model.client(host).was_injected(error, received_since) {
-            Some("injected by a fault")
+            Some(CommitFailure::Injected)
         } else if error == "UNKNOWN_TOPIC_OR_PARTITION" {
             let mut deleted = model.all_logs().filter(|(_, log)| log.is_deleted);
             deleted
                 .any(|(_, log)| group.subscribes_to(&log.id.partition.topic))
-                .then_some("its topic was deleted")
+                .then_some(CommitFailure::TopicDeleted)
         } else {
             (MEMBERSHIP_ERRORS.contains(&error) && self.may_rebalance(group, model))
-                .then_some("its group rebalanced")
+                .then_some(CommitFailure::Rebalance)
         }
     }
 

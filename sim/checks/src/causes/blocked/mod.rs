@@ -19,6 +19,7 @@ use crate::causes::{Behaviour, CauseRow};
 pub mod assignments;
 pub mod bootstrap;
 pub mod deployments;
+pub mod exit_cause;
 pub mod exits;
 pub mod failed_commits;
 pub mod late_requests;
@@ -55,7 +56,7 @@ pub enum BlockReason {
     /// A broker rejects the timestamps of what a transactional application writes to this topic (KIP-937).
     InvalidTimestamps(Arc<str>),
     /// The application exited with this error.
-    Exited(String),
+    Exited { error: String, cause: exit_cause::ExitCause },
     /// The producer exited because it was fenced.
     Fenced(Fencing),
     /// Every broker to which a client is limited is down. Holds the text to report.
@@ -201,7 +202,8 @@ impl Behaviour for BlockReason {
             BlockReason::InvalidTimestamps(topic) => {
                 plain(format!("writes to {topic} fail with INVALID_TIMESTAMP"))
             }
-            BlockReason::Exited(reason) | BlockReason::NoListedBroker(_, reason) => plain(reason),
+            BlockReason::Exited { error, cause } => plain(cause.describe(error)),
+            BlockReason::NoListedBroker(_, reason) => plain(reason),
             BlockReason::Fenced(fencing) => describe_fencing(fencing),
         }
     }
@@ -216,7 +218,8 @@ impl Behaviour for BlockReason {
                 (a, b) => a == b,
             },
             (OutOfService(HostLoss::Outage(a)), OutOfService(HostLoss::Outage(b))) => same_variant(a, b),
-            (OutOfService(HostLoss::Failed(_)) | Exited(_) | FeatureOff(_), _) => self == other,
+            (Exited { cause: a, .. }, Exited { cause: b, .. }) => same_variant(a, b),
+            (OutOfService(HostLoss::Failed(_)) | FeatureOff(_), _) => self == other,
             (OutOfService(a), OutOfService(b)) => same_variant(a, b),
             (Quota(a, _), Quota(b, _))
             | (ReplicationThrottle { config: a, .. }, ReplicationThrottle { config: b, .. }) => a == b,

@@ -96,7 +96,10 @@ impl StreamTimeouts {
                 (!failure.is_replaced && failure.restarted_at.is_none()).then_some(())?;
                 let error = reason.error().filter(|error| *error == failure.call.exception())?;
                 let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));
-                let cause = Cause::Blocked(BlockReason::Exited(format!("{error}: {}", failure.reason)));
+                let cause = Cause::Blocked(BlockReason::Exited {
+                    error: error.to_string(),
+                    cause: super::exit_cause::ExitCause::StreamTimeout(failure.reason.clone()),
+                });
                 return Some(Taint::caused_by(cause, Subject::Client(host).whole(), exit));
             }
             _ => {}

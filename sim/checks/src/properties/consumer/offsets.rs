@@ -4,7 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
-use state::{LogModel, Model, SUMMARISED, Step, TopicDeletion};
+use state::{LogModel, Model, PartitionKey, SUMMARISED, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::dense_map::DenseMap;
@@ -14,7 +14,7 @@ use crate::{Check, Findings, Interest};
 /// Source: H-4, P-14, Jepsen's `inconsistent-offsets`.
 #[derive(Debug, Default)]
 pub struct OffsetsConsistent {
-    values: VecMap<TopicPartition, DenseMap>,
+    values: VecMap<PartitionKey, DenseMap>,
     /// By log index and offset, the number of the last trace event at which a client got an acknowledgement or a
     /// delivery of that offset. Tracks only offsets that one leader committed and a later leader lacked, as after
     /// an unclean election.
@@ -30,10 +30,7 @@ impl OffsetsConsistent {
         model: &Model,
         findings: &mut Findings,
     ) {
-        if !self.values.contains_key(partition) {
-            self.values.insert(partition.clone(), DenseMap::default());
-        }
-        let Some(table) = self.values.get_mut(partition) else { return };
+        let table = self.values.entry(model.key_of(partition)).or_default();
         let log = model.log_of(partition);
         let forked = log.filter(|log| !model.log(*log).forks.is_empty());
         let summarised = log.map_or(0, |log| model.log(log).summary.end);
@@ -100,19 +97,9 @@ impl Check for OffsetsConsistent {
         }
     }
 
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.values.retain(|partition, _| !deletion.includes(partition));
-    }
-
     fn summarise(&mut self, log: usize, model: &Model) {
         let LogModel { id, summary, .. } = model.log(log);
-        if let Some(table) = self.values.get_mut(&id.partition) {
+        if let Some(table) = self.values.get_mut(&model.key_of(&id.partition)) {
             table.remove(|offset, _| (offset as Offset) < summary.end, drop);
         }
     }

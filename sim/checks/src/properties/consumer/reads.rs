@@ -11,7 +11,7 @@ use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{LogModel, Model, Step, TopicDeletion};
+use state::{LogModel, Model, PartitionKey, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 use crate::{Check, Findings, Interest, Violation};
@@ -25,7 +25,7 @@ use crate::{Check, Findings, Interest, Violation};
 #[derive(Debug, Default)]
 pub struct ReadsMonotonic {
     /// The next offset that each consumer should read, by host and partition.
-    positions: BTreeMap<(HostId, TopicPartition), Position>,
+    positions: BTreeMap<(HostId, PartitionKey), Position>,
 }
 
 /// The next offset that a consumer is to read, and the event since which the log has been known to reach it.
@@ -82,7 +82,7 @@ impl ReadsMonotonic {
         findings: &mut Findings,
     ) {
         let Some((first, _)) = records.first() else { return };
-        let position = self.positions.entry((host, partition.clone())).or_insert(Position {
+        let position = self.positions.entry((host, model.key_of(partition))).or_insert(Position {
             next: *first,
             since: event.event,
             set_at: event.event,
@@ -120,7 +120,7 @@ impl ReadsMonotonic {
         let was_beyond_end = reason == PositionReason::Committed
             && model.log_of(partition).is_some_and(|log| offset > model.log(log).committed.end());
         let before = self.positions.insert(
-            (host, partition.clone()),
+            (host, model.key_of(partition)),
             Position { next: offset, since, set_at: event.event, was_beyond_end },
         );
         let Some((index, log)) = model.log_of(partition).map(|index| (index, model.log(index))) else {
@@ -178,7 +178,8 @@ impl Check for ReadsMonotonic {
             // Stale metadata can also switch the consumer back to the deleted topic.
             EventData::Client(HistoryEvent::TopicReplaced { topic, .. }) => {
                 let is_of_topic = |partition: &TopicPartition| *partition.topic == **topic;
-                self.positions.retain(|(reader, partition), _| *reader != host || !is_of_topic(partition));
+                self.positions
+                    .retain(|(reader, partition), _| *reader != host || !is_of_topic(&partition.name));
             }
             EventData::World(WorldEvent::Started { .. }) => {
                 self.positions.retain(|(reader, _), _| *reader != host)
@@ -191,16 +192,6 @@ impl Check for ReadsMonotonic {
         if let EventData::Client(HistoryEvent::Polled { records, .. }) = &event.data {
             findings.skip(records.len() as u64, "the records were read from a deleted topic");
         }
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.positions.retain(|(_, partition), _| !deletion.includes(partition));
     }
 }
 
@@ -217,7 +208,7 @@ impl Check for ReadsMonotonic {
 /// nothing about what it has read since.
 #[derive(Debug, Default)]
 pub struct HighWatermarkVisible {
-    seen: BTreeMap<(HostId, TopicPartition), ClientView>,
+    seen: BTreeMap<(HostId, PartitionKey), ClientView>,
 }
 
 /// What a client knows of a partition.
@@ -237,8 +228,8 @@ struct ClientView {
 }
 
 impl HighWatermarkVisible {
-    fn seen(&mut self, host: HostId, partition: &TopicPartition) -> &mut ClientView {
-        self.seen.entry((host, partition.clone())).or_default()
+    fn seen(&mut self, host: HostId, partition: &TopicPartition, model: &Model) -> &mut ClientView {
+        self.seen.entry((host, model.key_of(partition))).or_default()
     }
 
     fn on_poll(
@@ -250,7 +241,7 @@ impl HighWatermarkVisible {
         findings: &mut Findings,
     ) {
         let LogModel { id, max_high_watermark, .. } = model.log(log);
-        let seen = self.seen(host, &id.partition);
+        let seen = self.seen(host, &id.partition, model);
         let end = if last >= seen.end.0 { (last + 1, event.event) } else { seen.end };
         *seen = ClientView { end, position: Some(last + 1), ..ClientView::default() };
         if last >= *max_high_watermark {
@@ -279,7 +270,7 @@ impl HighWatermarkVisible {
         if *max_high_watermark < end && end <= model.deleted_topic_end(&id.partition) {
             return None;
         }
-        let known = self.seen(host, &id.partition);
+        let known = self.seen(host, &id.partition, model);
         let (seen, since) = known.end;
         if end >= seen {
             (known.end, known.has_restarted) = ((end, event.event), false);
@@ -303,7 +294,7 @@ impl HighWatermarkVisible {
         model: &Model,
     ) -> Option<Anomaly> {
         let partition = &model.log(log).id.partition;
-        let known = self.seen(host, partition);
+        let known = self.seen(host, partition, model);
         let (position, resume_offset, (seen, since)) =
             (known.position.replace(end), known.resume_offset.take(), known.end);
         let is_of_deleted_topic =
@@ -384,7 +375,7 @@ impl Check for HighWatermarkVisible {
                 None
             }
             HistoryEvent::EndOffset { offset, .. } => {
-                self.seen(host, partition).reset_offset = Some(offset);
+                self.seen(host, partition, model).reset_offset = Some(offset);
                 check_end_is_committed(event, at, offset, model, findings);
                 self.end_offset(event, at, offset, model)
             }
@@ -392,7 +383,7 @@ impl Check for HighWatermarkVisible {
                 self.on_truncation(event, at, offset, model)
             }
             HistoryEvent::Positioned { offset, reason, .. } => {
-                let seen = self.seen(host, partition);
+                let seen = self.seen(host, partition, model);
                 if let Some(end) = seen.reset_offset.take()
                     && end != offset
                     && matches!(reason, PositionReason::Start | PositionReason::Reset)
@@ -414,23 +405,13 @@ impl Check for HighWatermarkVisible {
         anomaly.into_iter().for_each(|anomaly| findings.anomaly(anomaly));
     }
 
-    fn observe_deleted_topic(&mut self, event: &TraceEvent, _model: &Model, _findings: &mut Findings) {
+    fn observe_deleted_topic(&mut self, event: &TraceEvent, model: &Model, _findings: &mut Findings) {
         let (EventData::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
             (&event.data, event.host)
         else {
             return;
         };
-        self.seen(host, partition).resume_offset = records.last().map(|(last, _)| last + 1);
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.seen.retain(|(_, partition), _| !deletion.includes(partition));
+        self.seen(host, partition, model).resume_offset = records.last().map(|(last, _)| last + 1);
     }
 }
 

@@ -2,11 +2,11 @@
 //! read.
 
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use broker::ids::{LeaderEpoch, Offset};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::{EventData, TraceEvent};
-use state::{HashChain, LogModel, Model, Step, TopicDeletion};
+use state::{HashChain, LogModel, Model, PartitionKey, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest, Violation};
@@ -38,7 +38,7 @@ struct ReadPosition {
 /// (`SubscriptionState.maybeCompleteValidation`).
 #[derive(Debug, Default)]
 pub struct TruncationNoticed {
-    positions: VecMap<(HostId, TopicPartition), ReadPosition>,
+    positions: VecMap<(HostId, PartitionKey), ReadPosition>,
 }
 
 /// Returns the current and the remembered earlier contents of all replicas of a log.
@@ -144,7 +144,7 @@ impl Check for TruncationNoticed {
         let (partition, records) = match &event.data {
             EventData::Client(HistoryEvent::Polled { partition, records }) => (partition, records),
             EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
-                if let Some(position) = self.positions.remove(&(host, partition.clone()))
+                if let Some(position) = self.positions.remove(&(host, model.key_of(partition)))
                     && let Some(log) = model.log_of(partition)
                     && Self::must_seek(position, model.log(log), model)
                     && let Some(problem) = Self::wrong_move(position, *offset, *reason, model.log(log))
@@ -164,7 +164,7 @@ impl Check for TruncationNoticed {
         let (Some((first, _)), Some((last, _))) = (records.first(), records.last()) else { return };
         let Some(log) = model.log_of(partition) else { return };
         findings.examined += records.len() as u64;
-        let key = (host, partition.clone());
+        let key = (host, model.key_of(partition));
         if let Some(position) = self.positions.remove(&key) {
             findings.evaluations += 1;
             if Self::has_diverged(position, *first, log, model) {
@@ -176,16 +176,6 @@ impl Check for TruncationNoticed {
         if let (Some(hash), Some(epoch)) = (committed.hash_at(last + 1), committed.epoch_at(*last)) {
             self.positions.insert(key, ReadPosition { next: last + 1, hash, epoch });
         }
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.positions.retain(|(_, partition), _| !deletion.includes(partition));
     }
 }
 

@@ -12,7 +12,7 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
-use state::{Commit, GroupPartition, LogModel, Model, Step, TopicDeletion};
+use state::{Commit, GroupPartition, LogModel, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest, Violation, WHOLE_TOPIC};
@@ -24,10 +24,7 @@ use crate::{Check, Findings, Interest, Violation, WHOLE_TOPIC};
 /// A commit that a client has seen acknowledged was accepted by a coordinator, and a coordinator that works
 /// when a topic is deleted removes the offsets of that topic (`GroupCoordinatorService.onPartitionsDeleted`).
 #[derive(Debug, Default)]
-pub struct CommittedOffsetsDurable {
-    /// The event and the time of each topic's last deletion.
-    deleted: VecMap<String, (u64, Instant)>,
-}
+pub struct CommittedOffsetsDurable;
 
 impl CommittedOffsetsDurable {
     /// The time that a coordinator needs to learn of a deletion and to recover from an earlier fault.
@@ -42,7 +39,7 @@ impl CommittedOffsetsDurable {
         requested_at: Instant,
         model: &Model,
     ) -> bool {
-        let Some(&(event, at)) = self.deleted.get(&*key.1.topic) else { return false };
+        let Some((event, at)) = model.last_deletion(&key.1.topic) else { return false };
         let Some(log) = model.offsets_log(&key.0).map(|log| model.log(log)) else { return false };
         let commit = model.commits(key).iter().rev().find(|commit| commit.offset == offset);
         // A transactional commit takes effect with its marker, which can follow the deletion.
@@ -158,16 +155,6 @@ impl Check for CommittedOffsetsDurable {
             }
             _ => {}
         }
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.deleted.insert(deletion.topic.clone(), (event.event, event.at));
     }
 }
 

@@ -10,7 +10,7 @@ use broker::time::Instant;
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{Model, Step, TopicDeletion};
+use state::{Model, PartitionKey, Step};
 
 use crate::{Check, Findings, Interest, Violation};
 
@@ -20,7 +20,7 @@ use crate::{Check, Findings, Interest, Violation};
 #[derive(Debug, Default)]
 pub struct GroupHandsOver {
     /// The offset after the last record that was delivered to each member.
-    read: VecMap<(HostId, TopicPartition), Offset>,
+    read: VecMap<(HostId, PartitionKey), Offset>,
     /// Each member's last acknowledged commit, with the time of the acknowledgement.
     acked_commits: VecMap<HostId, (Instant, VecMap<TopicPartition, Offset>)>,
 }
@@ -31,6 +31,7 @@ impl GroupHandsOver {
             return;
         };
         for ((_, partition), read) in self.read.iter().filter(|((reader, _), _)| *reader == host) {
+            let Some(partition) = model.existing(partition) else { continue };
             let Some(committed) = acked_commits.get(partition) else { continue };
             findings.evaluations += 1;
             if committed < read {
@@ -57,12 +58,12 @@ impl Check for GroupHandsOver {
             EventData::Client(HistoryEvent::Polled { partition, records }) => {
                 if let Some((last, _)) = records.last() {
                     findings.examined += records.len() as u64;
-                    self.read.insert((host, partition.clone()), last + 1);
+                    self.read.insert((host, model.key_of(partition)), last + 1);
                 }
             }
             // Records after the new position will be read again, and skipped ones were never delivered.
             EventData::Client(HistoryEvent::Positioned { partition, offset, .. }) => {
-                let read = self.read.get_mut(&(host, partition.clone()));
+                let read = self.read.get_mut(&(host, model.key_of(partition)));
                 read.into_iter().for_each(|read| *read = (*read).min(*offset));
             }
             EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
@@ -80,16 +81,6 @@ impl Check for GroupHandsOver {
             _ => {}
         }
     }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.read.retain(|(_, partition), _| !deletion.includes(partition));
-    }
 }
 
 /// Checks that a member starts at the offset that OffsetFetch returned, and uses `auto.offset.reset` only if
@@ -99,7 +90,7 @@ impl Check for GroupHandsOver {
 #[derive(Debug, Default)]
 pub struct GroupResumes {
     /// The OffsetFetch results that members have not yet applied.
-    fetched_offsets: VecMap<(HostId, TopicPartition), Option<Offset>>,
+    fetched_offsets: VecMap<(HostId, PartitionKey), Option<Offset>>,
 }
 
 impl Check for GroupResumes {
@@ -113,11 +104,12 @@ impl Check for GroupResumes {
             EventData::Client(HistoryEvent::OffsetsFetched { offsets, .. }) => {
                 findings.examined += offsets.len() as u64;
                 let fetched_offsets =
-                    offsets.iter().map(|(partition, offset)| ((host, partition.clone()), *offset));
+                    offsets.iter().map(|(partition, offset)| ((host, model.key_of(partition)), *offset));
                 self.fetched_offsets.extend(fetched_offsets);
             }
             EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
-                let Some(fetched_offsets) = self.fetched_offsets.remove(&(host, partition.clone())) else {
+                let Some(fetched_offsets) = self.fetched_offsets.remove(&(host, model.key_of(partition)))
+                else {
                     return;
                 };
                 findings.evaluations += 1;
@@ -143,16 +135,6 @@ impl Check for GroupResumes {
             }
             _ => {}
         }
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.fetched_offsets.retain(|(_, partition), _| !deletion.includes(partition));
     }
 }
 

@@ -7,7 +7,6 @@
 //! | `restarts.rs` | when a group may restart from epoch 0 |
 //! | `commit_fencing.rs` | `commit-fencing` |
 //! | `commits.rs` | `committed-offsets-durable`, `commits-behind-reads` |
-//! | `expected_starts.rs` | the offsets from which a group is expected to read |
 //! | `fixture.rs` | traces of a group, for tests |
 //! | `handover.rs` | `group-resumes`, `group-hands-over` |
 //! | `members.rs` | `heartbeat-fencing`, `revocations-bounded` |
@@ -19,7 +18,6 @@ mod assignment;
 mod balance;
 mod commit_fencing;
 mod commits;
-mod expected_starts;
 pub mod fixture;
 mod handover;
 mod members;
@@ -32,7 +30,6 @@ pub use assignment::{GroupEpochs, GroupOwners, GroupSingleHolder, GroupSubscribe
 pub use balance::GroupBalanced;
 pub use commit_fencing::CommitFencing;
 pub use commits::{CommitsBehindReads, CommittedOffsetsDurable};
-pub use expected_starts::ExpectedStarts;
 pub use handover::{GroupHandsOver, GroupResumes};
 pub use members::{HeartbeatFencing, RevocationsBounded};
 pub use reads_all::GroupReadsAll;

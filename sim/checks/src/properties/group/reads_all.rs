@@ -38,7 +38,9 @@ impl GroupReadsAll {
         findings.evaluations += u64::from(read.has_started || from < to);
         for (gap, jump) in read.gaps(from, to) {
             // `acked-writes-durable` reports what the deletion of a topic has taken from its readers.
-            if state.is_deleted && jump.is_none() {
+            let is_first_topic =
+                model.deleted_logs(partition).next().is_some_and(|first| first.id == state.id);
+            if state.is_deleted && !(jump.is_some() && is_first_topic) {
                 continue;
             }
             let Some(first) = state.first_readable(gap.start, gap.end, is_read_committed) else { continue };

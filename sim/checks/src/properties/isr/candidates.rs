@@ -13,7 +13,7 @@ use broker::ids::{NodeId, Offset};
 use broker::trace::{Election, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{Cluster, EventData, HostState, TraceEvent};
-use state::{HashChain, LogModel, Model, PartitionStep, Step, TopicDeletion};
+use state::{HashChain, LogModel, Model, PartitionStep, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest, Violation};
@@ -120,7 +120,10 @@ impl Check for UncleanExclusion {
                     problem.extend(evaluated.flatten().map(|description| (change.log, description)));
                 } else if let Some(broker) = &step.started_serving {
                     let host = model.host_of(*broker);
-                    let matching = self.lossy.iter().filter(|(_, lossy)| Some(*lossy) == host);
+                    let matching = self
+                        .lossy
+                        .iter()
+                        .filter(|(log, lossy)| Some(*lossy) == host && !model.log(*log).is_deleted);
                     let logs: Vec<usize> = matching.map(|(log, _)| *log).collect();
                     for log in logs {
                         problem.extend(
@@ -141,16 +144,6 @@ impl Check for UncleanExclusion {
         for (index, summary) in problem {
             findings.violation(Violation::detected_at(event, model, Some(index), summary));
         }
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        _deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.lossy.retain(|(log, _)| !model.log(*log).is_deleted);
     }
 }
 

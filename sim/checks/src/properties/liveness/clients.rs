@@ -10,7 +10,7 @@ use broker::trace::{Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, Model, PartitionStep, Step, TopicDeletion};
+use state::{EndOfRun, Model, PartitionKey, PartitionStep, Step};
 
 use super::{Condition, GRACE_PERIOD, partitions, report_if_unmet};
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Subject};
@@ -44,7 +44,7 @@ pub struct GroupsConverge {
     writable_since: VecMap<usize, Instant>,
     /// The time at which the first member of each group started.
     started_at: VecMap<String, Instant>,
-    progress: VecMap<(String, TopicPartition), Progress>,
+    progress: VecMap<(String, PartitionKey), Progress>,
 }
 
 impl GroupsConverge {
@@ -66,7 +66,7 @@ impl GroupsConverge {
         model: &Model,
     ) -> Option<&mut Progress> {
         let group = model.config().group_of(host)?.to_owned();
-        Some(self.progress.entry((group, partition.clone())).or_default())
+        Some(self.progress.entry((group, model.key_of(partition))).or_default())
     }
 
     fn reset_progress(&mut self, host: HostId, partition: &TopicPartition, model: &Model) {
@@ -137,7 +137,7 @@ impl GroupsConverge {
         model: &Model,
     ) -> Option<(Instant, String)> {
         let Progress { read, committed, accepted } =
-            self.progress.get(&(group.to_owned(), partition.clone()))?;
+            self.progress.get(&(group.to_owned(), model.key_of(partition)))?;
         let spec = &model.config().groups[group];
         let due = read.1.max(self.coordinator_ready_at(group, model))
             + spec.max_processing_time
@@ -188,7 +188,7 @@ impl Check for GroupsConverge {
         if let EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) =
             &event.data
         {
-            let progress = self.progress.get_mut(&(group.to_string(), partition.clone()));
+            let progress = self.progress.get_mut(&(group.to_string(), model.key_of(partition)));
             progress.into_iter().for_each(|progress| progress.accepted = (*offset, event.at));
         }
         if let EventData::Node(Observation::TransactionChanged { transactional_id, .. }) = &event.data {
@@ -246,16 +246,6 @@ impl Check for GroupsConverge {
         for partition in assigned.iter().filter(is_new) {
             self.reset_progress(host, partition, model);
         }
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.progress.retain(|(_, partition), _| !deletion.includes(partition));
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use broker::ids::{Offset, TopicPartition};
+use broker::ids::Offset;
 use broker::time::Instant;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, Model, Step, TopicDeletion};
+use state::{EndOfRun, Model, PartitionKey, Step};
 
 use super::{IMPAIRED, stalled};
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
@@ -19,7 +19,7 @@ use crate::{Check, Findings, Interest};
 #[derive(Debug, Default)]
 pub struct Liveness {
     /// The next offset of each consumer.
-    read: BTreeMap<(HostId, TopicPartition), Offset>,
+    read: BTreeMap<(HostId, PartitionKey), Offset>,
 }
 
 /// Returns whether only transforms write to a topic, and each is stuck because of a setting. Their unread
@@ -42,7 +42,8 @@ impl Liveness {
         let must_read = |host| model.is_running(host) && !(is_quorum_lost && model.needs_controller(host));
         for consumer in model.config().consumers.iter().filter(|consumer| must_read(consumer.host)) {
             for (index, log) in model.logs().filter(|(_, log)| consumer.reads(&log.id.partition)) {
-                let next = self.read.get(&(consumer.host, log.id.partition.clone())).copied().unwrap_or(0);
+                let next =
+                    self.read.get(&(consumer.host, model.key_of(&log.id.partition))).copied().unwrap_or(0);
                 let (offsets, is_read_committed) =
                     (next.max(log.start)..log.committed.end(), consumer.is_read_committed);
                 if offsets.is_empty() {
@@ -105,15 +106,15 @@ impl Check for Liveness {
         Interest::POLLED.and(Interest::OTHER_CLIENT).and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Client(HistoryEvent::CaughtUp { partition, offset }) => {
-                self.read.insert((host, partition.clone()), *offset);
+                self.read.insert((host, model.key_of(partition)), *offset);
             }
             EventData::Client(HistoryEvent::Polled { partition, records }) => {
                 let next = records.last().map_or(0, |(offset, _)| offset + 1);
-                self.read.insert((host, partition.clone()), next);
+                self.read.insert((host, model.key_of(partition)), next);
             }
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 self.read.retain(|(reader, _), _| *reader != host);
@@ -158,16 +159,6 @@ impl Check for Liveness {
             }
         }
         self.check_consumers(end, started, model, findings);
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.read.retain(|(_, partition), _| !deletion.includes(partition));
     }
 }
 

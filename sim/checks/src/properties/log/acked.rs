@@ -123,8 +123,7 @@ fn was_read(log: usize, to: Offset, model: &Model) -> bool {
 /// Returns the anomaly for batches that were deleted with their topic, or from the start of their log.
 fn deleted(&Departure { log, ref batches, .. }: &Departure, model: &Model) -> Anomaly {
     let (from, to, records) = extent(batches);
-    let kind =
-        if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
+    let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
     let partition = &model.log(log).id.partition;
     let summary = format!(
         "{records} acknowledged records of {partition} were deleted, but no request or retention rule covers them"

@@ -9,7 +9,7 @@ use plan::HostId;
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
 use state::ranges::RangeSet;
-use state::{CheckerConfig, EndOfRun, Model, SUMMARISED, Step, TopicDeletion};
+use state::{CheckerConfig, EndOfRun, Model, PartitionKey, SUMMARISED, Step};
 
 use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
@@ -64,8 +64,8 @@ pub struct NoDuplicates {
     summarised: RangeSet,
     /// A map from each record that an application resent to the original record.
     originals: BTreeMap<Value, Value>,
-    /// The partitions that `locations` refers to. `None` if the topic was deleted.
-    partitions: Vec<Option<TopicPartition>>,
+    /// The partitions that `locations` refers to.
+    partitions: Vec<PartitionKey>,
     /// The duplicates that were reported, with their offsets.
     reported: BTreeSet<(Value, Offset)>,
 }
@@ -168,9 +168,10 @@ impl NoDuplicates {
         model: &Model,
         findings: &mut Findings,
     ) {
-        let known = self.partitions.iter().position(|known| known.as_ref() == Some(partition));
+        let key = model.key_of(partition);
+        let known = self.partitions.iter().position(|known| *known == key);
         let number = known.unwrap_or_else(|| {
-            self.partitions.push(Some(partition.clone()));
+            self.partitions.push(key);
             self.partitions.len() - 1
         });
         let log = model.log_of(partition);
@@ -192,7 +193,9 @@ impl NoDuplicates {
             findings.evaluations += u64::from(old.is_some());
             let earlier = match old.filter(|old| *old != location).map(Self::decode) {
                 // A record read from a deleted topic may have been resent to the re-created one.
-                Some((number, at)) => self.partitions[number].as_ref().map(|old| (format!("{old}:{at}"), at)),
+                Some((number, at)) => {
+                    model.existing(&self.partitions[number]).map(|old| (format!("{old}:{at}"), at))
+                }
                 None if old.is_none() && self.summarised.contains(value.0 as i64) => {
                     Some(("a much earlier offset".to_owned(), summarised - 1))
                 }
@@ -287,22 +290,9 @@ impl Check for NoDuplicates {
         }
     }
 
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        for known in &mut self.partitions {
-            known.take_if(|partition| deletion.includes(partition));
-        }
-    }
-
     fn summarise(&mut self, _log: usize, model: &Model) {
-        let end = |partition: &Option<TopicPartition>| {
-            Some(model.log(model.log_of(partition.as_ref()?)?).summary.end)
-        };
+        let end =
+            |partition: &PartitionKey| Some(model.log(model.log_of(model.existing(partition)?)?).summary.end);
         let ends: Vec<Option<Offset>> = self.partitions.iter().map(end).collect();
         let is_old = |(number, offset): (usize, Offset)| ends[number].is_some_and(|end| offset < end);
         for (producer, locations) in self.locations.iter_mut() {

@@ -8,7 +8,7 @@ use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{CheckerConfig, EndOfRun, LogModel, Model, Step, TopicDeletion};
+use state::{CheckerConfig, EndOfRun, LogModel, Model, PartitionKey, Step};
 
 use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
@@ -255,7 +255,7 @@ type HighestOffsets = VecMap<u32, (Offset, u64)>;
 pub struct ProducerOrder {
     idempotent: VecSet<u32>,
     /// Each producer's highest known offset, from acknowledgements (`None`) or from one consumer's reads.
-    last: VecMap<(Option<HostId>, TopicPartition), HighestOffsets>,
+    last: VecMap<(Option<HostId>, PartitionKey), HighestOffsets>,
 }
 
 impl ProducerOrder {
@@ -279,7 +279,7 @@ impl ProducerOrder {
         findings: &mut Findings,
     ) {
         let log = model.log_of(partition);
-        let last = self.last.entry((reader, partition.clone())).or_default();
+        let last = self.last.entry((reader, model.key_of(partition))).or_default();
         for (offset, value) in records {
             if !self.idempotent.contains(&value.load()) {
                 continue;
@@ -357,23 +357,13 @@ impl Check for ProducerOrder {
                 self.check_records(event.host, partition, records.iter().copied(), model, findings);
             }
             EventData::Client(HistoryEvent::Positioned { partition, .. }) => {
-                self.last.remove(&(event.host, partition.clone()));
+                self.last.remove(&(event.host, model.key_of(partition)));
             }
             EventData::World(WorldEvent::Started { .. }) => {
                 self.last.retain(|(reader, _), _| reader.is_none() || *reader != event.host);
             }
             _ => {}
         }
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.last.retain(|(_, partition), _| !deletion.includes(partition));
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {

@@ -8,10 +8,9 @@ use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
 use state::ranges::RangeSet;
-use state::{ACKED_BY_DELETED_TOPIC, EndOfRun, GroupSpec, LogModel, Model, Step, TopicDeletion};
+use state::{ACKED_BY_DELETED_TOPIC, EndOfRun, GroupSpec, LogModel, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
-use crate::properties::group::ExpectedStarts;
 use crate::{Check, Findings, Interest};
 
 /// An input log of a group, with the offsets whose output copies were delivered.
@@ -56,7 +55,6 @@ pub struct ExactlyOnce {
     pending: BTreeMap<Value, PendingOutput>,
     /// The first and the last output record of each member's open transaction.
     open: VecMap<HostId, (Value, Value)>,
-    expected_start: ExpectedStarts,
 }
 
 impl ExactlyOnce {
@@ -256,11 +254,8 @@ impl ExactlyOnce {
         for (index, log) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
             findings.evaluations += 1;
             let (source, partition) = (self.source(group, index), &log.id.partition);
-            let first = if spec.skipping_reset_policy.is_some() {
-                self.expected_start.start_offset(group, partition)
-            } else {
-                0
-            };
+            let first =
+                if spec.skipping_reset_policy.is_some() { model.first_expected(group, partition) } else { 0 };
             for (from, to) in self.sources[source].copied.gaps(first, log.committed.end()) {
                 let Some(first) = log.first_readable(from, to, spec.is_read_committed) else { continue };
                 let summary =
@@ -298,7 +293,6 @@ impl Check for ExactlyOnce {
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host.filter(|_| model.config().has_transactions()) else { return };
-        self.expected_start.observe(event, model);
         let deleted =
             |partition| model.deleted_logs(partition).last().and_then(|log| model.index_of(&log.id));
         match &event.data {
@@ -336,16 +330,6 @@ impl Check for ExactlyOnce {
             }
             _ => {}
         }
-    }
-
-    fn on_topic_deleted(
-        &mut self,
-        deletion: &TopicDeletion,
-        _event: &TraceEvent,
-        _model: &Model,
-        _findings: &mut Findings,
-    ) {
-        self.expected_start.on_topic_deleted(&deletion.topic);
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
