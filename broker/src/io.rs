@@ -178,6 +178,8 @@ pub enum ExitReason {
     ControlledShutdown,
     /// The node was asked to stop before it had started. That is not a failure.
     ShutdownDuringStartup,
+    /// The broker was asked to stop, and could not close the logs of a failed directory. The shutdown is not clean.
+    ShutdownWithFailedLogDir,
     /// A fatal error, such as the name of a Kafka error code, with an optional explanation.
     Fatal { error: String, detail: Option<String> },
     /// An operation of a node, such as an append to a log, failed with this error.
@@ -199,7 +201,9 @@ impl ExitReason {
     pub fn error(&self) -> Option<&str> {
         match self {
             ExitReason::Fatal { error, .. } | ExitReason::Failed { error, .. } => Some(error),
-            ExitReason::ControlledShutdown | ExitReason::ShutdownDuringStartup => None,
+            ExitReason::ControlledShutdown
+            | ExitReason::ShutdownDuringStartup
+            | ExitReason::ShutdownWithFailedLogDir => None,
         }
     }
 
@@ -208,7 +212,9 @@ impl ExitReason {
         match self {
             ExitReason::Fatal { detail, .. } => detail.as_deref(),
             ExitReason::Failed { operation, .. } => Some(operation),
-            ExitReason::ControlledShutdown | ExitReason::ShutdownDuringStartup => None,
+            ExitReason::ControlledShutdown
+            | ExitReason::ShutdownDuringStartup
+            | ExitReason::ShutdownWithFailedLogDir => None,
         }
     }
 }
@@ -218,6 +224,7 @@ impl fmt::Display for ExitReason {
         match self {
             ExitReason::ControlledShutdown => f.write_str("controlled shutdown"),
             ExitReason::ShutdownDuringStartup => f.write_str("shutdown requested during startup"),
+            ExitReason::ShutdownWithFailedLogDir => f.write_str("shutdown with a failed log directory"),
             ExitReason::Fatal { error, detail: None } => f.write_str(error),
             ExitReason::Fatal { error, detail: Some(detail) } => write!(f, "{error}: {detail}"),
             ExitReason::Failed { operation, error } => write!(f, "{operation}: {error}"),

@@ -76,9 +76,7 @@ pub(super) trait ControlPlane: Send {
 pub(super) fn exit_reason(broker: Option<&BrokerRole>) -> ExitReason {
     match broker.map(|broker| &broker.replica) {
         Some(replica) if !replica.is_stopped() => ExitReason::ShutdownDuringStartup,
-        Some(replica) if replica.has_failed_log_dir() => {
-            ExitReason::fatal("shutdown with a failed log directory")
-        }
+        Some(replica) if replica.has_failed_log_dir() => ExitReason::ShutdownWithFailedLogDir,
         _ => ExitReason::ControlledShutdown,
     }
 }

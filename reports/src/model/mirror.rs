@@ -43,6 +43,9 @@ pub struct MirrorFlow {
     pub duplicates: u64,
     /// The highest lag after the first copy. A record that never arrives counts until the flow has passed it.
     pub max_lag: MirrorLag,
+    /// The longest time after the first copy for which records of a partition waited and none was copied, in microseconds.
+    #[serde(default)]
+    pub longest_stall_us: u64,
     /// The final offsets of each group that no failover has moved.
     pub offsets: BTreeMap<String, Vec<TranslatedOffset>>,
     /// The overrides in which a copy differs from its source at the end, or that a config sync has deleted; and a

@@ -191,6 +191,13 @@ impl Report {
         self.availability.values().map(|partition| partition.unreadable_us).chain(of_groups).max()
     }
 
+    /// Returns the stalls of all consumer groups and share groups, each with the id of its group.
+    pub fn stalls(&self) -> impl Iterator<Item = (&str, &super::Stall)> + Clone {
+        let of_share_groups = self.share_groups.iter().map(|(id, group)| (id, &group.stalls));
+        let all = self.groups.iter().map(|(id, group)| (id, &group.stalls)).chain(of_share_groups);
+        all.flat_map(|(id, stalls)| stalls.iter().map(move |stall| (&**id, stall)))
+    }
+
     /// Returns the violated checks, in report order.
     pub fn violated(&self) -> impl Iterator<Item = &Check> {
         self.checks.iter().filter(|check| check.result == CheckResult::Violated)

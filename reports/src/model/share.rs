@@ -29,4 +29,10 @@ pub struct ShareGroup {
     pub failed_acknowledgements: u64,
     /// The longest time from the commit of a record to a delivery while it was still unprocessed, in microseconds.
     pub longest_wait_us: u64,
+    /// The longest stall that ended and the longest that did not. Always empty for external clients.
+    #[serde(default)]
+    pub stalls: Vec<super::Stall>,
+    /// The highest number of unfinished records at any time of the run. Always 0 for external clients.
+    #[serde(default)]
+    pub max_lag: super::Lag,
 }

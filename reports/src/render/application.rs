@@ -34,9 +34,8 @@ pub(super) fn dropped(records: &DroppedRecords) -> String {
 ///
 /// Stalled processing also takes precedence over stalled commits that lasted up to a third longer.
 pub(super) fn worst_stall(report: &Report) -> Option<(&str, &Stall)> {
-    let all = report.groups.iter().flat_map(|(id, group)| group.stalls.iter().map(move |one| (&**id, one)));
     let weight = |stall: &Stall| if stall.kind == StallKind::Commit { 3 } else { 4 };
-    all.max_by_key(|(_, stall)| (!stall.is_resolved, stall.duration_us() * weight(stall)))
+    report.stalls().max_by_key(|(_, stall)| (!stall.is_resolved, stall.duration_us() * weight(stall)))
 }
 
 /// Describes the harm that remains at the end of a run and that no check reports: dropped records, harmful
@@ -144,7 +143,7 @@ pub(super) fn other_effects(report: &Report) -> Vec<String> {
 /// Returns another long stall like the worst one, if it has a different reason and affected as many partitions.
 pub(super) fn second_stall(report: &Report) -> Option<(&str, &Stall)> {
     let (id, worst) = worst_stall(report)?;
-    let second = report.groups[id].stalls.iter().find(|stall| {
+    let second = report.groups.get(id)?.stalls.iter().find(|stall| {
         stall.duration_us() >= LONG_US.max(worst.duration_us() / 2)
             && (stall.kind, stall.is_resolved) == (worst.kind, worst.is_resolved)
             && stall.reason != worst.reason
@@ -160,7 +159,7 @@ fn long_stall(report: &Report) -> Option<String> {
     let writes_us = super::outage::of_writes(report).map_or(0, |outage| outage.us);
     let is_reported = report.permitted_anomalies.iter().any(|one| match one.anomaly {
         // Input that a transactional application has read and never committed is not counted as unread.
-        Anomaly::Unread if report.groups[group].is_transactional => false,
+        Anomaly::Unread if report.groups.get(group).is_some_and(|group| group.is_transactional) => false,
         Anomaly::Unread => stall.kind == StallKind::Processing || stall.reason.as_ref() == Some(&one.reason),
         other => other == Anomaly::Unavailable,
     });
@@ -172,7 +171,7 @@ fn long_stall(report: &Report) -> Option<String> {
 }
 
 /// Describes a stall, with its suggestion if it is long.
-fn stall_line(name: &str, stall: &Stall) -> String {
+pub(super) fn stall_line(name: &str, stall: &Stall) -> String {
     let mut parts = vec![stall.describe(name)];
     parts.extend(
         (stall.recurrences > 0)

@@ -41,7 +41,7 @@ fn anomalies(report: &Report) -> Vec<String> {
 
 /// Returns the longest wait of each kind, in microseconds.
 fn longest_waits(report: &Report) -> [(&'static str, Option<u64>); 5] {
-    let stalls = report.groups.values().flat_map(|group| &group.stalls).filter(|stall| stall.is_resolved);
+    let stalls = report.stalls().map(|(_, stall)| stall).filter(|stall| stall.is_resolved);
     let longest =
         |kind| stalls.clone().filter(|stall| stall.kind == kind).map(|stall| stall.duration_us()).max();
     let delay = report.groups.values().map(|group| group.max_delay_us).max();
@@ -60,7 +60,7 @@ fn longest_waits(report: &Report) -> [(&'static str, Option<u64>); 5] {
 
 fn waits(report: &Report, original: &Report) -> Vec<String> {
     // Any wait is better than one that never ends.
-    let was_stuck = original.groups.values().flat_map(|group| &group.stalls).any(|stall| !stall.is_resolved);
+    let was_stuck = original.stalls().map(|(_, stall)| stall).any(|stall| !stall.is_resolved);
     let was_harmless = anomalies(original).is_empty();
     let is_trade_off = anomalies(report).is_empty() && !was_harmless;
     let word = if is_trade_off { "longer than" } else { "WORSE than" };

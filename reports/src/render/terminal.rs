@@ -83,7 +83,10 @@ pub(crate) fn client_lines(report: &Report) -> Vec<String> {
             .iter()
             .filter_map(|(name, stream)| Some(pull_queries(name, stream.pull_queries.as_ref()?))),
     );
-    lines.extend(report.share_groups.iter().map(|(id, group)| share_group(id, group)));
+    for (id, group) in &report.share_groups {
+        lines.extend(group.stalls.iter().map(|stall| application::stall_line(id, stall)));
+        lines.push(share_group(id, group));
+    }
     lines.extend(super::tiered::lines(report));
     lines.extend(application::latencies(report, application::HIGH_LATENCY_US..));
     let heartbeats = "; try writing a periodic heartbeat record to every input partition";

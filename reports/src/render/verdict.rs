@@ -172,7 +172,8 @@ fn passed(report: &Report) -> String {
     let separator = if delays.len() > 2 { "; " } else { " and " };
     let delays = if delays.is_empty() { String::new() } else { format!(", but {}", delays.join(separator)) };
     // If a member fails before it commits, the next owner of its partitions consumes those records again.
-    let again = application::redeliveries(report).or_else(|| super::mirroring::redeliveries(report));
+    let again = [application::redeliveries(report), super::mirroring::redeliveries(report)];
+    let again = again.into_iter().flatten().reduce(|first, second| format!("{first}, and {second}"));
     let nothing = ruled_out(report, again.is_some());
     match again {
         None => format!("{nothing}{}{delays}", topic_at_risk(report).unwrap_or_default()),

@@ -10,6 +10,7 @@ use state::{CheckerConfig, EndOfRun, EventView, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::causes::{Causes, Observed};
+use crate::measure::readers::Readers;
 use crate::measure::{Meter, MeterObserver};
 use crate::tolerated::ExplainedAnomalies;
 use crate::{
@@ -51,6 +52,9 @@ pub trait Check: Send {
     /// metadata quorum commits a record (KIP-835), and so only while the quorum works. In ZooKeeper mode it
     /// is called at any event of a node or server while the ensemble has a quorum.
     fn tick(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
+    /// Evaluates time bounds on the waits of readers, after [`Check::tick`]. What has blocked a reader since
+    /// [`Anomaly::since`] can explain these anomalies.
+    fn check_readers(&mut self, _: &TraceEvent, _: &Readers, _: &Model, _: &mut Findings) {}
     /// Checks a client event that refers to a deleted topic rather than to the re-created topic of the same
     /// name.
     fn observe_deleted_topic(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
@@ -223,6 +227,14 @@ impl Checker {
         for index in &self.subscribers[Interest::TICK.first()] {
             let checker = &mut self.checks[*index];
             checker.check.tick(event, &self.model, &mut checker.findings);
+            checker.classify_anomalies(event, &self.model, &self.causes);
+        }
+        if self.meter.readers.has_long_wait(event.at) {
+            self.causes.record_recent_blocks(event.event, &self.model);
+        }
+        for index in &self.subscribers[Interest::TICK.first()] {
+            let checker = &mut self.checks[*index];
+            checker.check.check_readers(event, &self.meter.readers, &self.model, &mut checker.findings);
             checker.classify_anomalies(event, &self.model, &self.causes);
         }
     }

@@ -114,7 +114,7 @@ impl Diagnoser {
         measured.groups = self.groups.finish(&mut symptoms, end.at, model);
         self.wait_reasons.finish(&meter.readers, measured, &mut symptoms, end.at, model);
         // These measurements see only simulated members.
-        measured.groups.retain(|id, _| !model.is_mixed_group(id) && !model.has_been_away(id));
+        measured.groups.retain(|id, _| !model.is_mixed_group(id) && !model.awaits_failover(id));
         if let Some(sites) = &end.sites {
             mirrors::end_groups_of_lost_site(sites, measured);
         }
@@ -129,12 +129,13 @@ impl Diagnoser {
 fn add_reasons_to_limits(CheckResults { findings, measurements, .. }: &mut CheckResults) {
     let limits = findings.iter_mut().filter(|finding| finding.check == WITHIN_LIMITS);
     for violation in limits.flat_map(|finding| &mut finding.violations) {
-        let Some((id, group)) = violation.group.as_ref().and_then(|id| measurements.groups.get_key_value(id))
-        else {
+        let Some(id) = &violation.group else { continue };
+        let of_share_group = measurements.share_groups.get(id).map(|group| &group.stalls);
+        let Some(stalls) = of_share_group.or(measurements.groups.get(id).map(|group| &group.stalls)) else {
             continue;
         };
         for bare in measurements.readers.iter().flat_map(|reader| &reader.stalls) {
-            let explained = group.stalls.iter().find(|stall| {
+            let explained = stalls.iter().find(|stall| {
                 (stall.kind, stall.from_us, stall.to_us) == (bare.kind, bare.from_us, bare.to_us)
             });
             if let Some(explained) = explained

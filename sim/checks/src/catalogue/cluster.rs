@@ -389,6 +389,14 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change],
         CheckerConfig::has_groups,
     ),
+    row::<liveness::ReadersProgress>(
+        "readers-progress",
+        CheckKind::History,
+        "a running consumer, group, share group or application that has readable records in a healthy cluster finishes a new one within a bound derived from its settings",
+        "ours",
+        &[Fault, Heal, Restart, Change, Commit, Read],
+        liveness::ReadersProgress::applies,
+    ),
     row::<isr::CandidatesKept>(
         "candidates-kept",
         CheckKind::State,

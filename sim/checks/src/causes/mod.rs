@@ -180,6 +180,8 @@ pub struct Causes {
     pub context: Context,
     /// The detectors.
     pub detectors: Detectors,
+    /// The last block of each subject, closed at the event at which it was last seen.
+    recent_blocks: Vec<Taint>,
     /// The exits of clients.
     pub exits: Exits,
     /// The failures of stream threads.
@@ -247,6 +249,21 @@ impl Causes {
         self.taints.next_event();
         for block in self.blocks(model).into_iter().filter(|block| block.is_permanent || !is_settled) {
             self.taints.add(Taint { only_blocks: true, ..block.taint });
+        }
+    }
+
+    /// Lets what blocks progress now, or did at an earlier call, explain the anomalies of this event.
+    pub fn record_recent_blocks(&mut self, event: u64, model: &Model) {
+        let blocks = self.blocks(model);
+        self.recent_blocks
+            .retain(|old| blocks.iter().all(|block| block.taint.scope.subject != old.scope.subject));
+        self.recent_blocks.extend(blocks.into_iter().map(|block| Taint {
+            only_blocks: true,
+            closed: Some(event),
+            ..block.taint
+        }));
+        for taint in &self.recent_blocks {
+            self.taints.add_for_current_event(taint.clone());
         }
     }
 

@@ -26,6 +26,9 @@ impl Measurements {
         for reader in &mut self.readers {
             reader.stalls.retain(|stall| stall.to_us <= at.0);
         }
+        for group in self.share_groups.values_mut() {
+            group.stalls.retain(|stall| stall.to_us <= at.0);
+        }
         for group in self.groups.values_mut() {
             group.stalls.retain(|stall| stall.to_us <= at.0);
             let from_us = group.unconsumed_from_us;

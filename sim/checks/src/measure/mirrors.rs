@@ -51,23 +51,41 @@ fn lag<'a>(records: impl Iterator<Item = &'a Record>, at: Instant) -> MirrorLag 
     })
 }
 
-/// Returns the most records that were waiting for their copy at once, and the longest wait.
-/// Records from before the flow's first copy count only if it never made one.
-fn max_lag(sites: &SiteModel, flow: usize) -> MirrorLag {
-    let end = sites.lost.get(&sites.flows[flow].planned.from).map(|loss| loss.at).or(sites.completed_at);
-    let mut waits = Vec::new();
-    for copied in sites.copied.iter().filter(|one| one.flow == Some(flow)) {
-        // A record that never arrives has waited until the flow went past it.
-        let mut next_copy = end;
-        for one in copied.records.iter().rev().filter(|one| one.is_durable) {
-            next_copy = one.copied_at.or(next_copy);
-            waits.extend(one.waiting_since.zip(next_copy));
+/// Returns when each record of a partition began to wait for its copy and when it got it, in the order of the log. Records
+/// from before the flow's first copy count only if it never made one. The loss of either site ends the flow.
+fn waits(sites: &SiteModel, flow: &Flow, copied: &CopiedPartition) -> Vec<(Instant, Instant)> {
+    let losses = [flow.planned.from, flow.planned.to].map(|cluster| sites.lost.get(&cluster));
+    let end = losses.into_iter().flatten().map(|loss| loss.at).min().or(sites.completed_at);
+    let firsts = flow.partitions.values().filter_map(|own| Some(own.copies.first()?.at));
+    let period = firsts.min().unwrap_or(Instant::ZERO)..=end.unwrap_or(NEVER);
+    // A record that never arrives has waited until the flow went past it.
+    let (mut next_copy, mut waits) = (end, Vec::new());
+    for record in copied.records.iter().rev().filter(|record| record.is_durable) {
+        next_copy = record.copied_at.or(next_copy);
+        waits.extend(record.waiting_since.filter(|since| period.contains(since)).zip(next_copy));
+    }
+    waits.reverse();
+    waits
+}
+
+/// Returns the longest time for which records of a partition waited and a flow copied none, in microseconds.
+fn longest_stall_us(sites: &SiteModel, flow: usize) -> u64 {
+    let mut longest = 0;
+    for copied in sites.copied.iter().filter(|copied| copied.flow == Some(flow)) {
+        let mut progressed_at = Instant::ZERO;
+        for (since, copied_at) in waits(sites, &sites.flows[flow], copied) {
+            longest = longest.max(copied_at.0.saturating_sub(since.max(progressed_at).0));
+            progressed_at = progressed_at.max(copied_at);
         }
     }
-    let firsts = sites.flows[flow].partitions.values().filter_map(|own| Some(own.copies.first()?.at));
-    let started = firsts.min().unwrap_or(Instant::ZERO);
+    longest
+}
+
+/// Returns the most records that were waiting for their copy at once, and the longest wait.
+fn max_lag(sites: &SiteModel, flow: usize) -> MirrorLag {
+    let own = sites.copied.iter().filter(|copied| copied.flow == Some(flow));
     let (mut acks, mut copies): (Vec<_>, Vec<_>) =
-        waits.into_iter().filter(|(acked, _)| *acked >= started).unzip();
+        own.flat_map(|copied| waits(sites, &sites.flows[flow], copied)).unzip();
     let age_us =
         acks.iter().zip(&copies).map(|(acked, copied)| copied.0.saturating_sub(acked.0)).max().unwrap_or(0);
     acks.sort_unstable();
@@ -106,6 +124,7 @@ fn flow(sites: &SiteModel, index: usize) -> m::MirrorFlow {
             .map(|one| one.copies.len().saturating_sub(1 + one.other_offsets.len()) as u64)
             .sum(),
         max_lag: max_lag(sites, index),
+        longest_stall_us: longest_stall_us(sites, index),
         offsets,
         config_differences: config_differences(sites, flow),
         errors,
@@ -272,8 +291,10 @@ fn moved_groups(sites: &SiteModel, index: usize, flow: Option<usize>) -> BTreeMa
 /// Corrects the groups of a first cluster that was lost, whose checker has seen neither the loss nor a later failover.
 pub fn end_groups_of_lost_site(sites: &SiteModel, measured: &mut super::Measurements) {
     let Some(loss) = sites.lost.get(&0) else { return };
-    measured.groups.retain(|id, _| sites.groups_at.is_none() || !sites.groups.contains_key(id.as_str()));
-    for stall in measured.groups.values_mut().flat_map(|group| &mut group.stalls) {
-        stall.is_resolved &= stall.to_us < loss.at.as_micros();
+    for (id, group) in &mut measured.groups {
+        let has_moved = sites.groups_at.is_some() && sites.groups.contains_key(id.as_str());
+        for stall in &mut group.stalls {
+            stall.is_resolved = has_moved || stall.is_resolved && stall.to_us < loss.at.as_micros();
+        }
     }
 }

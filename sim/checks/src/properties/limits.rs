@@ -1,9 +1,10 @@
 //! The `within-limits` check: what clients experienced stays within the limits that the scenario sets.
 
-use reports::model::{SiteFailover, WITHIN_LIMITS};
+use reports::model::{MirrorFlow, SiteFailover, WITHIN_LIMITS};
 use reports::time::seconds;
 use state::{CheckerConfig, EndOfRun, Model};
 
+use crate::measure::readers::ReaderProgress;
 use crate::{Check, Findings, Interest, Measurements, Violation};
 
 /// A measured value with its description and the consumer group concerned.
@@ -18,7 +19,7 @@ impl WithinLimits {
     pub const BOUNDS: &[(&str, bool)] =
         &[("max_unavailable", true), ("max_lag", false), ("max_dropped", false)];
 
-    /// Why `max_lag` is not verified in a cluster without a group.
+    /// Why `max_lag` is not verified in a cluster without a reader.
     pub const NO_GROUP: &str = "max_lag cannot be checked: no consumer group ran";
 
     /// Returns whether the scenario sets a limit.
@@ -42,8 +43,12 @@ impl Check for WithinLimits {
         for ((name, is_duration), measure) in Self::BOUNDS.iter().zip([outages, lags, dropped]) {
             let Some(limit) = model.config().bound(WITHIN_LIMITS, name) else { continue };
             let values = measure(measured);
-            if failovers(measured).any(|failover| *name != "max_lag" || !failover.groups.is_empty()) {
-                let reason = "the clients that a failover moves are not measured throughout the run";
+            let has_lost_readers = end.sites.as_ref().is_some_and(|sites| sites.lost_readers() > 0);
+            if *is_duration
+                && (has_lost_readers
+                    || failovers(measured).any(|failover| failover.recovery_time_us.is_none()))
+            {
+                let reason = "a client never resumed after a failover or the loss of its site";
                 findings.unverified.push(format!("{name} cannot be confirmed: {reason}"));
             } else if values.is_empty() && *name == "max_lag" {
                 findings.unverified.push(Self::NO_GROUP.to_owned());
@@ -91,6 +96,9 @@ fn outages(measured: &Measurements) -> Vec<Measured> {
             all.push((us, seen, reader.group.clone()));
         }
     }
+    for MirrorFlow { from, to, longest_stall_us: us, .. } in flows(measured) {
+        all.push((*us, format!("the flow from {from} to {to} made no progress for {}", seconds(*us)), None));
+    }
     for SiteFailover { to, writes_unavailable_us, groups, .. } in failovers(measured) {
         let stopped = |what: &str, us| {
             (us, format!("{what} stopped for {} in the failover to {to}", seconds(us)), None)
@@ -105,14 +113,27 @@ fn outages(measured: &Measurements) -> Vec<Measured> {
     all
 }
 
+fn flows(measured: &Measurements) -> impl Iterator<Item = &MirrorFlow> {
+    measured.mirroring.iter().flat_map(|all| &all.flows)
+}
+
 fn failovers(measured: &Measurements) -> impl Iterator<Item = &SiteFailover> {
     measured.mirroring.iter().flat_map(|all| &all.failovers)
 }
 
 fn lags(measured: &Measurements) -> Vec<Measured> {
-    let lags =
-        measured.readers.iter().filter_map(|reader| Some((reader.group.as_ref()?, reader.max_lag.records)));
-    lags.map(|(id, lag)| (lag, format!("the lag of group {id} reached {lag}"), Some(id.clone()))).collect()
+    let mut all = Vec::new();
+    for MirrorFlow { from, to, max_lag, .. } in flows(measured) {
+        all.push((
+            max_lag.records,
+            format!("the lag of the flow from {from} to {to} reached {}", max_lag.records),
+            None,
+        ));
+    }
+    for ReaderProgress { name, group, max_lag, .. } in &measured.readers {
+        all.push((max_lag.records, format!("the lag of {name} reached {}", max_lag.records), group.clone()));
+    }
+    all
 }
 
 fn dropped(measured: &Measurements) -> Vec<Measured> {

@@ -68,6 +68,10 @@ impl ReaderTracker {
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
         self.track_records(event, model);
         self.track_assignments(event, model);
+        if matches!(event.data, EventData::World(_)) {
+            self.unassigned_since.retain(|(group, _), _| !model.is_on_other_cluster(group));
+            self.undelivered_since.retain(|(group, _), _| !model.is_on_other_cluster(group));
+        }
     }
 
     fn track_records(&mut self, event: &TraceEvent, model: &Model) {

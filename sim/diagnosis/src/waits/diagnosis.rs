@@ -52,6 +52,9 @@ impl Diagnosis<'_> {
             return Some(reason);
         }
         let no_coordinator = self.unavailable_coordinator();
+        if reader.planned.is_share_group {
+            return self.of_share_group().or(no_coordinator);
+        }
         if no_coordinator.is_none()
             && let Some(reason) = self.slow_poll().or_else(|| self.dropped_connection())
         {
@@ -68,6 +71,44 @@ impl Diagnosis<'_> {
             Some((owner, _)) if kind == StallKind::Commit => no_coordinator.or_else(|| self.of_commit(owner)),
             Some((owner, _)) => self.of_processing(owner, no_coordinator),
         }
+    }
+
+    /// Returns why no member of a share group finishes a record.
+    fn of_share_group(&self) -> Option<Reason> {
+        let Diagnosis { reader, partition, model, .. } = *self;
+        let log = self.log();
+        if let Some(host) = self.paused_consumer() {
+            return Some(Reason::Paused(host));
+        }
+        let Some(leader) = model.leader_of(log).filter(|leader| model.is_running(*leader)) else {
+            return Some(Reason::NoLeader);
+        };
+        let key = (reader.planned.group.as_deref()?.into(), partition.log);
+        if let Some(state) = model.share_state_log(&key).filter(|state| !model.is_writable(model.log(*state)))
+        {
+            return Some(Reason::UnavailableOutput(state));
+        }
+        if let Some(fault) =
+            reader.planned.hosts.iter().chain([&leader]).find_map(|host| self.fault_at(*host))
+        {
+            return Some(Reason::Network(fault));
+        }
+        let next = self.processed.wait?.offset;
+        if let Some(first) = model.first_unstable_offset(log)
+            && reader.planned.is_read_committed
+            && first <= next
+        {
+            return Some(open_transaction(log, first, model));
+        }
+        model
+            .shares()
+            .partitions
+            .get(&key)?
+            .loads
+            .get(&leader)?
+            .acquired
+            .contains(next)
+            .then_some(Reason::Acquired)
     }
 
     fn log(&self) -> &LogModel {

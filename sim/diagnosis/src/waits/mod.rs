@@ -74,7 +74,9 @@ impl WaitReasons {
         if *sampled_at > self.sampled_at {
             let elapsed = *sampled_at - std::mem::replace(&mut self.sampled_at, *sampled_at);
             for (reader, progress) in self.readers.iter_mut().zip(all) {
-                reader.sample(progress, elapsed, &meter.commit_times, &self.faults, model);
+                if !reader.planned.hosts.is_empty() {
+                    reader.sample(progress, elapsed, &meter.commit_times, &self.faults, model);
+                }
             }
         }
         match (&event.data, event.host) {
@@ -128,6 +130,16 @@ impl WaitReasons {
     ) {
         self.add_readers(progress);
         for (reader, progress) in self.readers.into_iter().zip(&progress.all) {
+            // An external client may just have finished its work, so its waits count only against limits.
+            if reader.planned.hosts.is_empty() {
+                continue;
+            }
+            if let Some(id) = reader.planned.group.clone().filter(|_| reader.planned.is_share_group) {
+                let (mut waits, group) = (Group::default(), measured.share_groups.entry(id).or_default());
+                symptoms.extend(reader.finish(progress, &mut waits, now, &self.faults, model));
+                (group.stalls, group.max_lag) = (waits.stalls, waits.max_lag);
+                continue;
+            }
             if let Some(id) = reader.planned.group.clone() {
                 let group = measured.groups.entry(id).or_default();
                 symptoms.extend(reader.finish(progress, group, now, &self.faults, model));

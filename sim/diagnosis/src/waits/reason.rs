@@ -74,6 +74,8 @@ pub(super) enum Reason {
     NoStartOffset,
     NoLeader,
     Redelivery,
+    /// A member of a share group has acquired the records, and has neither accepted nor rejected them.
+    Acquired,
     /// A member leaves the group because its processing exceeds `max.poll.interval.ms`. Holds the text to report
     /// and the remedy.
     SlowPoll(String, Suggestion),

@@ -133,6 +133,7 @@ impl Subject<'_> {
                 "setting the group's offsets before it starts",
             ),
             Reason::NoLeader => plain("the partition had no running leader"),
+            Reason::Acquired => plain("the records were acquired and not acknowledged"),
             Reason::Redelivery => plain("the same records were delivered again"),
             Reason::SlowPoll(setting, fix) => advised(setting, fix.clone()),
             Reason::Processing => self.processing(),

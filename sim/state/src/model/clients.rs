@@ -47,7 +47,7 @@ pub struct Client {
     /// The time of the last poll that returned records.
     pub polled_at: Instant,
     /// The time at which the client last started.
-    pub(super) started_at: Instant,
+    pub started_at: Instant,
     /// The time at which the client last stopped.
     pub stopped_at: Option<Instant>,
     /// The time that the client took to process the records of its last processed poll.

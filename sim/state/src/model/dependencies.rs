@@ -97,6 +97,18 @@ impl Model {
             || self.topics_read_by(host).into_iter().any(is_behind_transaction)
     }
 
+    /// Returns whether a stream thread has not started, and an open transaction keeps its instance from reading a global
+    /// table to its end.
+    pub fn awaits_global_transaction(&self, host: HostId) -> bool {
+        let Some(stream) = self.config.group_of(host).and_then(|name| self.config.streams.get(name)) else {
+            return false;
+        };
+        !self.client(host).is_thread_started
+            && self.logs().any(|(_, log)| {
+                stream.is_global(&log.id.partition.topic) && self.first_unstable_offset(log).is_some()
+            })
+    }
+
     /// Returns whether every broker runs and serves, so that a new client can bootstrap from any of them.
     pub fn are_all_brokers_available(&self) -> bool {
         self.known_brokers().all(|(node, host)| {

@@ -79,7 +79,6 @@ impl Model {
             WorldEvent::GroupMoved { group } => {
                 let moved = super::ContributingEvent::event(event, format!("a failover moves group {group}"));
                 self.moved_groups.insert(group.clone(), moved);
-                self.departures.insert(group.clone());
             }
             WorldEvent::Started { .. }
                 if let Some(group) = event.host.and_then(|host| self.config.group_of(host))
@@ -108,11 +107,6 @@ impl Model {
         {
             spec.topics.append(&mut spec.failback_topics);
         }
-    }
-
-    /// Returns whether a group is on another cluster, or has been there since it first ran on this one.
-    pub fn has_been_away(&self, group: &str) -> bool {
-        self.departures.contains(group) || self.awaits_failover(group)
     }
 
     /// Returns whether a failover has moved a group away from this cluster, or has yet to move it here.

@@ -130,8 +130,6 @@ pub struct Model {
     pub moved_groups: VecMap<String, ContributingEvent>,
     /// The event at which a failover last moved each group to this cluster.
     pub arrivals: VecMap<String, u64>,
-    /// The groups that a failover has ever moved away.
-    departures: VecSet<String>,
     out_of_service: VecMap<HostId, OutOfService>,
     data_work: data_work::DataWork,
     disturbances: disturbances::Disturbances,
@@ -183,7 +181,6 @@ impl Model {
             ledger: Default::default(),
             moved_groups: VecMap::new(),
             arrivals: VecMap::new(),
-            departures: VecSet::new(),
             out_of_service: VecMap::new(),
             data_work: data_work::DataWork::default(),
             disturbances: disturbances::Disturbances::default(),

@@ -1,4 +1,4 @@
-//! The lag of a consumer group: the committed records above its committed offsets.
+//! The lag of a reader: the records above its committed offsets. Without such offsets, those that it has not finished.
 
 use broker::ids::Offset;
 use broker::time::Instant;
@@ -14,6 +14,10 @@ const MAX_SAMPLES: usize = 60;
 pub struct PartitionLag {
     /// The group's committed offset, or else the offset at which it starts.
     pub committed: Offset,
+    /// The number of records above that offset which a share group has finished (KIP-1226).
+    pub(super) finished_ahead: u64,
+    /// The part of the lag that is in the sum of the reader.
+    summed: u64,
     /// The offsets that `records` covers.
     counted: (Offset, Offset),
     records: u64,
@@ -53,12 +57,19 @@ impl GroupLag {
     /// Updates the lag after a partition's log or committed offset has changed.
     pub fn update(&mut self, partition: &mut PartitionLag, log: &LogModel, now: Instant) {
         self.sample_until(now);
-        self.records -= partition.records;
+        self.records -= partition.summed;
         partition.update(log);
-        self.records += partition.records;
+        partition.summed = partition.records.saturating_sub(partition.finished_ahead);
+        self.records += partition.summed;
         if self.records > self.max.records {
             self.max = Lag { t_us: now.0, records: self.records };
         }
+    }
+
+    /// Records that the reader has no partitions from now on.
+    pub fn clear(&mut self, now: Instant) {
+        self.sample_until(now);
+        self.records = 0;
     }
 
     /// Takes the samples that are due up to `now`.

@@ -4,10 +4,12 @@
 //! |---|---|
 //! | `planned.rs` | the settings of each kind of reader |
 //! | `reader.rs` | the positions and stalls of one reader |
+//! | `events.rs` | the events that move each kind of reader |
 //! | `cursor.rs` | an offset, and the time since which records wait at it |
 //! | `lag.rs` | the maximum and the samples of a reader's lag |
 
 mod cursor;
+mod events;
 mod lag;
 mod planned;
 mod reader;
@@ -15,7 +17,9 @@ mod reader;
 use broker::collections::VecMap;
 use broker::ids::Offset;
 use broker::time::{Duration, Instant};
+use broker::trace::Observation;
 use plan::HostId;
+use plan::history::{ExternalEvent, HistoryEvent};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{Model, Step};
 
@@ -44,6 +48,12 @@ impl Readers {
         now >= self.sampled_at + SAMPLE_INTERVAL
     }
 
+    /// Returns whether records have waited for a reader for more than a few seconds.
+    pub fn has_long_wait(&self, now: Instant) -> bool {
+        let mut positions = self.all.iter().flat_map(|reader| reader.positions.values());
+        positions.any(|position| position.processed.wait.is_some_and(|wait| now - wait.since > GRACE / 2))
+    }
+
     /// Ends the waits for records that can no longer be read. Call it before [`Self::observe`].
     pub(super) fn cancel_waits(&mut self, step: &Step, model: &Model) {
         if step.topic_deletion.is_some() {
@@ -57,17 +67,49 @@ impl Readers {
 
     /// Processes one event.
     pub(super) fn observe(&mut self, event: &TraceEvent, model: &Model) -> Option<()> {
+        if let EventData::World(WorldEvent::GroupMoved { group }) = &event.data {
+            self.all.iter_mut().find(|reader| reader.planned.group.as_ref() == Some(group))?.leave(model);
+        }
         let host = event.host?;
         match &event.data {
+            EventData::Client(HistoryEvent::External(ExternalEvent::Joining { group, .. })) => {
+                _ = self.of_group(group, false, model)
+            }
+            EventData::Client(HistoryEvent::External(data)) => {
+                for reader in &mut self.all {
+                    reader.on_external_event(data, model);
+                }
+            }
+            EventData::Node(Observation::Share(share)) => {
+                self.of_group(&share.group, true, model).on_share_event(share, model)?
+            }
             EventData::Client(data) => self.all[*self.indexes.get(&host)?].observe(host, data, model)?,
             EventData::World(WorldEvent::Started { .. }) if !self.indexes.contains_key(&host) => {
-                let planned = PlannedReader::of(host, model.config())?;
-                self.indexes.extend(planned.hosts.iter().map(|host| (*host, self.all.len())));
-                self.all.push(Reader::start(self.all.len(), planned, model));
+                self.start(PlannedReader::of(host, model.config())?, model);
+            }
+            EventData::World(WorldEvent::Started { .. }) if self.all[self.indexes[&host]].is_away => {
+                self.all[self.indexes[&host]].arrive(PlannedReader::of(host, model.config())?, model);
             }
             _ => {}
         }
         Some(())
+    }
+
+    /// Adds a reader that starts now, and returns its index.
+    fn start(&mut self, planned: PlannedReader, model: &Model) -> usize {
+        let index = self.all.len();
+        self.indexes.extend(planned.hosts.iter().map(|host| (*host, index)));
+        self.all.push(Reader::start(index, planned, model));
+        index
+    }
+
+    /// Returns the reader of a group. One that is not known yet has been started by an external client.
+    fn of_group(&mut self, id: &str, is_share_group: bool, model: &Model) -> &mut Reader {
+        let known = self.all.iter().position(|reader| reader.planned.group.as_deref() == Some(id));
+        let index = known.unwrap_or_else(|| {
+            self.start(PlannedReader::of_any_group(id, is_share_group, model.config()), model)
+        });
+        &mut self.all[index]
     }
 
     /// Passes the stalls that have just ended to an observer.
@@ -92,10 +134,6 @@ impl Readers {
 
     /// Ends the run at this time.
     pub(super) fn finish(&mut self, now: Instant, model: &Model) -> Vec<ReaderProgress> {
-        let mut all = Vec::from_iter(self.all.iter_mut().map(|reader| reader.finish(now, model)));
-        // Only the simulated members on this cluster were observed.
-        let is_partial = |id: &String| model.is_mixed_group(id) || model.has_been_away(id);
-        all.retain(|reader| !reader.group.as_ref().is_some_and(is_partial));
-        all
+        self.all.iter_mut().map(|reader| reader.finish(now, model)).collect()
     }
 }

@@ -2,7 +2,7 @@
 
 use broker::ids::TopicPartition;
 use broker::time::Duration;
-use plan::HostId;
+use plan::{HostId, PlannedShareMember};
 use state::{CheckerConfig, ConsumerSpec};
 
 /// The settings of a reader.
@@ -10,7 +10,9 @@ use state::{CheckerConfig, ConsumerSpec};
 pub struct PlannedReader {
     /// `group.id`; `None` for a consumer without a group.
     pub group: Option<String>,
-    /// The hosts of its members.
+    /// Whether it is a share group, whose members finish records in any order and commit no offsets (KIP-932).
+    pub is_share_group: bool,
+    /// The hosts of its simulated members. A group of external clients has none.
     pub hosts: Vec<HostId>,
     /// `isolation.level=read_committed`.
     pub is_read_committed: bool,
@@ -35,6 +37,9 @@ impl PlannedReader {
         if let Some(id) = config.group_of(host) {
             return Some(Self::of_group(id, config));
         }
+        if let Some((id, _)) = config.share_group_of(host) {
+            return Some(Self::of_share_group(id, config));
+        }
         config
             .consumers
             .iter()
@@ -57,6 +62,32 @@ impl PlannedReader {
             skips_existing: spec.skipping_reset_policy.is_some(),
             ..PlannedReader::default()
         }
+    }
+
+    fn of_share_group(id: &str, config: &CheckerConfig) -> PlannedReader {
+        let group = &config.share_groups[id];
+        let processing_us = group.members.iter().map(PlannedShareMember::max_processing_us).max();
+        PlannedReader {
+            group: Some(id.to_owned()),
+            is_share_group: true,
+            hosts: group.members.iter().map(|member| member.host).collect(),
+            is_read_committed: group.is_read_committed(),
+            topics: group.members.iter().flat_map(|member| member.topics.clone()).collect(),
+            skips_existing: group.reset_policy() != "earliest",
+            processing_time: Duration::from_micros(processing_us.unwrap_or(0)),
+            ..PlannedReader::default()
+        }
+    }
+
+    /// Returns a group by its id. If the plan lacks it, its partitions are learned from the requests of its members.
+    pub(super) fn of_any_group(id: &str, is_share_group: bool, config: &CheckerConfig) -> PlannedReader {
+        if config.groups.contains_key(id) {
+            return Self::of_group(id, config);
+        }
+        if config.share_groups.contains_key(id) {
+            return Self::of_share_group(id, config);
+        }
+        PlannedReader { group: Some(id.to_owned()), is_share_group, ..PlannedReader::default() }
     }
 
     fn of_consumer(spec: &ConsumerSpec) -> PlannedReader {

@@ -1,13 +1,13 @@
 //! The positions, stalls and lag of one reader.
 
+use std::ops::Range;
+
 use broker::collections::VecMap;
 use broker::ids::Offset;
 use broker::time::{Duration, Instant};
-use plan::HostId;
-use plan::history::{HistoryEvent, PositionReason};
 use reports::model::{Lag, Stall, StallKind};
-use scenarios::model::OnFailure;
 use state::Model;
+use state::ranges::RangeSet;
 
 use super::PlannedReader;
 use super::cursor::{Cursor, Wait};
@@ -26,6 +26,12 @@ pub struct Position {
     /// How far the application has finished the records.
     pub processed: Cursor,
     committed: Cursor,
+    /// The offsets that a share group has finished, also beyond `processed`.
+    finished: RangeSet,
+    /// When the reader last finished a new record.
+    pub progressed_at: Option<Instant>,
+    /// When the partition was created, or the reader started if that was later.
+    pub since: Instant,
     /// The records above the committed offset.
     pub lag: PartitionLag,
 }
@@ -78,7 +84,9 @@ impl Stalled {
 /// What the limits of `[expect]` need to know about a reader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReaderProgress {
-    /// `group.id`; `None` for a consumer without a group.
+    /// Its name in messages.
+    pub name: String,
+    /// `group.id`, if it has one.
     pub group: Option<String>,
     /// The longest wait for processing that ended, and the longest that did not.
     pub stalls: Vec<Stall>,
@@ -96,6 +104,8 @@ pub struct Reader {
     /// When its first process started.
     pub started: Instant,
     has_progressed: bool,
+    /// Whether a failover has moved it to another cluster.
+    pub(super) is_away: bool,
     /// Its position in each partition, by the index of the log.
     pub positions: VecMap<usize, Position>,
     /// Its lag, summed over the partitions.
@@ -109,60 +119,97 @@ pub struct Reader {
 impl Reader {
     /// Creates a reader whose first process starts now.
     pub(super) fn start(index: usize, planned: PlannedReader, model: &Model) -> Reader {
-        let mut reader = Reader { index, planned, started: model.now(), ..Reader::default() };
-        for (index, log) in model.logs() {
-            if reader.planned.skips_existing {
-                reader.skip_to(index, log.committed.end(), model);
-            }
-            reader.refresh(index, model);
-        }
+        let mut reader = Reader { index, ..Reader::default() };
+        reader.arrive(planned, model);
         reader
+    }
+
+    /// Records that the reader starts on this cluster, or returns to it. MirrorMaker may have committed offsets for it.
+    pub(super) fn arrive(&mut self, planned: PlannedReader, model: &Model) {
+        (self.planned, self.started, self.is_away, self.has_progressed) =
+            (planned, model.now(), false, false);
+        for (index, log) in model.logs() {
+            let key = self.planned.group.as_deref().map(|id| (id.into(), log.id.partition.clone()));
+            let start = match key.and_then(|key| Some(model.commits(&key).last()?.offset)) {
+                Some(committed) => committed,
+                None if self.planned.skips_existing => log.committed.end(),
+                None => 0,
+            };
+            self.skip_to(index, start, model);
+        }
+    }
+
+    /// Records that a failover moves the reader to another cluster, which ends its waits and its lag on this one.
+    pub(super) fn leave(&mut self, model: &Model) {
+        for stall in self.waits(model.now()) {
+            self.record(stall);
+        }
+        (self.is_away, self.positions) = (true, VecMap::new());
+        self.lag.clear(model.now());
     }
 
     /// Returns the position in a log, unless the reader does not read it.
     fn position(&mut self, log: usize, model: &Model) -> Option<&mut Position> {
-        self.planned.reads(&model.log(log).id.partition).then(|| self.positions.entry(log).or_default())
+        if !self.is_away && self.planned.reads(&model.log(log).id.partition) {
+            self.subscribe(log, model);
+        }
+        self.positions.get_mut(&log)
+    }
+
+    /// Records that the reader reads a log.
+    pub(super) fn subscribe(&mut self, log: usize, model: &Model) {
+        self.positions.entry(log).or_insert_with(|| Position { since: model.now(), ..Position::default() });
+    }
+
+    /// Records that a share group has finished these offsets. Any new one is progress, whatever waits before it.
+    pub(super) fn finish_records(&mut self, index: usize, offsets: Range<Offset>, model: &Model) {
+        let (log, is_read_committed) = (model.log(index), self.planned.is_read_committed);
+        let Some(position) = self.position(index, model) else { return };
+        let (next, end) = (position.processed.next, log.committed.end());
+        let (from, to) = (offsets.start.max(next), offsets.end.min(end));
+        if position.finished.gaps(from, to).is_empty() {
+            return;
+        }
+        position.finished.insert_range(from, to);
+        let mut open = position.finished.gaps(next.max(log.start), end).into_iter();
+        let first =
+            open.find_map(|(from, to)| log.first_readable(from, to, is_read_committed)).unwrap_or(end);
+        let ahead = position.finished.overlaps(first, end).into_iter();
+        position.lag.finished_ahead =
+            ahead.map(|(from, to)| log.committed.count_data_records(from, to)).sum();
+        (position.processed.next, position.lag.committed) = (first, first);
+        if let Some(wait) = position.processed.wait.take() {
+            self.on_progress(
+                Stalled { kind: StallKind::Processing, log: index, wait, to: model.now() },
+                next == 0,
+            );
+        }
+        self.refresh(index, model);
+    }
+
+    /// Records that a wait has ended with progress. `is_first` is set for the first records of a partition.
+    fn on_progress(&mut self, stall: Stalled, is_first: bool) {
+        let is_joining = (is_first || !self.has_progressed) && stall.to - self.started < GRACE;
+        self.has_progressed = true;
+        if stall.kind == StallKind::Processing {
+            self.positions.entry(stall.log).or_default().progressed_at = Some(stall.to);
+        }
+        if !is_joining {
+            self.record(stall);
+        }
+    }
+
+    /// Returns `group ID`, or the name of a consumer without a group.
+    pub fn name(&self, model: &Model) -> String {
+        match &self.planned.group {
+            Some(id) => format!("group {id}"),
+            None => model.name(self.planned.hosts[0]),
+        }
     }
 
     /// Returns how far the application has finished the records of a log.
     pub fn processed(&self, log: usize) -> Cursor {
         self.positions.get(&log).map(|position| position.processed).unwrap_or_default()
-    }
-
-    /// Processes an event of one of the reader's clients.
-    pub(super) fn observe(&mut self, host: HostId, data: &HistoryEvent, model: &Model) -> Option<()> {
-        let is_transactional = self.planned.is_transactional;
-        match data {
-            HistoryEvent::Polled { partition, records }
-                if !is_transactional && !self.planned.processing_members.contains(&host) =>
-            {
-                self.advance(StallKind::Processing, model.log_of(partition)?, records.last()?.0 + 1, model)
-            }
-            HistoryEvent::Processed { partition, offsets: (_, to) }
-            | HistoryEvent::Positioned { partition, offset: to, reason: PositionReason::Sought }
-                if !is_transactional =>
-            {
-                self.advance(StallKind::Processing, model.log_of(partition)?, *to, model)
-            }
-            HistoryEvent::Positioned {
-                partition,
-                offset,
-                reason: PositionReason::Start | PositionReason::Reset | PositionReason::Committed,
-            } => self.skip_to(model.log_of(partition)?, *offset, model),
-            HistoryEvent::RecordProcessed { partition, offset }
-            | HistoryEvent::ProcessingFailed { partition, offset, reaction: OnFailure::Skip } => {
-                self.advance(StallKind::Processing, model.log_of(partition)?, offset + 1, model)
-            }
-            HistoryEvent::OffsetsCommitted { offsets, .. } => {
-                for (partition, offset) in offsets {
-                    if let Some(log) = model.log_of(partition) {
-                        self.on_commit(log, *offset, is_transactional, model);
-                    }
-                }
-            }
-            _ => {}
-        }
-        Some(())
     }
 
     /// Updates a partition's lag, and starts timing the records that await processing or an offset commit. Call it
@@ -171,10 +218,13 @@ impl Reader {
         let (log, now) = (model.log(index), model.now());
         let Some(position) = self.position(index, model) else { return };
         position.processed.expect(log, log.committed.end(), now);
-        if let Some(position) = self.positions.get_mut(&index).filter(|_| self.planned.group.is_some()) {
+        let Some(position) = self.positions.get_mut(&index) else { return };
+        if self.planned.group.is_none() {
+            position.lag.committed = position.processed.next;
+        } else if !self.planned.is_share_group {
             position.committed.expect(log, position.processed.next, now);
-            self.lag.update(&mut position.lag, log, now);
         }
+        self.lag.update(&mut position.lag, log, now);
     }
 
     /// Records that a log lost its records from offset `from` on. Records that reuse those offsets count as unread.
@@ -182,6 +232,9 @@ impl Reader {
         let Some(position) = self.positions.get_mut(&log) else { return };
         position.processed.rewind(from);
         position.committed.rewind(from);
+        for (start, end) in std::mem::take(&mut position.finished).overlaps(0, from) {
+            position.finished.insert_range(start, end);
+        }
         position.lag.invalidate();
     }
 
@@ -194,11 +247,11 @@ impl Reader {
     }
 
     /// Records that the reader continues at this offset and does not want the records below it.
-    fn skip_to(&mut self, log: usize, offset: Offset, model: &Model) {
+    pub(super) fn skip_to(&mut self, log: usize, offset: Offset, model: &Model) {
         self.on_commit(log, offset, true, model);
     }
 
-    fn on_commit(&mut self, log: usize, offset: Offset, finishes_records: bool, model: &Model) {
+    pub(super) fn on_commit(&mut self, log: usize, offset: Offset, finishes_records: bool, model: &Model) {
         let Some(position) = self.position(log, model) else { return };
         position.lag.committed = offset;
         self.advance(StallKind::Commit, log, offset, model);
@@ -207,17 +260,13 @@ impl Reader {
         }
     }
 
-    fn advance(&mut self, kind: StallKind, log: usize, to: Offset, model: &Model) {
+    pub(super) fn advance(&mut self, kind: StallKind, log: usize, to: Offset, model: &Model) {
         let Some(position) = self.position(log, model) else { return };
         let is_first = position.processed.next == 0;
         if let Some(wait) =
             position.cursor(kind).advance(to.min(model.log(log).committed.end()), model.log(log).start)
         {
-            let is_joining = (is_first || !self.has_progressed) && model.now() - self.started < GRACE;
-            self.has_progressed = true;
-            if !is_joining {
-                self.record(Stalled { kind, log, wait, to: model.now() });
-            }
+            self.on_progress(Stalled { kind, log, wait, to: model.now() }, is_first);
         }
         self.refresh(log, model);
     }
@@ -275,6 +324,11 @@ impl Reader {
         stalls.extend(
             open.iter().min_by_key(|stall| stall.wait.since).map(|stall| stall.reported(false, model)),
         );
-        ReaderProgress { group: self.planned.group.clone(), stalls, max_lag: self.lag.max }
+        ReaderProgress {
+            name: self.name(model),
+            group: self.planned.group.clone(),
+            stalls,
+            max_lag: self.lag.max,
+        }
     }
 }

@@ -247,7 +247,7 @@ fn the_reads_of_simulated_and_external_members_add_up() {
     for (fetched, expected) in [(8, Held), (7, Violated)] {
         assert_eq!(mixed_group(fetched, 0).verdict_undrained("commits-behind-reads").result, expected);
     }
-    assert!(mixed_group(8, 0).finish().measurements.readers.is_empty());
+    assert_eq!(mixed_group(8, 0).finish().measurements.readers.len(), 1);
 }
 
 #[test]

@@ -390,6 +390,7 @@ impl PartitionsReassigned {
             model.cluster().state(*member) == HostState::Up
                 && group.refusals.iter().all(|(refused, _)| refused != member)
                 && model.stopped_list(*member).is_none()
+                && !model.awaits_global_transaction(*member)
         };
         (!self.has_only_new_members(group) || group.members.iter().any(can_join))
             && !group.members.iter().any(is_paused)

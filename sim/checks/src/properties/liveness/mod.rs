@@ -11,6 +11,7 @@
 //! | `overall.rs`, `permanent.rs` | `liveness` |
 //! | `partitions.rs` | `brokers-unfenced`, `isr-proposals-resolve`, `replicas-converge`, `reassignment-completes`, `isr-full` |
 //! | `quorum.rs` | `metadata-converges`, `quorum-leader-elected`, `quorum-progress`, `voter-changes-complete`, `prospective-leaves` |
+//! | `readers.rs` | `readers-progress` |
 
 mod clients;
 mod failover;
@@ -18,6 +19,7 @@ mod overall;
 mod partitions;
 mod permanent;
 mod quorum;
+mod readers;
 
 pub use clients::{GroupsConverge, WritesResolve};
 pub use failover::{LeaderElected, PartitionsReassigned};
@@ -28,6 +30,7 @@ pub use partitions::{
 pub use quorum::{
     MetadataConverges, ProspectiveLeaves, QuorumLeaderElected, QuorumProgress, VoterChangesComplete,
 };
+pub use readers::ReadersProgress;
 
 use broker::ids::NodeId;
 use broker::time::{Duration, Instant};
