@@ -3,6 +3,7 @@
 //! A defect that the scenario corrects explains nothing.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::defects::TieringDefect;
@@ -15,7 +16,7 @@ use plan::trace::EventData;
 use plan::{Fix, HostId, Misconfiguration};
 use reports::model::CauseKind;
 use scenarios::model::Correction;
-use state::{ContributingEvent, Model, agreeing};
+use state::{ContributingEvent, LogModel, Model, agreeing};
 
 use crate::anomaly::{AnomalyKind, Reader, Subject};
 use crate::causes::behaviour::{
@@ -66,6 +67,34 @@ fn metadata_log(index: usize, model: &Model) -> Option<usize> {
     let count = model.logs_of(REMOTE_METADATA_TOPIC).count();
     let number = metadata_partition((id.topic_id, id.partition.partition), count);
     model.log_of(&TopicPartition::new(REMOTE_METADATA_TOPIC, number))
+}
+
+/// Returns whether an assigned replica lacks committed records below an offset.
+fn has_follower_below(log: &LogModel, offset: Offset, model: &Model) -> bool {
+    log.partition.iter().flat_map(|state| &state.replicas).any(|node| {
+        let replica = model.host_of(*node).and_then(|host| log.replica(host));
+        replica.is_none_or(|replica| replica.chain.divergence_offset(&log.committed) < offset)
+    })
+}
+
+/// Returns whether some reader of a log is not known to have reached an offset.
+fn has_reader_below(index: usize, offset: Offset, model: &Model) -> bool {
+    let (config, log) = (model.config(), model.log(index));
+    let partition = &log.id.partition;
+    let position = |host: &HostId| model.client(*host).reads.get(&index)?.position;
+    let share_start = |id: &Arc<str>| {
+        Some(model.shares().partitions.get(&(id.clone(), index))?.loads.get(&model.leader_of(log)?)?.start)
+    };
+    let consumers = config.consumers.iter().filter(|consumer| consumer.reads(partition));
+    let groups = config.groups.values().filter(|group| group.subscribes_to(&partition.topic));
+    let share_groups = config.share_groups.iter().filter(|(_, group)| group.subscribes_to(&partition.topic));
+    let mut positions = (consumers.map(|consumer| position(&consumer.host)))
+        .chain(groups.map(|group| group.members.iter().filter_map(position).min()))
+        .chain(share_groups.map(|(id, _)| share_start(id)));
+    // The consumers that restore stores, and those of MirrorMaker, report no positions here.
+    config.has_streams()
+        || config.settings.has_mirrored_topics
+        || positions.any(|position| position < Some(offset))
 }
 
 /// Records why these offsets are in no tier.
@@ -138,12 +167,16 @@ impl Detector for Tiered {
                 };
                 let Some(taint) = taints.of(&Subject::Log(index)).find(is_cause) else { continue };
                 let block = Blocking::permanent(taint.clone());
-                if leader.is_some_and(|leader| leader.local_start == gap.end) {
+                if leader.is_some_and(|leader| leader.local_start == gap.end)
+                    && has_follower_below(log, gap.end, model)
+                {
                     all.extend(
                         [Subject::Isr(index), Subject::Remote(index)].map(|one| block.derive(one.whole())),
                     );
                 }
-                causes.push(block);
+                if has_reader_below(index, gap.end, model) {
+                    causes.push(block);
+                }
             }
             let is_forgotten = |taint: &&Taint| {
                 taint.cause == Cause::SegmentsForgotten(ForgottenSegments)
@@ -156,7 +189,9 @@ impl Detector for Tiered {
                     [Subject::Isr(index), Subject::Remote(index)].map(|one| block.derive(one.whole())),
                 );
                 let is_permanent = state.resets.0 >= log.start && state.resets.1 >= ENDLESS_RESETS;
-                causes.push(Blocking { is_permanent, ..block });
+                if has_reader_below(index, block.taint.scope.range.end, model) {
+                    causes.push(Blocking { is_permanent, ..block });
+                }
             }
             let groups = model.config().groups.keys().map(|name| Reader::Group(name.as_str().into()));
             let groups = groups.chain(model.config().share_groups.keys().cloned().map(Reader::Group));
@@ -356,7 +391,7 @@ impl Behaviour for TieringDefect {
             kind: CauseKind::TieringReenabled,
             recorded_when: "Tiered storage was turned off and on, and a replica deletes local records that are not in the store.",
             scope: "Those of them whose upload had begun before it was turned off. While the leader lacks them: the readers \
-                    of the partition, and followers that need them to start.",
+                    of the partition if one has not passed them, and followers that need them to start.",
             closes: "Never.",
             explains: "Lost records, offset resets, consumers and followers that stall",
             source: "recipe P43",
@@ -378,6 +413,11 @@ impl Behaviour for TieringDefect {
             explains: "Lost records, offset resets, consumers and followers that stall",
             source: "recipe P45",
         },
+    ];
+
+    const LIMITS: &[&str] = &[
+        "While one reader has not passed offsets that are in neither tier, they explain a stall of any reader of \
+        that partition.",
     ];
 
     fn kind(&self) -> CauseKind {
