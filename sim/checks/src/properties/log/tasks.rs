@@ -220,7 +220,7 @@ fn call_time(host: HostId, model: &Model) -> Option<Duration> {
     let logs = model.logs().filter(|(_, log)| !log.remote.segments.is_empty()).count() as u64;
     Some(
         Duration::from_micros(usual_range(&store.latency).1.saturating_mul(1 + logs / threads))
-            + config.round_trip * 8,
+            + model.round_trip() * 8,
     )
 }
 
@@ -354,8 +354,9 @@ impl Check for TasksOnTime {
             (EventData::World(WorldEvent::FaultFired { kind, targets, .. }), _) => {
                 let has_node = targets.is_empty() && !kind.is_instant()
                     || targets.iter().any(|host| model.is_server(*host));
+                let is_minor = step.fault.as_ref().is_some_and(|fault| fault.size.is_some());
                 self.may_lose_requests |=
-                    has_node && !matches!(kind, FaultType::ObjectStore | FaultType::Shutdown);
+                    !is_minor && has_node && !matches!(kind, FaultType::ObjectStore | FaultType::Shutdown);
             }
             _ => {}
         }
@@ -389,7 +390,9 @@ impl Check for TasksOnTime {
                 }
                 findings.count_comparison(1);
                 match earlier.filter(|(offset, since, _)| reached < due.min(*offset) && from <= *since) {
-                    Some((_, since, deadline)) if now > deadline + model.nodes_clock_loss() => {
+                    Some((_, since, deadline))
+                        if now > deadline + model.nodes_clock_loss() + model.fault_delay() =>
+                    {
                         let summary = format!(
                             "offset {reached} of {} on {} has been due for {} ms, expected it to be {} within {} ms",
                             log.id,

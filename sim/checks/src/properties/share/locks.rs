@@ -35,7 +35,9 @@ impl OneHolder {
         for (offsets, record) in before.chain(load.records.entries()) {
             let InFlight { lock: Some(lock), write: None, .. } = record else { continue };
             let due = resumed_at.max(lock.since + lock.duration);
-            if changed.event.at > due + changed.model.nodes_clock_loss() + TIMER_SLACK {
+            if changed.event.at
+                > due + changed.model.nodes_clock_loss() + changed.model.fault_delay() + TIMER_SLACK
+            {
                 let held = (changed.event.at - lock.since).as_millis();
                 let text = format!(
                     "offset {} is still locked after {held} ms, expected {} ms",
@@ -210,7 +212,7 @@ impl DeliveryCounts {
                 && failure.stored_from.is_some_and(|at| {
                     now - at
                         > model.disturbed_for(now - at, &[]).unwrap_or_default()
-                            + model.config().round_trip * 4
+                            + model.round_trip() * 4
                             + TIMER_SLACK
                 })
         };

@@ -82,7 +82,7 @@ impl Member {
 
     /// Returns the longest that an acknowledgement or a renewal waits for fetches that are in flight.
     fn send_time(&self, model: &Model) -> Duration {
-        self.planned.config.typed().consumer.fetch_max_wait * 2 + model.config().round_trip * 20 + SLACK
+        self.planned.config.typed().consumer.fetch_max_wait * 2 + model.round_trip() * 20 + SLACK
     }
 
     /// Returns whether its sessions stay open and get responses in time.

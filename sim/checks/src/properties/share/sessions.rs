@@ -70,7 +70,7 @@ impl Sessions {
             .chain(model.disturbed_for(within, &hosts(group)))
             .max()
             .unwrap_or_default();
-        (silence + heartbeat * 2 + model.nodes_clock_gain() + config.max_clock_loss < session).then(|| format!(
+        (silence + heartbeat * 2 + model.round_trip() * 2 + model.nodes_clock_gain() + config.max_clock_loss < session).then(|| format!(
             "share group {id}: a session expired at most {} ms after its heartbeats can have stopped, expected it to last share.session.timeout.ms={}",
             silence.as_millis(), session.as_millis()))
     }
@@ -108,6 +108,7 @@ impl Sessions {
                 + heartbeat * 3
                 + assignment
                 + model.config().max_clock_loss
+                + model.fault_delay()
                 + SLACK,
         )
     }
