@@ -108,9 +108,10 @@ impl ClusterSet {
         recorder.nemesis.retire(host);
     }
 
-    /// Takes the steps of the pending failovers, until one has to wait.
+    /// Takes the steps of the first pending failover, until it has to wait. The next begins at a later poll, when the
+    /// clusters have seen the clients of this one start.
     pub(super) fn advance_failovers(&mut self, world: &mut dyn Control) {
-        while let Some(mut procedure) = self.failovers.pop_front() {
+        if let Some(mut procedure) = self.failovers.pop_front() {
             let to = self.model.sites().index_of(&procedure.action.to);
             let refused = if procedure.progress.is_none() {
                 self.begin(&mut procedure, to, world.now()).err()

@@ -104,7 +104,11 @@ fn a_mistake_is_reported_with_its_remedy() {
             with_third(&[identity, &flow("b", "c"), identity, &flow("c", "a"), identity]),
             "each record without end",
         ),
-        (mirrored("", &["[[share_group]]\nid = 's'\ntopics = ['t']", &fault(FAILOVER)]), "`s` would be left"),
+        (
+            mirrored("", &["[[transform]]\nname = 's'\nfrom = 't'\nto = 'u'", &fault(FAILOVER)])
+                .replace("'t' }]", "'t' }, { name = 'u' }]"),
+            "`s` would be left",
+        ),
         (
             mirrored("", &[&group(""), &group("cluster = 'b'").replace("'t'", "'a.t'"), &fault(FAILOVER)]),
             "has its own group g",

@@ -240,11 +240,13 @@ impl FlowCauses<'_> {
     fn of_settings(&mut self, flow: &Flow, history: &FlowPartition) {
         let (config, start) = (flow.config(), Instant::ZERO);
         if let Some(policy) = config.consumer.skipping_reset_policy() {
-            let has_no_position =
-                config.consumer.auto_offset_reset == OffsetReset::None && history.reads.is_empty();
             self.add(MirrorCause::Setting(format!("consumer.{policy}")), None, |_, record| {
-                (has_no_position || record.first_read.is_none() && record.offset < history.reset_end)
-                    .then_some(start)
+                (record.first_read.is_none() && record.offset < history.reset_end).then_some(start)
+            });
+        }
+        if config.consumer.auto_offset_reset == OffsetReset::None && history.reads.is_empty() {
+            self.add(MirrorCause::Setting("consumer.auto.offset.reset=none".to_owned()), None, |_, _| {
+                Some(start)
             });
         }
         if config.producer.acks == Acks::None {

@@ -225,7 +225,14 @@ impl SiteModel {
                         || targets.iter().any(|host| planned.nodes.contains(&ids.to_world(*host)))
                 }
             };
-            if is_reached {
+            if !is_reached {
+                continue;
+            }
+            if let Some(delay) = fault.and_then(|fault| plan.max_delay_of(fault)) {
+                if n == 1 {
+                    interruptions.margin += delay * 2 * ROUND_TRIPS;
+                }
+            } else {
                 let end =
                     if kind.is_instant() && kind != FaultType::PartitionSites { now } else { Instant::NEVER };
                 interruptions.all.push((Obstacle::Fault(id.to_owned(), n), recovery, now..end));
