@@ -19,18 +19,6 @@ Example:
   cargo dev baseline kafkasim-out/plans --generate 2000 > before.tsv
   cargo dev baseline kafkasim-out/plans | diff before.tsv -    # after the change";
 
-const KINDS: [Kind; 9] = [
-    Kind::Safe,
-    Kind::Any,
-    Kind::Deployments,
-    Kind::ZooKeeper,
-    Kind::Migration,
-    Kind::Mirrors,
-    Kind::Tiered,
-    Kind::Queries,
-    Kind::Shares,
-];
-
 /// The arguments of `dev baseline`.
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
@@ -50,10 +38,10 @@ pub struct BaselineArgs {
 
 /// Runs the scenarios, and prints their results in the order of their names.
 pub fn baseline(args: &BaselineArgs, screen: &Screen) -> Result<Exit, Failure> {
-    for (seed, kind) in (1..=args.generate).zip(KINDS.into_iter().cycle()) {
+    for seed in 1..=args.generate {
         findings::prepare(&args.directory)?;
-        let path = args.directory.join(format!("{kind}-{seed}.toml"));
-        std::fs::write(&path, soak::file(kind, seed))
+        let path = args.directory.join(format!("mixed-{seed}.toml"));
+        std::fs::write(&path, soak::file(Kind::Mixed, seed))
             .map_err(|error| Failure::new(Exit::Io, format!("cannot write {}: {error}", path.display())))?;
     }
     let mut files = select::files(&args.directory)?;

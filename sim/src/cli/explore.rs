@@ -10,17 +10,16 @@ use clap::Args;
 use reports::render::counted;
 use serde::{Deserialize, Serialize};
 
-use super::Stopwatch;
 use super::args::{Jobs, Modifiers, RUN_NAME};
 use super::findings::{self, Findings, Reproduction};
 use super::progress::LINE_EVERY_US;
 use super::screen::Screen;
 use super::select::RunSelector;
 use super::sharding::{Conflict, RecordedScenario, Sharding};
-use super::soak::{self, PlanKind};
-use super::{Exit, Failure, interrupt};
+use super::{Exit, Failure, Stopwatch, interrupt, soak};
 use crate::explore::{BranchMode, Branching, Leaf, SearchSpace, WorkerPool};
 use crate::seed::Seed;
+use crate::soak::Kind;
 use crate::suite::{ShardedCommand, Shards};
 
 const HELP: &str = "\
@@ -58,9 +57,9 @@ pub struct ExploreArgs {
     /// The first of the consecutive seeds that the search uses [default: 1].
     #[arg(long, value_name = "SEED")]
     first: Option<u64>,
-    /// Without a scenario: generate only this kind of random scenario [default: safe and any, alternating].
+    /// Without a scenario: a feature that every random scenario has [default: mixed].
     #[arg(long, value_enum, conflicts_with = "scenario")]
-    kind: Option<PlanKind>,
+    kind: Option<Kind>,
     #[command(flatten)]
     jobs: Jobs,
     #[command(flatten)]
@@ -123,7 +122,7 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
         args.sharding.begin(out, args.jobs, &[args.time.is_some().then_some(Conflict::Time("--runs"))])?;
     let Some(name) = &args.scenario else {
         let (first, limits) = (args.first.unwrap_or(FIRST_SEED), args.limits(soak::RUNS)?);
-        return soak::soak(args.kind, first, limits, shard, out, screen);
+        return soak::soak(args.kind.unwrap_or(Kind::Mixed), first, limits, shard, out, screen);
     };
     let choice = RunSelector::parse(name, &args.modifiers)?;
     if args.first.is_some() {

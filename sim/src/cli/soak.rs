@@ -3,16 +3,14 @@
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use clap::ValueEnum;
 use reports::render::counted;
 use serde::{Deserialize, Serialize};
 
-use super::Stopwatch;
 use super::explore::Limits;
 use super::findings::{self, Findings, Reproduction};
 use super::screen::Screen;
 use super::sharding::ShardRunner;
-use super::{Exit, Failure, interrupt};
+use super::{Exit, Failure, Stopwatch, interrupt};
 use crate::run::suite;
 use crate::soak::{self, Kind, Trial};
 use crate::suite::{ShardedCommand, Shards};
@@ -25,52 +23,18 @@ pub const RUNS: u64 = 500;
 /// does not depend on the number of workers.
 const BATCH: usize = 32;
 
-/// A kind of random scenario.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
-pub enum PlanKind {
-    /// A safe configuration, with faults that it must survive.
-    Safe,
-    /// Any configuration and any faults; every anomaly must be permitted by a setting.
-    Any,
-    /// Permanent faults, restart policies, rolling updates, poison records, transactions and error codes.
-    Deployments,
-    /// Safe and other configurations in ZooKeeper mode, with faults of the ensemble and its sessions.
-    Zookeeper,
-    /// Like `zookeeper`, with a migration to KRaft that is sometimes rolled back.
-    Migration,
-    /// Two clusters with MirrorMaker, the loss of a site, and failovers.
-    Mirrors,
-    /// Safe and other configurations with tiered topics and faults of the object store.
-    Tiered,
-    /// Random SQL queries with exactly-once under chaos, compared with their plain evaluation.
-    Queries,
-    /// Safe and other configurations with a share group.
-    Shares,
-}
-
 /// The random scenarios of a soak test. Shards record them for their merge.
 #[derive(Serialize, Deserialize)]
 struct Parameters {
-    kind: Option<PlanKind>,
+    kind: Kind,
     first: u64,
     runs: usize,
 }
 
 impl Parameters {
-    /// Runs the n-th scenario. Without a kind, `safe` and `any` alternate.
-    fn run(&self, n: usize) -> Result<Trial, String> {
-        let (kind, offset) = match self.kind {
-            Some(PlanKind::Safe) => (Kind::Safe, n),
-            Some(PlanKind::Any) => (Kind::Any, n),
-            Some(PlanKind::Deployments) => (Kind::Deployments, n),
-            Some(PlanKind::Zookeeper) => (Kind::ZooKeeper, n),
-            Some(PlanKind::Migration) => (Kind::Migration, n),
-            Some(PlanKind::Mirrors) => (Kind::Mirrors, n),
-            Some(PlanKind::Tiered) => (Kind::Tiered, n),
-            Some(PlanKind::Queries) => (Kind::Queries, n),
-            Some(PlanKind::Shares) => (Kind::Shares, n),
-            None => ([Kind::Safe, Kind::Any][n % 2], n / 2),
-        };
+    /// Runs the scenario whose seed is this much above the first.
+    fn run(&self, offset: usize) -> Result<Trial, String> {
+        let kind = self.kind;
         Trial::run(kind, self.first.wrapping_add(offset as u64))
             .map_err(|error| format!("generated an invalid scenario: {error}"))
     }
@@ -79,7 +43,7 @@ impl Parameters {
 /// Runs random scenarios until the run limit, the time limit or Ctrl-C. Saves a scenario file for each
 /// distinct failure. A shard only runs its scenarios.
 pub fn soak(
-    kind: Option<PlanKind>,
+    kind: Kind,
     first: u64,
     limits: Limits,
     shard: Option<ShardRunner<'_>>,

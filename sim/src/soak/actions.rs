@@ -1,13 +1,16 @@
 //! Generates fault actions on machines, links and messages.
 
-use broker::wire::ApiKey;
+use broker::wire::{ApiKey, ErrorCode};
 use scenarios::faults::{self, HostFault};
 use scenarios::model::{
-    ClockFault, CrashMode, Direction, DiskMode, Distribution, FaultAction, Halves, Heal, LinkScope, Links,
-    Message, MessageFilter, Micros, Milli, PartitionShape, Ppm, RollingMode, Target,
+    ClockFault, CrashMode, Direction, DiskMode, Distribution, ErrorFault, FaultAction, Halves, Heal,
+    KafkaError, LinkScope, Links, Message, MessageFilter, Micros, Milli, PartitionShape, Ppm, RollingMode,
+    StoreCall, Target,
 };
 
 use super::script::{FaultGenerator, loses_data};
+use crate::client::measured_errors;
+use crate::history::error_name;
 use crate::language::{request, response};
 
 /// Returns the kinds of messages that are worth delaying or dropping.
@@ -34,7 +37,56 @@ pub fn messages() -> [Message; 18] {
     ]
 }
 
+/// Errors that any cluster can return, whether or not it has applied the request.
+const ERRORS: [(ApiKey, ErrorCode); 8] = [
+    (ApiKey::Produce, ErrorCode::RequestTimedOut),
+    (ApiKey::Produce, ErrorCode::NotLeaderOrFollower),
+    (ApiKey::Fetch, ErrorCode::NotLeaderOrFollower),
+    (ApiKey::SyncGroup, ErrorCode::NotCoordinator),
+    (ApiKey::ConsumerGroupHeartbeat, ErrorCode::NotCoordinator),
+    (ApiKey::OffsetCommit, ErrorCode::CoordinatorNotAvailable),
+    (ApiKey::TxnOffsetCommit, ErrorCode::CoordinatorNotAvailable),
+    (ApiKey::EndTxn, ErrorCode::NotCoordinator),
+];
+
 impl FaultGenerator<'_> {
+    /// Generates one of the ways in which a process stops working without losing data.
+    pub fn stop(&mut self, target: Target) -> FaultAction {
+        let stops: [HostFault; 5] =
+            [faults::crash, faults::crash, faults::shutdown, faults::pause, faults::isolate];
+        self.rng.pick(&stops)(target)
+    }
+
+    pub fn stop_member(&mut self) -> FaultAction {
+        let group = self.rng.pick(&self.base.groups).to_owned();
+        self.stop(Target::Members(group).random(1))
+    }
+
+    /// Generates a response with one of `ERRORS` or, in a deployment, with any error that the table of reactions lists
+    /// for one of the clients.
+    pub fn respond_with_error(&mut self) -> FaultAction {
+        let measured = Vec::from_iter(self.base.client_kinds.iter().flat_map(|kind| measured_errors(kind)));
+        let (api, error) = self.rng.pick(if self.base.has.deployment { &measured } else { &ERRORS[..] });
+        FaultAction::Error(ErrorFault {
+            request: request(api),
+            code: KafkaError { name: error_name(error), code: error.code() },
+            from: None,
+            to: None,
+            client_id: None,
+            nth: self.rng.pick(&[None, Some(1), Some(3)]),
+            applied: self.rng.one_in(2) && ERRORS.contains(&(api, error)),
+        })
+    }
+
+    /// Generates an outage or a slowdown of the object store.
+    pub fn disturb_store(&mut self) -> FaultAction {
+        let target = if self.rng.one_in(2) { Target::Brokers } else { self.brokers() };
+        let calls =
+            if self.rng.one_in(2) { StoreCall::ALL.to_vec() } else { vec![self.rng.pick(&StoreCall::ALL)] };
+        let delay = self.rng.one_in(3).then(|| Micros::from_millis(self.rng.pick(&[300, 700, 5_000])));
+        faults::store_fault(target, &calls, delay)
+    }
+
     /// Generates a process crash, which loses no data.
     pub fn crash(&mut self) -> FaultAction {
         FaultAction::Crash { target: self.any_host(), mode: CrashMode::Process, bind: self.bind() }
@@ -42,7 +94,7 @@ impl FaultGenerator<'_> {
 
     /// Generates a crash that loses unsynced data or the whole disk.
     pub fn lossy_crash(&mut self) -> FaultAction {
-        if self.base.is_safe() {
+        if self.base.has.safety {
             return self.survivable_lossy_crash();
         }
         // The metadata quorum gives no guarantees if a voter forgets its vote.
@@ -65,17 +117,30 @@ impl FaultGenerator<'_> {
     }
 
     pub fn rolling_restart(&mut self) -> FaultAction {
-        use RollingMode::{Power, Process, Shutdown};
-        let modes: &[_] =
-            if self.base.is_safe() { &[Shutdown, Process] } else { &[Shutdown, Process, Power] };
+        use RollingMode::{Power, Process, Shutdown, Wipe};
+        let base = self.base;
+        let mut targets = vec![Target::Brokers, Target::Controllers, Target::nodes()];
+        targets.extend(base.groups.iter().map(|group| Target::Members((*group).to_owned())));
+        let target = self.rng.pick(&targets);
+        let modes: &[_] = match target {
+            _ if base.has.safety => &[Shutdown, Process],
+            Target::Brokers if base.has.deployment && base.is_isolated => &[Shutdown, Wipe],
+            _ => &[Shutdown, Process, Power],
+        };
+        let mode = self.rng.pick(modes);
+        self.roll(target, mode, None)
+    }
+
+    /// Generates a rolling restart, or a rolling update to the members with this name.
+    pub fn roll(&mut self, target: Target, mode: RollingMode, replace_with: Option<&str>) -> FaultAction {
         FaultAction::RollingRestart {
-            target: self.rng.pick(&[Target::Brokers, Target::Controllers, Target::nodes()]),
-            mode: self.rng.pick(modes),
+            target,
+            mode,
             gap: Micros::from_millis(self.rng.pick(&[100, 1_000, 3_000])),
             down: Micros::from_secs(1),
-            replace_with: None,
-            surge: false,
-            await_ready: false,
+            replace_with: replace_with.map(str::to_owned),
+            surge: replace_with.is_some() && self.rng.one_in(2),
+            await_ready: self.base.has.deployment && self.rng.one_in(3),
         }
     }
 
@@ -125,7 +190,7 @@ impl FaultGenerator<'_> {
     pub fn intercept_messages(&mut self) -> FaultAction {
         let holds = self.rng.pick(&[true, true, false]);
         let what = MessageFilter {
-            message: match self.base.is_zookeeper && self.rng.one_in(2) {
+            message: match self.base.has.zookeeper && self.rng.one_in(2) {
                 true => self.rng.pick(&super::zookeeper::control_messages()),
                 false => self.rng.pick(&messages()),
             },
@@ -141,6 +206,13 @@ impl FaultGenerator<'_> {
     pub fn degrade_brokers(&mut self) -> FaultAction {
         let disk: HostFault = match self.base.has_log_dirs {
             true => |target| faults::disk_failure(target, DiskMode::Error, Some("/b".to_owned())),
+            false if self.base.has.declared_data => |target| {
+                let mut action = faults::slow_syncs(target, Micros::from_millis(20));
+                if let FaultAction::Disk(disk) = &mut action {
+                    disk.mode = DiskMode::Slow;
+                }
+                action
+            },
             false => |target| faults::slow_syncs(target, Micros::from_millis(20)),
         };
         let clock: HostFault = |target| {

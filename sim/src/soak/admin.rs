@@ -1,13 +1,53 @@
 //! Generates random admin operations.
 
-use scenarios::model::{AlterTarget, ElectionKind, Operation, Replicas, Target};
+use scenarios::faults;
+use scenarios::model::{AlterTarget, ElectionKind, Micros, Operation, Replicas, ResetTo, Target};
 
 use super::script::FaultGenerator;
 
+/// Changes of a tiered topic. Only the last one deletes records.
+const TIERING_CHANGES: [&[(&str, &str)]; 3] = [
+    &[("remote.log.copy.disable", "true"), ("local.retention.ms", "-2"), ("local.retention.bytes", "-2")],
+    &[
+        ("remote.storage.enable", "true"),
+        ("remote.log.copy.disable", "false"),
+        ("local.retention.ms", "1000"),
+    ],
+    &[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")],
+];
+
 impl FaultGenerator<'_> {
+    /// Generates a request that pauses or resumes uploads, or in an unsafe plan turns tiered storage off.
+    pub fn alter_tiering(&mut self) -> Operation {
+        let values =
+            self.rng.pick(&TIERING_CHANGES[..TIERING_CHANGES.len() - usize::from(self.base.has.safety)]);
+        let config = values.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        Operation::Alter { whose: AlterTarget::Topic(self.topic()), config }
+    }
+
+    /// Stops a group for 9 s, and generates a reset of its offsets or its deletion for when it is about to return.
+    pub fn change_offsets(&mut self) -> Operation {
+        let (group, count) = (self.rng.pick(&self.base.groups).to_owned(), self.rng.between(0, 40));
+        let stop = if self.rng.one_in(3) { faults::crash } else { faults::shutdown };
+        self.add_now(stop(Target::Members(group.clone())), Some(Micros::from_secs(9)));
+        self.clock_ms += u64::from(self.rng.between(5_000, 8_500));
+        let to = self.rng.pick(&[
+            ResetTo::Earliest,
+            ResetTo::Latest,
+            ResetTo::Offset(count.into()),
+            ResetTo::ShiftBy(i64::from(count) - 20),
+            ResetTo::ByDuration(Micros::from_millis(300 * u64::from(count))),
+        ]);
+        match self.rng.between(0, 4) {
+            0 => Operation::DeleteGroup { group },
+            1 | 2 => Operation::ResetOffsets { group, partition: None, to },
+            _ => Operation::ResetOffsets { group, partition: Some(self.partitions()), to },
+        }
+    }
+
     pub fn elect(&mut self) -> Operation {
         let partition = self.partitions();
-        let is_unclean = !self.base.is_safe() && self.rng.one_in(3);
+        let is_unclean = !self.base.has.safety && self.rng.one_in(3);
         let kind = if is_unclean { ElectionKind::Unclean } else { ElectionKind::Preferred };
         Operation::Elect { partition, kind }
     }
@@ -19,12 +59,13 @@ impl FaultGenerator<'_> {
             let (target, dir) = (self.brokers(), self.rng.pick(&["/a", "/b"]).to_owned());
             return Operation::MoveLog { partition, target, dir };
         }
-        let count = if base.is_safe() { 3 } else { self.rng.between(1, base.brokers) };
-        let replicas = match self.rng.one_in(3) && !base.is_safe() {
+        let count = if base.has.safety { 3 } else { self.rng.between(1, base.brokers) };
+        let replicas = match self.rng.one_in(3) && !base.has.safety {
             true => Replicas::Target(Target::Brokers.random(count)),
             false => Replicas::Listed(self.rng.distinct(count, base.brokers + base.standby)),
         };
-        Operation::Reassign { partition, replicas, throttle: None }
+        let throttle = (base.has.declared_data && !base.has.safety).then(|| self.rng.pick(&[100, 10_000]));
+        Operation::Reassign { partition, replicas, throttle }
     }
 
     pub fn alter(&mut self) -> Operation {
@@ -33,7 +74,7 @@ impl FaultGenerator<'_> {
             1 => AlterTarget::Broker(self.rng.between(0, self.base.brokers - 1)),
             _ => AlterTarget::Topic(self.topic()),
         };
-        let (is_topic, is_safe) = (matches!(whose, AlterTarget::Topic(_)), self.base.is_safe());
+        let (is_topic, is_safe) = (matches!(whose, AlterTarget::Topic(_)), self.base.has.safety);
         let (name, value) = match self.rng.between(0, 3) {
             0 if is_topic => ("flush.messages", "1"),
             0 => ("log.flush.interval.messages", "1"),
@@ -64,7 +105,8 @@ impl FaultGenerator<'_> {
     }
 
     pub fn quota(&mut self) -> Operation {
-        let client = self.rng.one_in(2).then(|| self.rng.pick(&self.base.clients));
+        let client = self.base.client_id.map_or_else(|| self.rng.pick(&self.base.clients), str::to_owned);
+        let client = self.rng.one_in(2).then_some(client);
         let rate = self.rng.pick(&["producer_byte_rate", "consumer_byte_rate"]).to_owned();
         Operation::Quota { client, rates: [(rate, self.rng.pick(&[0, 5_000, 100_000]))].into() }
     }
@@ -72,17 +114,17 @@ impl FaultGenerator<'_> {
     /// Generates a change of a feature level, of the registered brokers or of the quorum's voters.
     pub fn membership(&mut self) -> Operation {
         let base = self.base;
-        let level = if base.is_safe() { 1 } else { self.rng.pick(&[0, 1]) };
+        let level = if base.has.safety { 1 } else { self.rng.pick(&[0, 1]) };
         // Enabling eligible leader replicas while a partition's last replica is down leaves it permanently
         // without a leader (findings/elr-turned-on-while-down.sh), and the time at which a request takes
         // effect cannot be controlled.
         let features = ["eligible.leader.replicas.version", "transaction.version", "group.version"];
-        let feature = self.rng.pick(&features[usize::from(base.is_safe())..]);
+        let feature = self.rng.pick(&features[usize::from(base.has.safety)..]);
         let observer = base.controllers + self.rng.between(0, base.observers.max(1) - 1);
         match self.rng.between(0, 4) {
             0 | 1 if base.observers > 0 => Operation::AddVoter { target: Target::Controller(observer) },
             2 if base.controllers > 1 => Operation::RemoveVoter { target: Target::Controllers.random(1) },
-            3 if !base.is_safe() => Operation::Unregister { target: self.broker() },
+            3 if !base.has.safety => Operation::Unregister { target: self.broker() },
             _ => Operation::UpdateFeature { name: feature.to_owned(), level },
         }
     }

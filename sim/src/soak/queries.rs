@@ -1,60 +1,12 @@
-//! Generates random valid SQL scripts, and runs them with exactly-once under chaos:
-//! [`Kind::Queries`](super::Kind).
+//! Generates random valid SQL scripts.
 //!
 //! Every relation has the key `k STRING` and the columns `g STRING` and `n BIGINT`, so a query can read any earlier
 //! result. The values of `g` are keys too, so that joins on it find matches.
 
-use reports::model::CauseKind;
-
-use super::RandomScenario;
 use super::rng::SimRng;
-use crate::seed::Seed;
 
 const STREAMS: [&str; 2] = ["a", "b"];
-const TABLES: [&str; 3] = ["s", "t", "u"];
-
-const CLUSTER: &str = "\
-[cluster]
-brokers = 3
-controllers = 1
-
-[broker.config]
-offsets.topic.num.partitions = 1
-transaction.state.log.num.partitions = 1
-transaction.abort.timed.out.transaction.cleanup.interval.ms = 2000
-group.min.session.timeout.ms = 1000
-group.initial.rebalance.delay.ms = 500
-group.streams.session.timeout.ms = 3000
-group.streams.heartbeat.interval.ms = 1000
-default.replication.factor = 3
-
-[controller.config]
-min.insync.replicas = 2
-";
-
-const CHAOS: &str = r#"[swarm]
-max_down = 1
-
-[chaos.crash]
-targets = { "random(broker)" = 1, "coordinator(group:app)" = 1, "random(members(app))" = 4 }
-mean_every = "6s"
-mode = { process = 3, power = 1 }
-down = { dist = "exp", mean = "3s" }
-
-[chaos.pause]
-targets = { "random(members(app))" = 3, "random(broker)" = 1 }
-mean_every = "12s"
-hold = { dist = "uniform", min = "100ms", max = "12s" }
-
-[chaos.partition]
-shapes = { isolate = 3, one_way = 2 }
-mean_every = "20s"
-hold = { dist = "exp", mean = "4s" }
-
-[[phase]]
-name = "chaos"
-for = "15s"
-"#;
+pub(super) const TABLES: [&str; 3] = ["s", "t", "u"];
 
 /// The aggregates from which a row can be subtracted, so that they also apply to a table. `N` is a number, and `T` a
 /// string.
@@ -82,10 +34,22 @@ const STREAM_AGGREGATES: [&str; 9] = [
     "LATEST_BY_OFFSET(N, 2, false)",
 ];
 
-/// Generates the scenario of a seed.
-pub(super) fn generate(seed: u64) -> RandomScenario {
+/// The queries of a stream application.
+pub(super) struct RandomScript {
+    /// The relations that must be declared before the queries.
+    pub sources: Vec<&'static str>,
+    pub queries: String,
+    /// Some of the sources that can be global tables.
+    pub global_tables: Vec<&'static str>,
+    pub has_pull_queries: bool,
+    /// Whether Kafka Streams itself may differ from the plain evaluation: with a short grace period, or an inner
+    /// foreign-key join.
+    pub may_differ: bool,
+}
+
+pub(super) fn generate(rng: &mut SimRng) -> RandomScript {
     let mut generator = Generator {
-        rng: SimRng::new(Seed(seed), "soak/queries"),
+        rng,
         streams: STREAMS.map(str::to_owned).to_vec(),
         tables: TABLES.map(str::to_owned).to_vec(),
         read: Vec::new(),
@@ -93,21 +57,22 @@ pub(super) fn generate(seed: u64) -> RandomScenario {
         pull_queries: String::new(),
         may_differ: false,
     };
-    let queries: String = (0..generator.rng.between(1, 3)).map(|n| generator.statement(n)).collect();
-    let header = format!("{CLUSTER}{}", generator.application(&queries));
-    // Every producer has a delivery timeout, and a replaced leader learns of it late.
-    let causes = [CauseKind::SendFailed, CauseKind::SequenceReset, CauseKind::StaleAuthority];
-    let causes = causes.into_iter().chain(generator.may_differ.then_some(CauseKind::QuerySemantics));
-    let accepted = Vec::from_iter(causes.map(|cause| cause.name()));
-    RandomScenario {
-        header,
-        faults: Vec::new(),
-        footer: format!("{CHAOS}\n[expect]\naccept = {accepted:?}\n"),
+    let queries: String = (0..generator.rng.pick(&[1, 1, 2, 3])).map(|n| generator.statement(n)).collect();
+    let Generator { rng, read, partitioned, pull_queries, may_differ, .. } = generator;
+    let is_in = |relations: &[String], name: &str| relations.iter().any(|relation| relation == name);
+    let mut global_tables = Vec::from(TABLES);
+    global_tables.retain(|table| is_in(&read, table) && !is_in(&partitioned, table) && rng.one_in(2));
+    RandomScript {
+        sources: STREAMS.into_iter().chain(TABLES).filter(|name| is_in(&read, name)).collect(),
+        queries: queries + &pull_queries,
+        global_tables,
+        has_pull_queries: !pull_queries.is_empty(),
+        may_differ,
     }
 }
 
-struct Generator {
-    rng: SimRng,
+struct Generator<'a> {
+    rng: &'a mut SimRng,
     /// The streams and tables that a query can read. Results come first.
     streams: Vec<String>,
     tables: Vec<String>,
@@ -117,8 +82,6 @@ struct Generator {
     partitioned: Vec<String>,
     /// The pull queries on the results.
     pull_queries: String,
-    /// Whether Kafka Streams itself may differ from the plain evaluation: with a short grace period, or an inner
-    /// foreign-key join.
     may_differ: bool,
 }
 
@@ -132,62 +95,7 @@ struct Input {
     relations: Vec<String>,
 }
 
-impl Generator {
-    /// Returns the source topics with their producers, and the application.
-    fn application(&mut self, queries: &str) -> String {
-        let (mut text, mut sql, partitions) = (String::new(), String::new(), self.rng.between(1, 2));
-        for name in STREAMS.into_iter().chain(TABLES).filter(|name| self.read.iter().any(|one| one == name)) {
-            let (kind, key, tombstones) = match TABLES.contains(&name) {
-                true => ("TABLE", "PRIMARY KEY", "tombstones = 0.15\n"),
-                false => ("STREAM", "KEY", ""),
-            };
-            sql += &format!(
-                "CREATE {kind} {name} (k STRING {key}, g STRING, n BIGINT) WITH (format = 'JSON');\n"
-            );
-            text += &format!(
-                "\n[[topic]]\nname = \"{name}\"\npartitions = {partitions}\n\n\
-                 [[producer]]\ntopic = \"{name}\"\nrate = \"2/s\"\nkeys = {{ dist = \"uniform\", n = 5 }}\n\
-                 values = {{ g = [\"k0\", \"k1\", \"k2\", \"k9\"], n = {{ uniform = [0, 9] }} }}\n\
-                 timestamps = {{ jitter = \"2s\" }}\n{tombstones}"
-            );
-        }
-        let protocol = self.rng.pick(&[
-            "group.protocol = \"streams\"",
-            "session.timeout.ms = 3000\nheartbeat.interval.ms = 1000",
-            "session.timeout.ms = 3000\nheartbeat.interval.ms = 1000\nnum.standby.replicas = 1",
-        ]);
-        let (instances, cache_bytes) = (self.rng.between(1, 3), self.rng.pick(&[0, 500, 10_485_760]));
-        let (features, threads) = (self.features(), self.rng.pick(&[1, 1, 2, 3]));
-        format!(
-            "{text}\n[[stream]]\nname = \"app\"\ninstances = {instances}\n{features}sql = \"\"\"\n{sql}{queries}{}\"\"\"\n\n\
-             [stream.config]\nprocessing.guarantee = \"exactly_once_v2\"\ncommit.interval.ms = 1000\n\
-             max.poll.interval.ms = 15000\nrequest.timeout.ms = 5000\nstatestore.cache.max.bytes = {cache_bytes}\n\
-             num.stream.threads = {threads}\n{protocol}\n",
-            self.pull_queries,
-        )
-    }
-
-    /// Returns the keys for global tables, processing time and a client of pull queries, each only sometimes.
-    fn features(&mut self) -> String {
-        let mut global = Vec::from(TABLES);
-        global.retain(|table| {
-            let is_in = |tables: &[String]| tables.iter().any(|one| one == table);
-            is_in(&self.read) && !is_in(&self.partitioned) && self.rng.one_in(2)
-        });
-        let processing = self.rng.pick(&[
-            "",
-            "",
-            "processing_per_record = \"1ms\"\n",
-            "processing_per_record = \"30ms\"\n",
-            "slow_record = { at = \"6s\", takes = \"20s\", once = true }\n",
-        ]);
-        let mut keys = format!("global_tables = {global:?}\n{processing}");
-        if !self.pull_queries.is_empty() && self.rng.one_in(2) {
-            keys += &format!("pull_queries = {{ rate = \"2/s\", standby_reads = {} }}\n", self.rng.one_in(2));
-        }
-        keys
-    }
-
+impl Generator<'_> {
     /// Returns a persistent query. Later ones can read its result, unless it has a window or several key columns.
     fn statement(&mut self, number: u32) -> String {
         let (name, input) = (format!("q{number}"), self.input());

@@ -12,13 +12,6 @@ impl SimRng {
         SimRng(seed.stream(name))
     }
 
-    /// Returns an independent generator. Sampling from it does not advance this one.
-    pub fn independent(&self) -> SimRng {
-        let mut other = self.0.clone();
-        other.set_stream(!self.0.get_stream());
-        SimRng(other)
-    }
-
     /// Samples a number uniformly from `low` to `high`, inclusive.
     pub fn between(&mut self, low: u32, high: u32) -> u32 {
         low + below(u64::from(high - low) + 1, &mut self.0) as u32
@@ -32,6 +25,19 @@ impl SimRng {
     /// Samples one item uniformly. `items` must not be empty.
     pub fn pick<T: Clone>(&mut self, items: &[T]) -> T {
         items[self.index(items.len())].clone()
+    }
+
+    /// Replaces each `<a|b|c>` in a template by one of its alternatives, which may be empty.
+    pub fn expand(&mut self, mut template: &str) -> String {
+        let mut text = String::new();
+        while let Some((before, rest)) = template.split_once('<')
+            && let Some((alternatives, after)) = rest.split_once('>')
+        {
+            text += before;
+            text += self.pick(&Vec::from_iter(alternatives.split('|')));
+            template = after;
+        }
+        text + template
     }
 
     /// Samples an index below `count` uniformly. `count` must not be zero.

@@ -1,10 +1,14 @@
 //! Generates the faults of a random scenario, with their triggers and durations.
 
-use reports::model::CauseKind;
-use scenarios::faults::admin;
-use scenarios::model::{Condition, CrashMode, Fault, FaultAction, Micros, Operation, Point, Trigger, Value};
+use std::collections::BTreeSet;
 
-use super::Kind;
+use reports::model::CauseKind;
+use scenarios::faults::{self, admin};
+use scenarios::model::{
+    Condition, CrashMode, Fault, FaultAction, Micros, Operation, Point, RollingMode, SiteAction, Target,
+    Trigger, Value,
+};
+
 use super::base::BaseScenario;
 use super::rng::SimRng;
 
@@ -17,63 +21,93 @@ pub(super) struct FaultGenerator<'a> {
     /// The names that earlier faults have bound to their targets.
     pub bound: Vec<String>,
     /// The current time, in milliseconds since the start of the phase.
-    clock_ms: u64,
+    pub clock_ms: u64,
     /// How long the migration takes without faults, in milliseconds, if there is one.
     migration_ms: Option<u64>,
 }
 
 type ActionGenerator = fn(&mut FaultGenerator<'_>) -> FaultAction;
 
-/// The generator of each fault action, with its weight.
-const ACTIONS: [(ActionGenerator, u32); 20] = [
-    (|s| s.crash(), 6),
-    (|s| FaultAction::Restart { target: s.nodes() }, 2),
-    (|s| FaultAction::Shutdown { target: s.any_host(), bind: s.bind() }, 4),
-    (|s| s.rolling_restart(), 1),
-    (|s| FaultAction::Pause { target: s.any_host(), bind: s.bind() }, 3),
-    (|s| s.partition_network(), 5),
-    (|s| s.degrade_links(), 2),
-    (|s| s.break_connections(), 2),
-    (|s| s.intercept_messages(), 5),
-    (|s| s.degrade_brokers(), 3),
-    (|s| s.heal(), 1),
-    (|s| admin(s.elect()), 3),
-    (|s| admin(Operation::MoveLeader { partition: s.partition(), to: s.broker() }), 3),
-    (|s| admin(s.reassign()), 3),
-    (|s| admin(s.alter()), 2),
-    (|s| admin(s.delete()), 3),
-    (|s| admin(s.add_partitions()), 1),
-    (|s| admin(s.quota()), 1),
-    (|s| if s.base.is_zookeeper { s.disturb_zookeeper() } else { admin(s.membership()) }, 2),
-    (|s| s.lossy_crash(), 3),
+type Precondition = fn(&BaseScenario) -> bool;
+
+const ALWAYS: Precondition = |_| true;
+
+/// Every fault action: its weight, the scenarios that can have it, and its generator.
+const ACTIONS: &[(usize, Precondition, ActionGenerator)] = &[
+    (6, ALWAYS, |s| s.crash()),
+    (3, ALWAYS, |s| s.lossy_crash()),
+    (2, ALWAYS, |s| FaultAction::Restart { target: s.nodes() }),
+    (4, ALWAYS, |s| FaultAction::Shutdown { target: s.any_host(), bind: s.bind() }),
+    (2, ALWAYS, |s| s.rolling_restart()),
+    (3, ALWAYS, |s| FaultAction::Pause { target: s.any_host(), bind: s.bind() }),
+    (5, ALWAYS, |s| s.partition_network()),
+    (2, ALWAYS, |s| s.degrade_links()),
+    (2, ALWAYS, |s| s.break_connections()),
+    (5, ALWAYS, |s| s.intercept_messages()),
+    (1, ALWAYS, |s| s.respond_with_error()),
+    (3, ALWAYS, |s| s.degrade_brokers()),
+    (1, ALWAYS, |s| s.heal()),
+    (3, ALWAYS, |s| admin(s.elect())),
+    (3, ALWAYS, |s| admin(Operation::MoveLeader { partition: s.partition(), to: s.broker() })),
+    (3, ALWAYS, |s| admin(s.reassign())),
+    (2, ALWAYS, |s| admin(s.alter())),
+    (3, ALWAYS, |s| admin(s.delete())),
+    (1, ALWAYS, |s| admin(s.add_partitions())),
+    (1, ALWAYS, |s| admin(s.quota())),
+    (8, |base| !base.groups.is_empty(), |s| s.stop_member()),
+    (2, |base| !base.has.zookeeper, |s| admin(s.membership())),
+    (16, |base| base.has.zookeeper, |s| s.disturb_zookeeper()),
+    (2, |base| base.has.zookeeper && !base.has.safety && !base.has.migration, |s| s.reset_zookeeper()),
+    (10, |base| base.has.tiered_storage, |s| s.disturb_store()),
+    (5, |base| base.has.tiered_storage && !base.has.zookeeper, |s| admin(s.alter_tiering())),
+    (16, |base| base.has.stream, |s| s.stop(Target::Members("app".to_owned()).random(1))),
+    (20, |base| base.has.deployment, |s| s.respond_with_error()),
+    (6, |base| base.has.deployment, |s| admin(s.change_offsets())),
+    // Clients create the topic again, with one replica.
+    (
+        4,
+        |base| base.has.deployment && !base.has.safety,
+        |s| admin(Operation::DeleteTopic { topic: s.topic() }),
+    ),
+    (16, |base| base.has.mirror, |s| s.stop(Target::Client("mirror-0".to_owned()))),
+    (8, |base| base.has.mirror, |_| FaultAction::Site(SiteAction::Partition(["a", "b"].map(str::to_owned)))),
 ];
 
-/// The further generators of ZooKeeper mode.
-const ZOOKEEPER_ACTIONS: [(ActionGenerator, u32); 3] =
-    [(|s| s.disturb_zookeeper(), 6), (|s| s.disturb_zookeeper(), 6), (|s| s.reset_zookeeper(), 2)];
-
-/// The further generators for tiered topics.
-const TIERED_ACTIONS: [(ActionGenerator, u32); 3] =
-    [(|s| s.disturb_store(), 5), (|s| s.disturb_store(), 5), (|s| admin(s.alter_tiering()), 5)];
-
-/// Generates the faults of a scenario. Also returns the TOML text of its phases, checks and expectations.
-pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> (Vec<Fault>, String) {
-    // The first segments of a tiered topic have left the disks by then.
-    let clock_ms = if base.is_tiered { 3_000 } else { 0 };
+/// Generates the TOML text of a scenario's faults, phases, checks and expectations.
+pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
+    let has = base.has;
     let mut script =
-        FaultGenerator { base, rng, faults: Vec::new(), bound: Vec::new(), clock_ms, migration_ms: None };
-    script.migration_ms = base.migrates.then(|| script.add_migration());
+        FaultGenerator { base, rng, faults: Vec::new(), bound: Vec::new(), clock_ms: 0, migration_ms: None };
+    script.migration_ms = has.migration.then(|| script.add_migration());
+    // Segments must have left the disks, stores must have rows, and flows must have found the groups.
+    let needs_time = has.tiered_storage || has.stream || has.mirror || has.deployment;
+    if needs_time && !script.rng.one_in(4) {
+        script.clock_ms = if has.mirror { 8_000 } else { 3_000 };
+    }
+    if has.tiered_storage {
+        // This consumer reads all tiers in the settle phase.
+        script.add_now(faults::crash(Target::Client("late-0".to_owned())), None);
+    }
+    if base.has_new_members {
+        let update = script.roll(Target::Members("billing".to_owned()), RollingMode::Shutdown, Some("v2"));
+        script.add_now(update, None);
+    }
     script.add_faults();
+    let mut elsewhere = String::new();
+    if has.mirror {
+        script.add_disaster();
+        elsewhere = script.fault_of_second_cluster();
+    }
     let chaos_ms =
-        script.clock_ms.max(script.migration_ms.unwrap_or(0)) + if base.is_tiered { 8_000 } else { 3_000 };
-    let accepted = accepted(base, &script.faults);
-    let footer = format!(
-        "[[phase]]\nname = \"chaos\"\nfor = \"{chaos_ms}ms\"\n\n\
+        script.clock_ms.max(script.migration_ms.unwrap_or(0)) + if needs_time { 8_000 } else { 3_000 };
+    format!(
+        "{}\n{elsewhere}\n[[phase]]\nname = \"chaos\"\nfor = \"{chaos_ms}ms\"\n\n\
          [[phase]]\nname = \"settle\"\nheal = \"all\"\nuntil = \"drained && all_isr_full\"\nwithin = \"3m\"\n\n\
          [checks]\ndefault = \"error\"\nliveness = {{ level = \"error\", settle_within = \"3m\" }}\n\n\
-         [expect]\nunfired = \"accepted\"\naccept = {accepted:?}\n"
-    );
-    (script.faults, footer)
+         [expect]\nunfired = \"accepted\"\naccept = {:?}\n",
+        Vec::from_iter(script.faults.iter().map(Fault::to_string)).join("\n"),
+        Vec::from_iter(accepted(base, &script.faults).into_iter().map(CauseKind::name)),
+    )
 }
 
 /// Returns whether an action is a crash that loses unsynced data or the whole disk.
@@ -83,80 +117,54 @@ pub(super) fn loses_data(action: &FaultAction) -> bool {
 
 /// Returns the causes that a plan with these faults may show. A safe plan accepts only those that its own
 /// operations bring about, and those that no configuration of Kafka rules out.
-fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
-    let has = |is_wanted: fn(&Operation) -> bool| {
-        faults.iter().any(
-            |fault| matches!(&fault.action, FaultAction::Operate { operation, .. } if is_wanted(operation)),
-        )
-    };
-    let recreates_topic = has(|operation| matches!(operation, Operation::RecreateTopic { .. }));
-    let deletes_records = has(|operation| matches!(operation, Operation::DeleteRecords { .. }));
-    let adds_partitions = has(|operation| matches!(operation, Operation::AddPartitions { .. }));
-    let sets_quota = has(|operation| matches!(operation, Operation::Quota { .. }));
-    let is_accepted = |cause: &&CauseKind| match cause {
-        // No configuration avoids these defects of Kafka 3.9.
-        CauseKind::ResentWrite | CauseKind::PartialMetadata => base.is_zookeeper,
-        _ if base.kind == Kind::Any => true,
-        // Every producer has a delivery timeout (KIP-91), and a node that has been replaced learns of it
-        // late.
-        CauseKind::SendFailed | CauseKind::SequenceReset | CauseKind::StaleAuthority => true,
-        CauseKind::DeletedByRequest => recreates_topic || deletes_records,
-        CauseKind::TopicReplaced => recreates_topic,
-        CauseKind::Repartitioned => adds_partitions,
-        CauseKind::QuerySemantics => adds_partitions && base.has_stream,
-        CauseKind::Blocked => {
-            // A migration can block elections in any configuration, as KAFKA-20488 does.
-            sets_quota
-                || base.has_poison
-                || base.migrates
-                || base.has_exclusive_instances
-                || recreates_topic
-                || adds_partitions && (base.has_static_leader || base.has_stream)
-        }
-        CauseKind::ClientSetting => base.resends,
-        CauseKind::Retention => base.retention.is_some(),
-        // Every share group has a delivery limit, and dead letters are best effort.
-        CauseKind::DeliveryLimit | CauseKind::DeadLetterDropped => base.has_share_group,
-        CauseKind::CommittedSuffixLost
-        | CauseKind::ShareStartReset
-        | CauseKind::TieringReenabled
-        | CauseKind::DivergentRemoteRead
-        | CauseKind::StaleUploadOffset
-        | CauseKind::MetadataLost
-        | CauseKind::WeakAck
-        | CauseKind::OffsetsReset
-        | CauseKind::StateExpired
-        | CauseKind::NoEligibleLeader
-        | CauseKind::NotMirrored
-        | CauseKind::MirrorGap
-        | CauseKind::MirroredAgain
-        | CauseKind::GroupMoved
-        | CauseKind::DiskDamaged => false,
-    };
-    CauseKind::ALL.iter().filter(is_accepted).map(|cause| cause.name()).collect()
+fn accepted(base: &BaseScenario, faults: &[Fault]) -> BTreeSet<CauseKind> {
+    use CauseKind::*;
+    let (has, mut causes) = (base.has, base.causes.clone());
+    // Every producer has a delivery timeout (KIP-91), and a node that has been replaced learns of it late.
+    causes.extend([SendFailed, SequenceReset, StaleAuthority]);
+    // No configuration avoids these defects of Kafka 3.9.
+    let of_zookeeper = [ResentWrite, PartialMetadata];
+    if has.zookeeper {
+        causes.extend(of_zookeeper);
+    }
+    // A migration can block elections in any configuration, as KAFKA-20488 does.
+    if has.migration {
+        causes.insert(Blocked);
+    }
+    if !has.safety {
+        causes.extend(CauseKind::ALL.iter().filter(|cause| !of_zookeeper.contains(cause)));
+    }
+    for fault in faults {
+        let FaultAction::Operate { operation, .. } = &fault.action else { continue };
+        causes.extend(match operation {
+            Operation::RecreateTopic { .. } => &[DeletedByRequest, TopicReplaced, Blocked][..],
+            Operation::DeleteRecords { .. } => &[DeletedByRequest],
+            Operation::AddPartitions { .. } if has.stream => &[Repartitioned, Blocked, QuerySemantics],
+            Operation::AddPartitions { .. } if base.has_static_leader => &[Repartitioned, Blocked],
+            Operation::AddPartitions { .. } => &[Repartitioned],
+            Operation::Quota { .. } => &[Blocked],
+            Operation::ResetOffsets { .. } | Operation::DeleteGroup { .. } => &[OffsetsReset],
+            _ => &[],
+        });
+    }
+    causes
 }
 
 impl FaultGenerator<'_> {
-    /// Generates two to sixteen faults from a random subset of the fault types, since common types would
-    /// otherwise mask rare failures.
+    /// Generates faults from a random subset of the actions, since common ones would otherwise mask rare failures.
     fn add_faults(&mut self) {
         let mut enabled: Vec<ActionGenerator> = Vec::new();
-        let more: &[_] = if self.base.is_zookeeper {
-            &ZOOKEEPER_ACTIONS
-        } else if self.base.is_tiered {
-            &TIERED_ACTIONS
-        } else {
-            &[]
-        };
-        for &(generate, weight) in ACTIONS.iter().chain(more) {
-            if self.rng.one_in(2) {
-                enabled.extend(std::iter::repeat_n(generate, weight as usize));
+        for &(weight, applies, generate) in ACTIONS {
+            if applies(self.base) && self.rng.one_in(2) {
+                enabled.extend(std::iter::repeat_n(generate, weight));
             }
         }
         if enabled.is_empty() {
-            enabled.push(ACTIONS[0].0);
+            enabled.push(ACTIONS[0].2);
         }
-        for _ in 0..self.rng.between(2, 16) {
+        // After more permanent faults, or before a failover, little would be left to run.
+        let most = if self.base.has.deployment || self.base.has.mirror { 6 } else { 16 };
+        for _ in 0..self.rng.between(2, most) {
             let action = self.rng.pick(&enabled)(self);
             self.schedule(action);
         }
@@ -165,22 +173,44 @@ impl FaultGenerator<'_> {
     /// Adds a fault with this action and a random trigger and duration.
     fn schedule(&mut self, action: FaultAction) {
         // ZooKeeper's shortest session is longer than most of those with KRaft.
-        let scale = if self.base.is_zookeeper { 2 } else { 1 };
+        let scale = if self.base.has.zookeeper { 2 } else { 1 };
         self.clock_ms += scale * self.rng.pick(&[0, 20, 50, 100, 200, 500, 1_000, 2_500]);
         // Kafka guarantees to survive the loss of a replica's data only while the others are in sync.
-        let needs_full_isr = self.base.is_safe() && loses_data(&action) && !self.base.is_zookeeper;
+        let needs_full_isr = self.base.has.safety && loses_data(&action) && !self.base.has.zookeeper;
         let trigger = match self.migration_ms {
             _ if needs_full_isr => Trigger::when(Condition::AllIsrFull),
             Some(length_ms) if !self.rng.one_in(3) => self.migration_trigger(length_ms),
             _ => self.trigger(),
         };
         // A fault without a duration holds up a migration until the settle phase.
-        let endless_one_in = if self.base.migrates { 32 } else { 8 };
+        let endless_one_in = if self.base.has.migration { 32 } else { 8 };
         let duration = (action.lasts() && !self.rng.one_in(endless_one_in)).then(|| {
             Micros::from_millis(scale * self.rng.pick(&[100, 300, 700, 1_200, 2_000, 5_000, 10_000]))
         });
-        let (id, phase) = (format!("f{}", self.faults.len()), Some("chaos".to_owned()));
-        self.faults.push(Fault { id, phase, ..Fault::new(trigger, action, duration) });
+        let stops_hosts = matches!(
+            action,
+            FaultAction::Crash { .. } | FaultAction::Shutdown { .. } | FaultAction::Pause { .. }
+        );
+        let mut fault = Fault::new(trigger, action, duration);
+        if self.base.has.deployment && stops_hosts && self.rng.one_in(2) {
+            // For good, or for longer than the clients' timeouts.
+            fault.is_permanent = self.rng.one_in(2);
+            fault.duration = (!fault.is_permanent).then_some(Value::Fixed(Micros::from_secs(17)));
+        }
+        self.push(fault);
+    }
+
+    /// Adds a fault at the current time.
+    pub fn add_now(&mut self, action: FaultAction, duration: Option<Micros>) {
+        self.push(Fault::new(Trigger::at(Micros::from_millis(self.clock_ms)), action, duration));
+    }
+
+    fn push(&mut self, fault: Fault) {
+        self.faults.push(Fault {
+            id: format!("f{}", self.faults.len()),
+            phase: Some("chaos".to_owned()),
+            ..fault
+        });
     }
 
     fn trigger(&mut self) -> Trigger {

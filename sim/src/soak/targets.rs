@@ -5,8 +5,8 @@ use scenarios::model::{
     PartitionIndex, PartitionRef, Point, Target,
 };
 
+use super::clients::SHARE_GROUP;
 use super::script::FaultGenerator;
-use super::shares::GROUP;
 use crate::nemesis::{POINTS, TRANSITION_POINTS};
 
 impl FaultGenerator<'_> {
@@ -46,12 +46,10 @@ impl FaultGenerator<'_> {
             6 => Target::NonIsr(partition).random(1),
             7 => self.replica(),
             8 => Target::PreferredLeader(partition),
-            10 | 11 if base.has_share_group => Target::ShareCoordinator(GROUP.to_owned(), partition),
-            9 if base.has_share_group && self.rng.one_in(2) => Target::Coordinator(GROUP.to_owned()),
+            10 | 11 if base.has.share_group => Target::ShareCoordinator(SHARE_GROUP.to_owned(), partition),
+            9 if base.has.share_group && self.rng.one_in(2) => Target::Coordinator(SHARE_GROUP.to_owned()),
             9 if !base.groups.is_empty() => Target::Coordinator(self.rng.pick(&base.groups).to_owned()),
-            9 | 10 if !base.transforms.is_empty() => {
-                Target::TransactionCoordinator(format!("{}-0", self.rng.pick(&base.transforms)))
-            }
+            9 | 10 if base.has.transform => Target::TransactionCoordinator("copy-0".to_owned()),
             _ => Target::Brokers.random(1),
         }
     }
@@ -89,7 +87,7 @@ impl FaultGenerator<'_> {
             0 => Target::Client(self.rng.pick(&base.clients)),
             1 => Target::Clients.random(1),
             2 if !base.groups.is_empty() => Target::Members(self.rng.pick(&base.groups).to_owned()).random(1),
-            3 | 4 if base.has_share_group => Target::Members(GROUP.to_owned()).random(1),
+            3 | 4 if base.has.share_group => Target::Members(SHARE_GROUP.to_owned()).random(1),
             _ => self.nodes(),
         }
     }
@@ -160,7 +158,7 @@ impl FaultGenerator<'_> {
 
     /// Samples an injection point, to be matched at its `nth` occurrence on `node`.
     pub fn point(&mut self, node: Option<Target>, nth: u32) -> Point {
-        let of_other_mode: &[&str] = match (self.base.migrates, self.base.is_zookeeper) {
+        let of_other_mode: &[&str] = match (self.base.has.migration, self.base.has.zookeeper) {
             (true, _) => &[],
             (false, true) => &["quorum.", "snapshot.", MIGRATION_POINT_PREFIX],
             (false, false) => &["zookeeper.", "session.", MIGRATION_POINT_PREFIX],

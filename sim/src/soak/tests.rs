@@ -2,37 +2,33 @@
 
 use std::collections::BTreeSet;
 
+use clap::ValueEnum;
 use scenarios::names;
 
-use super::{Kind, file, trial};
+use super::{Kind, file};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::seed::Seed;
 
-const KINDS: [Kind; 6] =
-    [Kind::Mirrors, Kind::Tiered, Kind::Safe, Kind::Any, Kind::ZooKeeper, Kind::Migration];
-
 #[test]
-fn every_file_reproduces_its_plan_without_a_warning() {
-    assert_files_reproduce(20);
+fn every_file_gives_a_plan_without_a_warning() {
+    assert_files_are_valid(20);
 }
 
 #[test]
 #[ignore = "a campaign"]
-fn many_files_reproduce_their_plans_without_a_warning() {
-    assert_files_reproduce(200);
+fn many_files_give_plans_without_a_warning() {
+    assert_files_are_valid(200);
 }
 
-fn assert_files_reproduce(seeds: u64) {
-    for kind in KINDS.into_iter().chain([Kind::Deployments, Kind::Queries, Kind::Shares]) {
+fn assert_files_are_valid(seeds: u64) {
+    for &kind in Kind::value_variants() {
         for seed in 0..seeds {
             let text = file(kind, seed);
             let parsed =
                 LANGUAGE.parse("plan.toml", &text).unwrap_or_else(|report| panic!("{report}\n{text}"));
             assert_eq!(parsed.warnings.to_string(), "", "{text}");
-            let plan = trial::plan(kind, seed).unwrap_or_else(|error| panic!("{error}\n{text}"));
-            let plan = Plan { source_digest: parsed.source_digest.clone(), ..plan };
-            assert_eq!(Plan::build(&parsed, Seed(seed)).unwrap(), plan, "{text}");
+            Plan::build(&parsed, Seed(seed)).unwrap_or_else(|error| panic!("{error}\n{text}"));
         }
     }
 }
@@ -41,7 +37,7 @@ fn assert_files_reproduce(seeds: u64) {
 /// generator produces it.
 #[test]
 fn every_fault_type_trigger_and_target_is_generated() {
-    let texts: Vec<String> = (0..400).flat_map(|seed| KINDS.map(|kind| file(kind, seed))).collect();
+    let texts: Vec<String> = (0..3_000).map(|seed| file(Kind::Mixed, seed)).collect();
     let faults: String =
         texts.iter().map(|text| text.split("[[phase]]").next().unwrap_or_default()).collect();
     let words: BTreeSet<&str> = faults.split(|c: char| !c.is_alphanumeric() && c != '_').collect();

@@ -2,9 +2,10 @@
 
 use broker::collections::sort;
 use reports::model::{CauseKind, Verdict};
+use scenarios::Parsed;
 use serde::{Deserialize, Serialize};
 
-use super::{Kind, RandomScenario, file, generate, second_opinion};
+use super::{Kind, file, second_opinion};
 use crate::checks::Cause;
 use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::Plan;
@@ -15,7 +16,7 @@ use crate::seed::Seed;
 /// The result of running one random plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trial {
-    /// The class of the plan.
+    /// The feature that the plan was made to have.
     pub kind: Kind,
     /// The plan's seed.
     pub seed: u64,
@@ -97,22 +98,17 @@ fn has_only_broken_down(outcome: &Outcome) -> bool {
         && unaccepted.all(|loss| matches!(loss.cause, Cause::MigrationBrokeDown(how) if how.is_unavoidable()))
 }
 
-/// Generates the plan for a kind and a seed. It parses the text that a finding is saved as, so that the saved
-/// file reproduces the run. An error is a bug in the generator.
-pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, ScenarioError> {
-    let RandomScenario { header, faults, footer } = generate(kind, seed);
-    // Only a file with the migration in it may have the configs of both modes.
-    let text = if kind == Kind::Migration { file(kind, seed) } else { header + &footer };
-    let mut parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &text).map_err(ScenarioError::File)?;
-    parsed.scenario.faults = faults;
-    Ok(Plan::build(&parsed, Seed(seed))?)
-}
-
 impl Trial {
-    /// Generates the plan for this kind and seed, and runs it. If it passes, runs it again with each
-    /// remedy and each suggested setting that it prints.
+    /// Generates the scenario for this kind and seed, and runs it. An error is a bug in the generator.
     pub fn run(kind: Kind, seed: u64) -> Result<Trial, ScenarioError> {
-        let plan = plan(kind, seed)?;
+        Trial::of_file(kind, seed, &file(kind, seed))
+    }
+
+    /// Runs the text of a random scenario. If it passes, runs it again with each remedy and each suggested setting
+    /// that it prints.
+    pub fn of_file(kind: Kind, seed: u64, text: &str) -> Result<Trial, ScenarioError> {
+        let parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), text).map_err(ScenarioError::File)?;
+        let plan = Plan::build(&parsed, Seed(seed))?;
         // The independent checker knows only one cluster.
         let (outcome, disagreement) = match plan.has_other_clusters() {
             true => (simulate(&plan, &RunSetup::kafka(), RunOptions::default()), None),
@@ -122,7 +118,7 @@ impl Trial {
         let exit_code = if is_tolerated { 0 } else { outcome.conclusion.exit_code };
         let problem = Problem::of(&outcome);
         let problem = problem.clone().filter(Problem::is_violation).or(disagreement).or(problem);
-        let problem = if problem.is_none() { failed_remedy(kind, seed, &outcome)? } else { problem };
+        let problem = problem.or_else(|| failed_remedy(&parsed, &outcome));
         let permitted = permitted(&outcome, |_| true);
         let verdict = outcome.conclusion.verdict;
         Ok(Trial { kind, seed, verdict, exit_code, problem, permitted, fingerprint: outcome.fingerprint })
@@ -130,16 +126,14 @@ impl Trial {
 }
 
 /// Returns the first remedy or suggestion of a run that does not help against what it is printed for.
-fn failed_remedy(kind: Kind, seed: u64, outcome: &Outcome) -> Result<Option<Problem>, ScenarioError> {
+fn failed_remedy(parsed: &Parsed, outcome: &Outcome) -> Option<Problem> {
     if remedies::advised_settings(outcome).is_empty() {
-        return Ok(None);
+        return None;
     }
-    let parsed =
-        LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &file(kind, seed)).map_err(ScenarioError::File)?;
-    let tests = [remedies::test_all(&parsed, outcome), remedies::test_suggestions(&parsed, outcome)];
-    Ok(tests.into_iter().flatten().find_map(|test| {
+    let tests = [remedies::test_all(parsed, outcome), remedies::test_suggestions(parsed, outcome)];
+    tests.into_iter().flatten().find_map(|test| {
         Some(Problem { check: "remedy".into(), summary: format!("with {}, {}", test.remedy, test.failure?) })
-    }))
+    })
 }
 
 /// Returns each anomaly that one of the wanted causes explains, with its reason, once.

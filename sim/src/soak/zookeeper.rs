@@ -1,17 +1,11 @@
-//! Generates the settings, targets and faults that only ZooKeeper mode has.
+//! Generates the targets and faults that only ZooKeeper mode has.
 
 use broker::wire::ApiKey;
 use scenarios::faults;
 use scenarios::model::{FaultAction, Links, Message, Target};
 
-use super::rng::SimRng;
 use super::script::FaultGenerator;
 use crate::language::{request, response};
-
-/// Returns the config line of a session timeout. Most are the shortest that ZooKeeper grants, which faults outlast.
-pub(super) fn session_config(rng: &mut SimRng) -> String {
-    format!("zookeeper.session.timeout.ms = {}", rng.pick(&[4_000, 4_000, 6_000, 18_000]))
-}
 
 /// Returns the messages between the controller and brokers.
 pub(super) fn control_messages() -> Vec<Message> {
@@ -54,16 +48,15 @@ impl FaultGenerator<'_> {
         }
     }
 
-    /// Generates the loss of servers' disks, or a backup and later a restore. A safe plan has neither,
-    /// and nor has one that migrates.
+    /// Generates the loss of servers' disks, or a backup and later a restore.
     pub fn reset_zookeeper(&mut self) -> FaultAction {
-        let has_backup =
-            self.faults.iter().any(|one| matches!(one.action, FaultAction::BackupZookeeper { .. }));
-        match () {
-            () if self.base.is_safe() || self.base.migrates => self.disturb_zookeeper(),
-            () if self.rng.one_in(3) => faults::disk_loss(self.servers()),
-            () if has_backup => FaultAction::RestoreZookeeper { target: self.servers() },
-            () => FaultAction::BackupZookeeper { target: Target::Zookeepers },
+        if self.rng.one_in(3) {
+            faults::disk_loss(self.servers())
+        } else if self.faults.iter().any(|fault| matches!(fault.action, FaultAction::BackupZookeeper { .. }))
+        {
+            FaultAction::RestoreZookeeper { target: self.servers() }
+        } else {
+            FaultAction::BackupZookeeper { target: Target::Zookeepers }
         }
     }
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, PoisonError};
 
+use kafkasim::soak::{Kind, Trial};
 use tempfile::TempDir;
 
 /// A scenario that runs quickly: three brokers, one fault, a few seconds.
@@ -173,4 +174,14 @@ pub fn fault(keys: &str) -> String {
 pub fn assert_caught(text: &str, bug: &str, check: &str) {
     let text = format!("defects = ['{bug}']\nchecks = {{ default = 'warn', {check} = 'error' }}\n{text}");
     assert_has(&run(&text, 1), &["FAIL", check]);
+}
+
+/// Returns the text of a random scenario in `sim/tests/plans`.
+pub fn saved_plan(kind: Kind, seed: u64) -> String {
+    read(&root(), &format!("sim/tests/plans/{kind}-{seed}.toml"))
+}
+
+/// Runs a random scenario in `sim/tests/plans` as `explore` does.
+pub fn saved_trial(kind: Kind, seed: u64) -> Trial {
+    Trial::of_file(kind, seed, &saved_plan(kind, seed)).unwrap_or_else(|error| panic!("{error}"))
 }

@@ -6,7 +6,7 @@ use crate::checks::{CHECKS, Level};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::seed::Seed;
-use crate::soak::{Kind, file};
+use crate::soak::Kind;
 
 /// A scenario with an injected defect that loses acknowledged records.
 const LOSES_RECORDS: &str = include_str!("../../../../scenarios/museum/R01-truncate-to-high-watermark.toml");
@@ -41,6 +41,10 @@ fn every_expected_check_exists() {
     for check in rows.flatten().chain([&TRUNCATED, &UNREAD]) {
         assert!(CHECKS.iter().any(|row| row.name == *check), "{check}");
     }
+}
+
+fn file(kind: Kind, seed: u64) -> String {
+    std::fs::read_to_string(format!("{}/tests/plans/{kind}-{seed}.toml", env!("CARGO_MANIFEST_DIR"))).unwrap()
 }
 
 fn soak_plan(kind: Kind, seed: u64) -> Plan {
@@ -126,7 +130,7 @@ fn a_run_waits_for_an_application_whose_output_topic_is_recreated() {
 }
 
 #[test]
-fn a_table_whose_input_topic_was_deleted_is_not_compared() {
+fn a_table_whose_input_topic_was_deleted_keeps_its_rows() {
     assert_no_violation(41047);
 }
 

@@ -11,7 +11,7 @@ use reports::model::OutageCause;
 use reports::model::OutageCause::*;
 use scenarios::Parsed;
 
-use crate::support::{directory, group, kafkasim, read, root, scenario};
+use crate::support::{directory, group, kafkasim, read, root, saved_trial, scenario};
 
 fn run(parsed: &Parsed) -> Outcome {
     simulate(&Plan::build(parsed, Seed(1)).unwrap(), &RunSetup::kafka(), RunOptions::default())
@@ -96,7 +96,7 @@ fn the_remedy_for_expired_sends_fits_the_root_cause() {
 #[test]
 fn no_timeout_is_advised_for_a_partition_that_the_recreated_topic_lacks() {
     for (kind, seed) in [(Kind::Safe, 502_268), (Kind::Any, 710_437)] {
-        let trial = Trial::run(kind, seed).unwrap();
+        let trial = saved_trial(kind, seed);
         assert!(trial.permitted.iter().any(|one| one.contains("delivery.timeout.ms")), "{trial:?}");
         assert_eq!(trial.problem, None);
     }
@@ -104,21 +104,21 @@ fn no_timeout_is_advised_for_a_partition_that_the_recreated_topic_lacks() {
 
 #[test]
 fn more_replicas_of_one_internal_topic_are_not_claimed_to_save_offsets_lost_with_both() {
-    let trial = Trial::run(Kind::Any, 721).unwrap();
+    let trial = saved_trial(Kind::Any, 721);
     assert!(trial.permitted.iter().any(|one| one.contains("also affected transactions")), "{trial:?}");
     assert_eq!(trial.problem, None);
 }
 
 #[test]
 fn more_replicas_of_the_input_are_not_advised_if_the_output_is_unavailable() {
-    let trial = Trial::run(Kind::Deployments, 10_721).unwrap();
+    let trial = saved_trial(Kind::Deployments, 10_721);
     assert!(trial.permitted.iter().any(|one| one.starts_with("unread: no write is")), "{trial:?}");
     assert_eq!(trial.problem, None);
 }
 
 #[test]
 fn more_replicas_can_be_applied_to_a_topic_that_an_application_creates() {
-    let trial = Trial::run(Kind::Any, 507_221).unwrap();
+    let trial = saved_trial(Kind::Any, 507_221);
     assert!(trial.permitted.iter().any(|one| one.contains("lost its disk")), "{trial:?}");
     assert_eq!(trial.problem, None);
 }

@@ -2,28 +2,28 @@
 
 use kafkasim::soak::{Kind, Trial};
 
-use crate::support::{assert_has, run};
+use crate::support::{assert_has, run, saved_plan, saved_trial};
 
 /// The quorum is lost before a replica learns of an election, and an injected OFFSET_OUT_OF_RANGE rewinds a group.
 /// A coordinator that cannot write expires a session long after the last fault.
 #[test]
 fn random_deployments_that_raised_false_alarms_pass() {
     for seed in [12_375, 14_245, 14_675, 2_026_122_801_326, 2_026_122_802_036] {
-        assert_eq!(Trial::run(Kind::Deployments, seed).unwrap().problem, None, "{seed}");
+        assert_eq!(saved_trial(Kind::Deployments, seed).problem, None, "{seed}");
     }
 }
 
 /// A stale leader commits a record after its successor has shut down. An unclean election then loses the record.
 #[test]
 fn a_record_can_be_committed_while_its_partition_has_no_leader() {
-    assert_eq!(Trial::run(Kind::Any, 535_102).unwrap().problem, None);
+    assert_eq!(saved_trial(Kind::Any, 535_102).problem, None);
 }
 
 /// In the rerun with `retention.ms=-1`, a consumer validates its position at a leader that copied a compacted log.
 #[test]
 fn a_truncation_is_not_detectable_if_the_new_epoch_starts_in_a_replication_gap() {
-    assert_eq!(Trial::run(Kind::Any, 540_209).unwrap().problem, None);
-    let text = kafkasim::soak::file(Kind::Any, 540_209).replace("retention.ms = 2000", "retention.ms = -1");
+    assert_eq!(saved_trial(Kind::Any, 540_209).problem, None);
+    let text = saved_plan(Kind::Any, 540_209).replace("retention.ms = 2000", "retention.ms = -1");
     assert_has(
         &run(&format!("defects = ['S07']\n{text}"), 1),
         &["FAIL: verifier-orders", "truncation-noticed"],
@@ -33,22 +33,22 @@ fn a_truncation_is_not_detectable_if_the_new_epoch_starts_in_a_replication_gap()
 #[test]
 fn more_copies_of_one_topic_are_no_remedy_if_another_topic_of_the_stream_application_lost_records() {
     for seed in [706_540, 707_379] {
-        assert_eq!(Trial::run(Kind::Any, seed).unwrap().problem, None, "{seed}");
+        assert_eq!(saved_trial(Kind::Any, seed).problem, None, "{seed}");
     }
 }
 
 #[test]
 fn remedies_take_the_unavailable_output_of_a_transform_into_account() {
     for seed in [2_026_122_900_103, 2_026_122_900_737] {
-        assert_eq!(Trial::run(Kind::Deployments, seed).unwrap().problem, None, "{seed}");
+        assert_eq!(saved_trial(Kind::Deployments, seed).problem, None, "{seed}");
     }
 }
 
 #[test]
 fn the_settle_phase_does_not_wait_for_a_transaction_that_its_coordinator_has_lost() {
     for seed in [2_026_122_901_152, 2_026_122_901_672] {
-        assert_eq!(Trial::run(Kind::Deployments, seed).unwrap().problem, None, "{seed}");
+        assert_eq!(saved_trial(Kind::Deployments, seed).problem, None, "{seed}");
     }
-    let text = kafkasim::soak::file(Kind::Deployments, 2_026_122_901_152);
+    let text = saved_plan(Kind::Deployments, 2_026_122_901_152);
     assert_has(&run(&format!("defects = ['C04']\n{text}"), 1), &["FAIL", "no-aborted-reads"]);
 }

@@ -2,7 +2,7 @@
 
 use kafkasim::soak::{Kind, Trial};
 
-use crate::support::{assert_has, fault, run, scenario, with_broker};
+use crate::support::{assert_has, fault, run, saved_trial, scenario, with_broker};
 
 const RECREATED: &str = "a client re-created t";
 
@@ -32,7 +32,7 @@ fn a_producer_creates_a_deleted_topic_with_the_defaults_unless_brokers_forbid_it
 #[test]
 fn random_deployments_that_raised_false_alarms_pass() {
     for seed in [734, 5_304] {
-        assert_eq!(Trial::run(Kind::Deployments, seed).unwrap().problem, None, "{seed}");
+        assert_eq!(saved_trial(Kind::Deployments, seed).problem, None, "{seed}");
     }
 }
 

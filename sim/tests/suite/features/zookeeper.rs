@@ -1,6 +1,8 @@
 //! Tests the ZooKeeper twins of scenarios: their faults, their summaries and what they refuse.
 
-use crate::support::{assert_has, directory, ends, kafkasim};
+use kafkasim::soak::Kind;
+
+use crate::support::{assert_has, directory, ends, kafkasim, saved_trial};
 
 /// Returns a scenario in ZooKeeper mode in which broker 0 leads the partition. The first fault is at 8 s.
 fn twin(brokers: u32, fault: &str) -> String {
@@ -47,21 +49,20 @@ fn rare_races_of_the_chaos_scenarios_are_explained() {
 /// The checks of this plan stop before they have compared anything.
 #[test]
 fn random_search_exits_with_0_when_it_prints_pass() {
-    let arguments = ["explore", "--kind", "zookeeper", "--runs", "1", "--first", "2026123000021"];
-    let ended = kafkasim(directory(&[]).path(), &arguments);
-    assert!(ended.out.starts_with("PASS") && ended.code == Some(0), "{ended:?}");
+    let trial = saved_trial(Kind::ZooKeeper, 2_026_123_000_021);
+    assert_eq!((trial.problem, trial.exit_code), (None, 0));
 }
 
 /// Each plan once failed: a discarded branch returns, the only replica is called a stale leader, and replicas
 /// diverge in an epoch that starts at two offsets.
 #[test]
 fn rare_races_of_random_plans_are_explained() {
-    for (kind, seed) in
-        [("zookeeper", "2026123101035"), ("zookeeper", "2026123101135"), ("migration", "2026123100379")]
-    {
-        let ended =
-            kafkasim(directory(&[]).path(), &["explore", "--kind", kind, "--runs", "1", "--first", seed]);
-        assert_eq!(ended.code, Some(0), "{ended:?}");
+    for (kind, seed) in [
+        (Kind::ZooKeeper, 2_026_123_101_035),
+        (Kind::ZooKeeper, 2_026_123_101_135),
+        (Kind::Migration, 2_026_123_100_379),
+    ] {
+        assert_eq!(saved_trial(kind, seed).problem, None, "{seed}");
     }
 }
 

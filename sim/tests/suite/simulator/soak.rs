@@ -3,7 +3,9 @@
 
 use kafkasim::soak::{Kind, Trial};
 
-/// `.ci/nightly` runs many more. Query 3 joins a result whose key format is `JSON`, on two partitions.
+use crate::support::saved_trial;
+
+/// `.ci/nightly` runs many more.
 #[test]
 fn a_random_plan_of_each_kind_shows_only_permitted_anomalies() {
     use Kind::*;
@@ -17,7 +19,7 @@ fn a_random_plan_of_each_kind_shows_only_permitted_anomalies() {
 #[test]
 fn a_migrating_cluster_is_not_told_to_enable_eligible_leader_replicas() {
     for seed in [7021, 7029] {
-        let trial = Trial::run(Kind::Migration, seed).unwrap_or_else(|error| panic!("{error}"));
+        let trial = saved_trial(Kind::Migration, seed);
         assert_eq!(trial.problem.map(|problem| problem.cause()), None, "plan {seed}");
     }
 }
@@ -28,7 +30,7 @@ fn an_unavoidable_breakdown_of_a_migration_is_listed_without_failing() {
     for (seed, reason) in
         [(2_027_010_100_009, "accepted the deletion"), (2_027_010_100_416, "committed the copy")]
     {
-        let trial = Trial::run(Kind::Migration, seed).unwrap_or_else(|error| panic!("{error}"));
+        let trial = saved_trial(Kind::Migration, seed);
         assert!(trial.permitted.iter().any(|one| one.contains(reason)), "{trial:?}");
         assert_eq!((trial.problem, trial.exit_code), (None, 0), "plan {seed}");
     }
@@ -37,6 +39,6 @@ fn an_unavoidable_breakdown_of_a_migration_is_listed_without_failing() {
 /// The only replica loses power, so that records are discarded with or without unclean elections.
 #[test]
 fn a_divergent_remote_read_after_a_crash_has_no_certain_remedy() {
-    let trial = Trial::run(Kind::Tiered, 2_027_010_101_777).unwrap_or_else(|error| panic!("{error}"));
+    let trial = saved_trial(Kind::Tiered, 2_027_010_101_777);
     assert_eq!(trial.problem.map(|problem| problem.cause()), None);
 }

@@ -1,0 +1,84 @@
+//! The features of a random scenario. Each is turned on independently, unless Kafka lacks the combination.
+
+use std::fmt;
+
+use clap::ValueEnum;
+use serde::{Deserialize, Serialize};
+
+use super::SimRng;
+
+/// The feature that every random scenario of a search has. The others are chosen at random.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
+pub enum Kind {
+    /// None in particular.
+    Mixed,
+    /// A safe configuration, with faults that it must survive.
+    Safe,
+    /// Any configuration and any faults; every anomaly must be permitted by a setting.
+    Any,
+    /// Permanent faults, restart policies, rolling updates, poison records, librdkafka and error codes.
+    Deployments,
+    /// ZooKeeper mode, with faults of the ensemble and its sessions.
+    #[value(name = "zookeeper")]
+    ZooKeeper,
+    /// A migration to KRaft that is sometimes rolled back.
+    Migration,
+    /// A second cluster with MirrorMaker, the loss of a site, and failovers.
+    Mirrors,
+    /// Tiered topics, with faults of the object store.
+    Tiered,
+    /// A stream application with random SQL queries.
+    Queries,
+    /// A share group.
+    Shares,
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&format!("{self:?}").to_lowercase())
+    }
+}
+
+/// What one random scenario has.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Features {
+    /// At least three replicas, `min.insync.replicas=2`, `acks=all`, idempotence, and no more concurrent losses of
+    /// data than Kafka guarantees to survive.
+    pub safety: bool,
+    pub zookeeper: bool,
+    /// Implies `zookeeper`.
+    pub migration: bool,
+    pub share_group: bool,
+    pub tiered_storage: bool,
+    pub stream: bool,
+    pub transform: bool,
+    pub transactional_producer: bool,
+    pub deployment: bool,
+    pub mirror: bool,
+    /// A `[data]` table, so that recoveries, loads and restorations take time.
+    pub declared_data: bool,
+}
+
+impl Features {
+    /// Samples the features. Those that cost the most to simulate are the rarest.
+    pub fn sample(kind: Kind, rng: &mut SimRng) -> Features {
+        let mut has = |forced_by: Kind, one_in: u32| rng.one_in(one_in) || kind == forced_by;
+        // Kafka 3.9, the last release with ZooKeeper, has no share groups.
+        let needs_kraft = kind == Kind::Shares;
+        let migration = has(Kind::Migration, 30) && !needs_kraft;
+        let zookeeper = has(Kind::ZooKeeper, 6) && !needs_kraft || migration;
+        Features {
+            safety: has(Kind::Safe, 2) && kind != Kind::Any,
+            zookeeper,
+            migration,
+            share_group: has(Kind::Shares, 5) && !zookeeper,
+            tiered_storage: has(Kind::Tiered, 7),
+            stream: has(Kind::Queries, 6),
+            deployment: has(Kind::Deployments, 4),
+            mirror: has(Kind::Mirrors, 12),
+            transform: rng.one_in(6),
+            transactional_producer: rng.one_in(6),
+            declared_data: rng.one_in(16),
+        }
+    }
+}
