@@ -20,7 +20,7 @@ pub struct Lineage {
     pub written: BTreeSet<TopicId>,
     /// The timestamps, as ranges that do not overlap.
     pub timestamps: Vec<RangeInclusive<Millis>>,
-    /// Whether a received record adds at most one to the count of the result, and never subtracts from it.
+    /// Whether a received record changes the count of the result by at most one.
     pub counts_records: bool,
 }
 
@@ -81,7 +81,8 @@ impl Lineage {
 
     /// Returns the lineage of one row of a query on tables.
     pub(super) fn of_table(topology: &Topology, query: &Query, key: &Key, received: &Logs) -> Lineage {
-        let lineage = Lineage::up_to(topology, query.into, query.into);
+        let counts_records = query.grouping.is_some() && query.joins.is_empty();
+        let lineage = Lineage { counts_records, ..Lineage::up_to(topology, query.into, query.into) };
         // The key of the result, or of a further table, then depends on the order in which the tables changed.
         let is_rekeyed_after_join = query.grouping.is_some() && !query.joins.is_empty()
             || query.joins.iter().skip(1).any(|join| join.on[0].is_some());

@@ -125,8 +125,8 @@ impl<'a> WrongResult<'a> {
     /// Returns whether the result is between that of the committed input and that of all received input.
     fn lacks_only_pending_records(&self) -> bool {
         let Difference { surplus, only_grows, lineage, .. } = self.difference;
-        let is_bounded = if lineage.counts_records { -surplus <= self.pending } else { *only_grows };
-        self.pending > 0 && *surplus <= 0 && is_bounded
+        let is_bounded = if lineage.counts_records { surplus.abs() <= self.pending } else { *only_grows };
+        self.pending > 0 && (*surplus <= 0 || !only_grows) && is_bounded
     }
 
     /// Returns why it is not known what the result should be, or what it is.
@@ -165,7 +165,7 @@ impl<'a> WrongResult<'a> {
             scopes.push(Subject::Rows(QueryRule::Row(cause)).whole());
         }
         let repetitions: i64 = self.received.iter().map(|record| i64::from(record.deliveries - 1)).sum();
-        if !difference.lineage.counts_records || difference.surplus <= repetitions {
+        if !difference.lineage.counts_records || difference.surplus <= repetitions + self.pending {
             for &ReceivedRecord { log, offset, .. } in
                 self.received.iter().copied().filter(|record| record.deliveries > 1)
             {
