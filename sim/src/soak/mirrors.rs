@@ -25,7 +25,7 @@ const FLOW: &str = "nodes = <1|2>
     consumer.isolation.level = 'read_<uncommitted|committed>'";
 
 impl BaseScenario {
-    /// Adds the cluster `b`, a flow into it, and sometimes a flow back.
+    /// Adds the cluster `b`, a flow into it, and sometimes a flow back and a reader of the copy.
     pub fn second_cluster(&mut self, rng: &mut SimRng) {
         let brokers = self.topics.iter().map(|topic| topic.replicas).fold(3, u32::max);
         let coordination = if self.has.zookeeper { "<zookeeper|kraft>" } else { "kraft" };
@@ -42,13 +42,25 @@ impl BaseScenario {
         self.add(&tables, rng);
         let flow = format!("{FLOW} \n replication.factor = {}", if self.has.safety { "3" } else { "<2|3>" });
         self.add(&format!("[[mirror]] \n from = 'a' \n to = 'b' \n {flow}"), rng);
+        let mut copy = "a.orders";
         if rng.one_in(3) {
             self.add(&format!("[[mirror]] \n from = 'b' \n to = 'a' \n {flow}"), rng);
         } else if rng.one_in(5) {
+            copy = "orders";
             self.add(
                 "replication.policy.class = 'org.apache.kafka.connect.mirror.IdentityReplicationPolicy'",
                 rng,
             );
+        }
+        if rng.one_in(2) {
+            let reader = format!(
+                "<[[consumer]] \n name = 'remote' \n topic = '{copy}'|[[group]] \n id = 'remote' \n topics = ['{copy}']>
+                cluster = 'b'
+                config.auto.offset.reset = 'earliest'
+                config.isolation.level = 'read_committed'
+                config.metadata.max.age.ms = 10000"
+            );
+            self.add(&reader, rng);
         }
         self.causes.extend([NotMirrored, MirrorGap, MirroredAgain, GroupMoved, ClientSetting]);
     }
@@ -69,9 +81,12 @@ impl FaultGenerator<'_> {
         };
         let (there, back, lose) =
             (failover("b"), failover("a"), |site: &str| SiteAction::Lose(site.to_owned()));
+        let has = self.base.has;
         let actions = match self.rng.index(8) {
             0 => vec![],
             1 => vec![lose("b")],
+            // These applications cannot move.
+            n if has.stream || has.transform || has.share_group => Vec::from_iter((n > 5).then(|| lose("a"))),
             2 | 3 => vec![there],
             4 | 5 => vec![there, back],
             _ => vec![lose("a"), there],
@@ -87,6 +102,7 @@ impl FaultGenerator<'_> {
         let action = match self.rng.index(4) {
             0 if !self.base.has.safety => faults::power_loss(Target::Brokers),
             1 => faults::drop_next(response(ApiKey::Produce)),
+            2 => self.stop(Target::Clients.random(1)),
             _ => self.stop(Target::Brokers.random(1)),
         };
         let trigger = Trigger::at(Micros::from_millis(self.rng.between(0, self.clock_ms as u32).into()));
