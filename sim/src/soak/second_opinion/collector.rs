@@ -90,6 +90,8 @@ pub struct Collector {
     /// The offsets to which an operator has asked to reset a group.
     requested_resets: VecSet<(Arc<str>, TopicPartition, Offset)>,
     deleted_groups: VecSet<Arc<str>>,
+    /// The consumers of topics that no client writes, such as dead-letter topics. A history has no sends for those.
+    ignored: VecSet<HostId>,
 }
 
 impl Collector {
@@ -108,12 +110,21 @@ impl Collector {
             processes[member.host.0 as usize].replaces =
                 plan.hosts.iter().position(|host| is_owner(&host.name));
         }
-        Collector { current: (0..processes.len()).collect(), processes, ..Collector::default() }
+        let outputs = plan.members.iter().flat_map(|member| member.writes());
+        let written = Vec::from_iter(plan.producers.iter().map(|producer| &producer.topic).chain(outputs));
+        let mut ignored = VecSet::new();
+        for consumer in plan.consumers.iter().filter(|consumer| !written.contains(&&consumer.topic)) {
+            processes[consumer.host.0 as usize].reads_everything = false;
+            ignored.insert(consumer.host);
+        }
+        Collector { current: (0..processes.len()).collect(), processes, ignored, ..Collector::default() }
     }
 
     pub fn observe(&mut self, event: &TraceEvent) {
         match (&event.data, event.host) {
-            (EventData::Client(history), Some(host)) => self.client(host, history),
+            (EventData::Client(history), Some(host)) if !self.ignored.contains(&host) => {
+                self.client(host, history)
+            }
             (EventData::Node(observation), _) => self.broker(observation),
             (EventData::World(WorldEvent::Started { incarnation }), Some(host)) => {
                 self.start(host, *incarnation)

@@ -6,7 +6,7 @@ use kafkasim::plan::Plan;
 use kafkasim::remedies;
 use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
 use kafkasim::seed::Seed;
-use kafkasim::soak::{Kind, Trial};
+use kafkasim::soak::Kind;
 use reports::model::OutageCause;
 use reports::model::OutageCause::*;
 use scenarios::Parsed;

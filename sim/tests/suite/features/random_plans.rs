@@ -1,6 +1,6 @@
 //! Random plans that once raised a false alarm.
 
-use kafkasim::soak::{Kind, Trial};
+use kafkasim::soak::Kind;
 
 use crate::support::{assert_has, run, saved_plan, saved_trial};
 

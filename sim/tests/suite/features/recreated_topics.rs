@@ -1,6 +1,6 @@
 //! Clients create a deleted topic again.
 
-use kafkasim::soak::{Kind, Trial};
+use kafkasim::soak::Kind;
 
 use crate::support::{assert_has, fault, run, saved_trial, scenario, with_broker};
 
