@@ -1,7 +1,9 @@
 //! Generates random admin operations.
 
 use scenarios::faults;
-use scenarios::model::{AlterTarget, ElectionKind, Micros, Operation, Replicas, ResetTo, Target};
+use scenarios::model::{
+    AlterTarget, ElectionKind, Micros, Operation, PartitionRef, Replicas, ResetTo, Target,
+};
 
 use super::script::FaultGenerator;
 
@@ -40,8 +42,10 @@ impl FaultGenerator<'_> {
         ]);
         match self.rng.between(0, 4) {
             0 => Operation::DeleteGroup { group },
-            1 | 2 => Operation::ResetOffsets { group, partition: None, to },
-            _ => Operation::ResetOffsets { group, partition: Some(self.partitions()), to },
+            1 | 2 if group != "app" => {
+                Operation::ResetOffsets { group, partition: Some(PartitionRef::new("orders", 0)), to }
+            }
+            _ => Operation::ResetOffsets { group, partition: None, to },
         }
     }
 

@@ -28,7 +28,9 @@ impl BaseScenario {
     /// Adds the cluster `b`, a flow into it, and sometimes a flow back and a reader of the copy.
     pub fn second_cluster(&mut self, rng: &mut SimRng) {
         let brokers = self.topics.iter().map(|topic| topic.replicas).fold(3, u32::max);
-        let coordination = if self.has.zookeeper { "<zookeeper|kraft>" } else { "kraft" };
+        // The clusters share their configs, and ZooKeeper mode refuses those of KRaft.
+        let coordination =
+            if self.has.zookeeper && !self.has.migration { "<zookeeper|kraft>" } else { "kraft" };
         let tables = format!(
             "[[cluster]]
             name = 'b'
