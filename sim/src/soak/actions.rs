@@ -224,8 +224,11 @@ impl FaultGenerator<'_> {
     }
 
     pub fn heal(&mut self) -> FaultAction {
-        let heals_all = self.faults.is_empty() || self.rng.one_in(3);
-        FaultAction::Heal { heal: if heals_all { Heal::All } else { Heal::Faults(vec![self.earlier_id()]) } }
+        let healable = Vec::from_iter(self.faults.iter().filter(|fault| !fault.is_permanent));
+        if healable.is_empty() || self.rng.one_in(3) {
+            return FaultAction::Heal { heal: Heal::All };
+        }
+        FaultAction::Heal { heal: Heal::Faults(vec![self.rng.pick(&healable).id.clone()]) }
     }
 
     /// Occasionally returns a new name to which a fault binds its target with `as`.
