@@ -355,7 +355,6 @@ impl BaseScenario {
             leaves_group = <true|false>
             global_tables = {:?}
             <processing_per_record = '1ms'|processing_per_record = '30ms'|||>
-            <slow_record = {{ at = '3s', takes = '25s', once = true }}|||||>
             config.processing.guarantee = '{guarantee}'
             config.replication.factor = {replicas}
             config.commit.interval.ms = 1000
@@ -366,6 +365,10 @@ impl BaseScenario {
             script.global_tables
         );
         self.add(&keys, rng);
+        // A slow record is one of a `[[producer]]`.
+        if !self.has.transform {
+            self.add("<slow_record = { at = '3s', takes = '25s', once = true }|||||>", rng);
+        }
         if script.has_pull_queries && rng.one_in(2) {
             self.add("pull_queries = { rate = '2/s', standby_reads = <true|false> }", rng);
         }
