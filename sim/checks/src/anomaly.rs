@@ -190,7 +190,29 @@ pub struct Scope {
     pub epoch: Option<LeaderEpoch>,
 }
 
+/// What the range of a [`Scope`] counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unit {
+    Offset,
+    RecordId,
+    Event,
+    Index,
+}
+
 impl Subject {
+    /// Returns the unit of its ranges; `None` if it is affected as a whole.
+    pub fn unit(&self) -> Option<Unit> {
+        use Subject::*;
+        match self {
+            Log(..) | Branch(..) | Replica(..) | Transactions(..) | Tombstones(..) | Sequences(..)
+            | Reads(..) | Input(..) | Results(..) | Store(..) | Remote(..) => Some(Unit::Offset),
+            Records(..) | Keys(..) => Some(Unit::RecordId),
+            Commits(..) | Membership(..) | ShareState(..) => Some(Unit::Event),
+            Copies(..) | MovedReads(..) => Some(Unit::Index),
+            Response(..) | Rows(..) | Client(..) | Group(..) | Isr(..) | Quorum | SharedKeys(..) => None,
+        }
+    }
+
     /// Returns whether this is a client or a group that must make progress even without a metadata quorum.
     pub(crate) fn works_without_controller(&self, model: &state::Model) -> bool {
         let host = match self {

@@ -383,6 +383,12 @@ impl Behaviour for SendFailure {
         source: "KIP-91",
     }];
 
+    const LIMITS: &[&str] = &[
+        "**Failed sends.** A producer that stays stuck after a fault is reported only once the \
+        `writes-succeed` bound has passed.",
+        "**Injected errors** are matched by client, error code and time, not by partition.",
+    ];
+
     fn kind(&self) -> CauseKind {
         CauseKind::SendFailed
     }

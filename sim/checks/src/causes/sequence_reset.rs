@@ -373,6 +373,10 @@ impl Behaviour for ResetTrigger {
         source: "KIP-360, KAFKA-14397, KAFKA-14312",
     }];
 
+    const LIMITS: &[&str] =
+        &["**Overtaken first batches** cover the records in flight of every producer that has no \
+        acknowledgement from that partition yet."];
+
     fn kind(&self) -> CauseKind {
         CauseKind::SequenceReset
     }

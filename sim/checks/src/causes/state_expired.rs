@@ -62,6 +62,12 @@ impl Behaviour for Expiry {
         },
     ];
 
+    const LIMITS: &[&str] = &[
+        "**Expired producers.** A producer whose timestamps are older than `producer.id.expiration.ms` counts \
+        as expired once a replica has expired any producer or rebuilt its state. The interval between two \
+        checks for expired producers is not checked.",
+    ];
+
     fn kind(&self) -> CauseKind {
         CauseKind::StateExpired
     }

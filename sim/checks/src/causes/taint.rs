@@ -230,7 +230,8 @@ impl Taints {
                 let closed =
                     anomaly.observer.and_then(|one| taint.closed_for.get(&one).copied()).or(taint.closed);
                 let is_open = taint.opened <= happened && closed.is_none_or(|closed| since <= closed);
-                let Some(range) = covered(taint, happened, scope, &whole).filter(|_| is_open) else {
+                let Some(range) = covered(taint, happened, scope, &anomaly.scopes[0]).filter(|_| is_open)
+                else {
                     continue;
                 };
                 let entry = taint.cause.entry(anomaly.kind);
@@ -244,17 +245,21 @@ impl Taints {
     }
 }
 
-/// Returns the part of `whole` that a taint covered at an event, through one scope of an anomaly. A scope in
-/// another unit than the first counts only if it is covered entirely.
-fn covered(taint: &Taint, event: u64, scope: &Scope, whole: &Range<i64>) -> Option<Range<i64>> {
+/// Returns the part of an anomaly's first scope that a taint covered at an event, through one of its scopes. A
+/// scope with another unit or range than the first counts only if it is covered entirely.
+fn covered(taint: &Taint, event: u64, scope: &Scope, first: &Scope) -> Option<Range<i64>> {
     let is_newer = scope.epoch.zip(taint.scope.epoch).is_some_and(|(epoch, newest)| epoch > newest);
     let own = taint.range_at(event);
     let common = scope.range.start.max(own.start)..scope.range.end.min(own.end);
-    match () {
-        () if is_newer || common.is_empty() => None,
-        () if scope.range == *whole => Some(common),
-        () => (common == scope.range).then(|| whole.clone()),
+    if is_newer || common.is_empty() {
+        return None;
     }
+    let has_same_unit =
+        scope.subject.unit().zip(first.subject.unit()).is_none_or(|(own, first)| own == first);
+    if has_same_unit && scope.range == first.range {
+        return Some(common);
+    }
+    (common == scope.range).then(|| first.range.clone())
 }
 
 impl<'a> Explanation<'a> {

@@ -188,6 +188,10 @@ impl Behaviour for Acks {
         source: "`acks`",
     }];
 
+    const LIMITS: &[&str] =
+        &["**Producer settings.** After any fault that can affect a producer with `acks=0`, that setting \
+        explains the loss of any of its records."];
+
     fn kind(&self) -> CauseKind {
         CauseKind::WeakAck
     }

@@ -146,6 +146,48 @@ impl Behaviour for BlockReason {
         },
     ];
 
+    const LIMITS: &[&str] = &[
+        "**Fatal error codes.** An injected error explains that error for every batch that the client has in \
+        flight, not only those of the request. `UNRELEASED_INSTANCE_ID` is explained for one session timeout \
+        after the static member stopped without leaving, and for two after any fault that can delay its \
+        requests, because Kafka also refuses a repeated join. `GROUP_MAX_SIZE_REACHED` is explained in any \
+        run that has a size limit and a fault. Members that share a `group.instance.id` may be refused or \
+        fenced at any time.",
+        "**Exits.** The assignor's reasons to end a stream application are not told apart: a deleted topic, \
+        or a partition count that the topology cannot run with, explains any of them. With the streams \
+        protocol, any deleted or grown topic also explains `INVALID_REQUEST`. A transaction timeout or lost \
+        transaction state explains a `TimeoutException` of `sendOffsetsToTransaction`, however long that \
+        call took.",
+        "**Failed commits.** An exit after a commit error of a rebalance is explained if a fault was active, \
+        or a member started or stopped, within one session, two `max.poll.interval.ms` and one poll. So is \
+        any such exit if the plan has slow polls or changes the group's topics, or if a member got an \
+        injected error.",
+        "**Replication throttles.** Half of the configured rate counts as exceeding it. Within a minute of a \
+        fault, any traffic and any earlier rate may do. A reassignment's list of throttled replicas is taken \
+        from the metadata. As an upper bound, a rate applies from a follower's third Fetch response after a \
+        restart or a change of the partition or of a throttle; in ZooKeeper mode only after a session \
+        timeout without faults.",
+        "**A shared `transactional.id`.** Any abort or new epoch counts as the work of every producer that is \
+        waiting for InitProducerId. A transaction may time out at any time between the shortest and the \
+        longest `transaction.timeout.ms` of these producers.",
+        "**A late InitProducerId.** For each one that a running `[[producer]]` saw time out, and each one \
+        that reaches a broker after its sender has closed the connection or stopped, one later abort or new \
+        epoch counts as its work, until the cluster has been fault-free for `request.timeout.ms`.",
+        "**Permanent faults.** A lost quorum, or one unavailable partition, blocks a whole stream \
+        application. Why a client fails its liveness probe is not checked for producers, stream applications \
+        and clients with a quota, while a broker is down, or if the probe is shorter than the longest \
+        legitimate rebalance. The summary says so.",
+        "**Oversized group records.** A batch above `max.message.bytes` of `__consumer_offsets` explains that \
+        group's `UNKNOWN_SERVER_ERROR` and lack of progress for one session timeout. Its size is the \
+        coordinator's figure. An oversized batch of `__transaction_state` has no cause.",
+        "**Blocked clients.** A blocked member explains a lack of progress in its whole group, but no record \
+        that the group has passed. In a run that does not settle, so does a last poll that exceeded \
+        `max.poll.interval.ms` because of `processing_per_record` or a `slow_record` without `once`. For a \
+        transform, any poll since its last commit counts, and so does `transaction.timeout.ms`. For a stream \
+        thread its last round counts. An unavailable global table explains a lack of progress in its \
+        application while an instance has not started its threads.",
+    ];
+
     fn kind(&self) -> CauseKind {
         CauseKind::Blocked
     }

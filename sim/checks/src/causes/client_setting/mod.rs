@@ -151,6 +151,18 @@ impl Behaviour for ClientSetting {
         },
     ];
 
+    const LIMITS: &[&str] = &[
+        "**Offset resets.** `latest` may skip any record below the position that ListOffsets returned, except \
+        in an open transaction. `by_duration` is compared with timestamps only in a fault-free cluster. \
+        After a truncation, a reset is accepted in place of a seek if the consumer has read nothing at its \
+        position yet, or is in the middle of a batch. The target of the seek is checked only in a log that \
+        has diverged once and is not compacted. For an operator's reset to `latest` or by duration, the \
+        offset that ListOffsets returned is not checked.",
+        "**Transactional producers.** Any error explains the abort of a `[[producer]]`'s transaction that is \
+        not checkpointed, if a fault was active during it or within `request.timeout.ms` before it, or the \
+        producer has committed nothing for `transactional.id.expiration.ms`.",
+    ];
+
     fn kind(&self) -> CauseKind {
         CauseKind::ClientSetting
     }
