@@ -162,7 +162,7 @@ pub fn config() -> CheckerConfig {
         max_clock_loss: Duration::ZERO,
         permanent_faults: BTreeMap::new(),
         minor_faults: Default::default(),
-        harmless_delay: Duration::from_micros(300),
+        harmless_delay: Duration::from_micros(150),
         bridges: Default::default(),
         clock_faults: Default::default(),
         first_fetch_delays: Default::default(),

@@ -9,7 +9,7 @@ use scenarios::model::Producer;
 use crate::diagnosis::Change;
 use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::{Plan, PlannedTopic, ReplicationKeys};
-use crate::triage::cluster::ClusterTables;
+use crate::remedies::cluster::ClusterTables;
 
 /// The tables of a scenario that describe clients.
 const CLIENT_TABLES: [&str; 6] = ["producer", "consumer", "group", "share_group", "transform", "stream"];

@@ -2,6 +2,7 @@
 //! runs it again.
 
 mod apply;
+pub(crate) mod cluster;
 mod suggestions;
 
 use reports::model::{CauseKind, EndReason, OutageCause, Verdict};

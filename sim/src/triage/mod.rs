@@ -7,13 +7,11 @@
 //! | file | contents |
 //! |---|---|
 //! | `symptom.rs` | [`Symptom`]: what went wrong in a run, and whether another run reproduces it |
-//! | `cluster.rs` | the tables of a scenario file that belong to one of its clusters |
 //! | `shrink/` | [`Shrinker`]: removes and simplifies whatever the symptom does not need |
 //! | `explain/` | [`explain`](fn@explain): six key events, when the failure became inevitable, and what would have prevented it |
 //! | `diff.rs` | [`diff`](fn@diff): where two runs diverge, and why |
 //! | `regression.rs` | [`RegressionStatus`]: saves a shrunk scenario with its expectation, and checks that it still reproduces |
 
-pub(crate) mod cluster;
 mod diff;
 mod explain;
 mod regression;
@@ -83,9 +81,4 @@ fn read(draft: &Draft, seed: Seed) -> Option<(Parsed, Plan)> {
     let parsed = LANGUAGE.parse("draft.toml", &format!("format = 1\nname = \"draft\"\n{draft}")).ok()?;
     let plan = Plan::build(&parsed, seed).ok()?;
     Some((parsed, plan))
-}
-
-/// Formats text as a TOML string.
-fn quoted(text: impl ToString) -> String {
-    serde_json::Value::from(text.to_string()).to_string()
 }

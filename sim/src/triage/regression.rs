@@ -5,8 +5,9 @@ use scenarios::Parsed;
 use scenarios::model::{ExpectedVerdict, Scenario};
 
 use super::shrink::OTHER_SEEDS;
-use super::{Shrinker, Symptom, quoted, read, run};
+use super::{Shrinker, Symptom, read, run};
 use crate::plan::{Plan, PlanError};
+use crate::remedies::cluster::quoted;
 use crate::run::Outcome;
 use crate::seed::Seed;
 

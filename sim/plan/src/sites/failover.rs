@@ -20,7 +20,7 @@ pub(super) fn add_moved_clients(
         let to = sites.index_of(&failover.to);
         if to == 0 {
             has_failback = true;
-        } else if let Some(reason) = home.failover_obstacle(&plans[to], failover.clients) {
+        } else if let Some(reason) = home.why_no_failover(&plans[to], failover.clients) {
             return Err(PlanError::Failover { to: failover.to.clone(), reason, span: fault.action_span });
         }
     }
@@ -29,7 +29,7 @@ pub(super) fn add_moved_clients(
             let first_number = next_writer(plans);
             let mut target = NewCluster { plan: &mut plans[cluster], cluster, home: &home, sites };
             target.add_producers(first_number)?;
-            if cluster == 0 || home.obstacle_to_groups(target.plan).is_none() {
+            if cluster == 0 || home.why_groups_cannot_move(target.plan).is_none() {
                 target.add_members()?;
             }
             target.plan.settle_within_us = target.plan.settle_within_us.max(home.settle_within_us);
@@ -54,7 +54,7 @@ impl Plan {
     }
 
     /// Returns why a failover of these clients from this cluster to another cannot be simulated, and what to do.
-    pub fn failover_obstacle(&self, target: &Plan, clients: MovedClients) -> Option<String> {
+    pub fn why_no_failover(&self, target: &Plan, clients: MovedClients) -> Option<String> {
         let writers =
             self.members.iter().filter(|member| member.number().is_some()).map(|member| &member.group);
         let applications = self.applications.iter().map(|application| &application.name);
@@ -64,10 +64,10 @@ impl Plan {
                  the target with `cluster`, or use a [[group]] in its place"
             ));
         }
-        if clients == MovedClients::Producers { None } else { self.obstacle_to_groups(target) }
+        if clients == MovedClients::Producers { None } else { self.why_groups_cannot_move(target) }
     }
 
-    fn obstacle_to_groups(&self, target: &Plan) -> Option<String> {
+    fn why_groups_cannot_move(&self, target: &Plan) -> Option<String> {
         for PlannedMember { group, config, .. } in self.movable_members() {
             let others = target.static_members(&Target::Members(group.clone()));
             if others.iter().any(|host| !target.moved_clients.contains(host)) {

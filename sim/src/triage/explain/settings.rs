@@ -11,8 +11,7 @@ use scenarios::model::{CORRECTIONS, ConfigMap, Producer, Scenario};
 use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::history::Acks;
 use crate::plan::{Plan, PlannedTopic};
-use crate::triage::cluster::ClusterTables;
-use crate::triage::quoted;
+use crate::remedies::cluster::{ClusterTables, quoted};
 
 /// One config change, applied everywhere it is relevant.
 pub(super) struct ConfigChange {

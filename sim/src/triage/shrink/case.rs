@@ -10,10 +10,10 @@ use scenarios::model::Micros;
 
 use crate::plan::{Plan, PlannedFault};
 use crate::promises::promises;
+use crate::remedies::cluster::{ClusterTables, quoted};
 use crate::run::Outcome;
 use crate::seed::Seed;
-use crate::triage::cluster::ClusterTables;
-use crate::triage::{Symptom, quoted};
+use crate::triage::Symptom;
 
 /// The size of a failing run, which shrinking minimizes. Fewer faults are always smaller, whatever the number
 /// of events.

@@ -9,8 +9,9 @@ use super::{OTHER_SEEDS, pin};
 use crate::checks::CheckKind;
 use crate::nemesis::TRANSITION_POINTS;
 use crate::plan::{FaultScope, PlannedTrigger};
+use crate::remedies::cluster::quoted;
 use crate::seed::Seed;
-use crate::triage::{quoted, read, run_traced};
+use crate::triage::{read, run_traced};
 
 /// A shrinking pass, which proposes one kind of edit.
 pub(super) enum Pass {

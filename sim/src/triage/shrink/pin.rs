@@ -9,9 +9,10 @@ use scenarios::model::{
 use super::case::{Case, Edit, time};
 use crate::nemesis::{ClusterView, point_of, random_sides, target_of};
 use crate::plan::{HostId, Plan, PlannedFault, PlannedTrigger};
+use crate::remedies::cluster::quoted;
 use crate::run::Outcome;
 use crate::trace::EventData;
-use crate::triage::{clients_start_event, quoted, run_traced};
+use crate::triage::{clients_start_event, run_traced};
 
 /// Replaces each range or list of choices with the value that was sampled.
 pub(super) fn values(case: &Case) -> Vec<Edit> {

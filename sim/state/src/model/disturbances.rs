@@ -14,6 +14,9 @@ use super::{ActiveFault, LogModel, Model, Step};
 /// Disturbances that ended this long ago are dropped. No bound of a check reaches that far back.
 const KEPT_FOR: Duration = Duration::from_secs(3_600);
 
+/// A pause delays a request once, and not each of its messages, so it may be this many times as long as a minor fault.
+const PAUSE_FACTOR: u32 = 4;
+
 #[derive(Debug, Clone)]
 struct Disturbance {
     /// The hosts that the disturbance affects; empty if it can affect any.
@@ -115,7 +118,7 @@ impl Model {
             }
             (WorldEvent::Stopped { kind: StopKind::End }, _) => {}
             (WorldEvent::Resumed, Some(host))
-                if self.disturbances.remove_pause(host, now, self.config.harmless_delay) =>
+                if self.disturbances.remove_pause(host, now, self.config.harmless_delay * PAUSE_FACTOR) =>
             {
                 step.is_short_pause = true
             }

@@ -420,16 +420,16 @@ impl PartitionsReassigned {
             findings.count_comparison(1);
         }
         let mut bound = self.bound(group, model);
+        if event.at <= since + bound {
+            return;
+        }
         if model.is_disturbed(|host| model.is_server(host))
             || state.last_distant_fault.is_some_and(|at| at + Self::METADATA_TIMEOUTS > since)
         {
             bound += Self::METADATA_TIMEOUTS;
         }
         let recovered = state.last_cluster_fault.map(|fault| self.recovered_at(group, fault, model));
-        if event.at <= since + bound {
-            return;
-        }
-        if event.at <= state.last_delay.max(recovered.unwrap_or_default()) + bound {
+        if event.at <= since.max(state.last_delay).max(recovered.unwrap_or_default()) + bound {
             findings.skip(1, Self::SUSPENDED);
         } else if state.late.is_none() {
             let waited = (event.at - since).as_millis();

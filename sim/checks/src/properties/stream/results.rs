@@ -74,25 +74,25 @@ impl StreamResults {
                 continue;
             }
             let index = index.get_or_insert_with(|| RecordIndex::new(application));
-            let mut obstacles = VecSet::new();
+            let mut reasons = VecSet::new();
             for difference in &comparison.differences {
                 let result = WrongResult::new(application, difference, index);
                 if result.lacks_only_pending_records() {
                     continue;
                 }
-                match result.obstacle() {
-                    Some(obstacle) => {
-                        findings.skip(1, obstacle);
-                        obstacles.insert(obstacle);
+                match result.why_not_comparable() {
+                    Some(reason) => {
+                        findings.skip(1, reason);
+                        reasons.insert(reason);
                     }
                     None => findings.anomaly(result.anomaly(self.rewritten_at)),
                 }
             }
-            for obstacle in obstacles {
+            for reason in reasons {
                 let topic = &topology.topics[relation].name;
                 findings
                     .unverified
-                    .push(format!("some results of {topic} cannot be checked, because {obstacle}"));
+                    .push(format!("some results of {topic} cannot be checked, because {reason}"));
             }
         }
     }
@@ -130,7 +130,7 @@ impl<'a> WrongResult<'a> {
     }
 
     /// Returns why it is not known what the result should be, or what it is.
-    fn obstacle(&self) -> Option<&'static str> {
+    fn why_not_comparable(&self) -> Option<&'static str> {
         let (Difference { only_grows, lineage, .. }, application) = (self.difference, self.application);
         if self.pending > 0 && !lineage.counts_records && !only_grows {
             return Some("the application did not finish a change of their tables or windows");

@@ -595,7 +595,7 @@ mod tests {
                 ("drop".to_owned(), FaultType::Admin, "delete topic orders".to_owned());
             let fired = WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: Vec::new() };
             let reason = plan::history::PositionReason::Start;
-            trace.client(PRODUCER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+            trace.client(PRODUCER, HistoryEvent::Positioned { partition: partition(), offset: 3, reason });
             trace.client(PRODUCER, assigned(1)).event(None, EventData::World(fired));
             trace.delete_topic().create("orders", NEW, 3);
             let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
@@ -618,6 +618,8 @@ mod tests {
             let (id, kind, description) =
                 ("drop".to_owned(), FaultType::Admin, "delete topic orders".to_owned());
             let fired = WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: Vec::new() };
+            let reason = PositionReason::Start;
+            trace.client(PRODUCER, HistoryEvent::Positioned { partition: partition(), offset: 3, reason });
             trace.event(None, EventData::World(fired)).delete_topic().create("orders", NEW, 3);
             let replaced = |topic_id| HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id };
             let given = HistoryEvent::Polled { partition: partition(), records: vec![(1, values(0..1)[0])] };

@@ -11,7 +11,7 @@ use plan::history::{CopiedRecord, MirrorEvent, PositionReason, Value};
 use plan::trace::{TraceEvent, WorldEvent};
 use plan::{HostId, MirrorConfig, PlannedMirror};
 
-use super::interruptions::{Interruptions, Obstacle, Recovery};
+use super::interruptions::{Interruption, Interruptions, Recovery};
 use crate::ContributingEvent;
 
 /// One uninterrupted pass of a source task over a partition.
@@ -214,7 +214,7 @@ impl Flow {
         }
         match data {
             MirrorEvent::TaskStarted { task, partitions } => {
-                self.interruptions.end(&Obstacle::FailedTask(*task), event.at);
+                self.interruptions.end(&Interruption::FailedTask(*task), event.at);
                 for (partition, stored) in partitions {
                     let from = stored.map_or("without a stored position".to_owned(), |last| {
                         format!("after offset {last}")
@@ -240,7 +240,7 @@ impl Flow {
             MirrorEvent::TaskStopped { task, error } => {
                 self.stop(event, Some(*task), error.as_ref());
                 if error.is_some() {
-                    self.interruptions.begin(Obstacle::FailedTask(*task), Recovery::Prompt, event.at);
+                    self.interruptions.begin(Interruption::FailedTask(*task), Recovery::Prompt, event.at);
                 }
             }
             MirrorEvent::Positioned {

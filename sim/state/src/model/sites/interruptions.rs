@@ -20,7 +20,7 @@ const TIMEOUTS: Duration = Duration::from_secs(60 + 65 + 30);
 
 /// What interrupts a flow.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Obstacle {
+pub(super) enum Interruption {
     /// A firing of a fault.
     Fault(String, u32),
     /// One of its nodes, or a server of one of its clusters, is paused, stops or starts.
@@ -50,7 +50,7 @@ pub(super) enum Recovery {
 #[derive(Debug, Clone)]
 pub struct Interruptions {
     /// In the order of their starts. The first is the start of the flow.
-    all: Vec<(Obstacle, Recovery, Range<Instant>)>,
+    all: Vec<(Interruption, Recovery, Range<Instant>)>,
     /// The time that every bound allows for the network and the clients' configs.
     pub margin: Duration,
     /// The length of [`Recovery::Prompt`].
@@ -77,7 +77,7 @@ impl Interruptions {
         let reconnect = producer.reconnect_backoff_max.max(consumer.reconnect_backoff_max);
         let start = if round_trip.is_some() { Recovery::Prompt } else { Recovery::Never };
         Interruptions {
-            all: vec![(Obstacle::NoNode, start, Instant::ZERO..Instant::NEVER)],
+            all: vec![(Interruption::NoNode, start, Instant::ZERO..Instant::NEVER)],
             margin: MARGIN
                 + waits
                 + round_trip.unwrap_or_default() * ROUND_TRIPS
@@ -92,18 +92,21 @@ impl Interruptions {
         }
     }
 
-    fn open(&self) -> impl Iterator<Item = &Obstacle> {
-        self.all.iter().filter(|(.., period)| period.end == Instant::NEVER).map(|(obstacle, ..)| obstacle)
+    fn open(&self) -> impl Iterator<Item = &Interruption> {
+        self.all
+            .iter()
+            .filter(|(.., period)| period.end == Instant::NEVER)
+            .map(|(interruption, ..)| interruption)
     }
 
-    pub(super) fn begin(&mut self, obstacle: Obstacle, recovery: Recovery, now: Instant) {
-        if self.open().all(|open| *open != obstacle) {
-            self.all.push((obstacle, recovery, now..Instant::NEVER));
+    pub(super) fn begin(&mut self, interruption: Interruption, recovery: Recovery, now: Instant) {
+        if self.open().all(|open| *open != interruption) {
+            self.all.push((interruption, recovery, now..Instant::NEVER));
         }
     }
 
-    pub(super) fn end(&mut self, obstacle: &Obstacle, now: Instant) {
-        for (.., period) in self.all.iter_mut().filter(|(own, ..)| own == obstacle) {
+    pub(super) fn end(&mut self, interruption: &Interruption, now: Instant) {
+        for (.., period) in self.all.iter_mut().filter(|(own, ..)| own == interruption) {
             period.end = period.end.min(now);
         }
     }
@@ -138,8 +141,8 @@ impl Interruptions {
     /// Returns whether the flow was interrupted at this time by something other than the failure of a task.
     pub fn precede(&self, time: Instant) -> bool {
         let mut all = self.all.iter().zip(self.periods());
-        all.any(|((obstacle, ..), period)| {
-            !matches!(obstacle, Obstacle::FailedTask(_)) && period.contains(&time)
+        all.any(|((interruption, ..), period)| {
+            !matches!(interruption, Interruption::FailedTask(_)) && period.contains(&time)
         })
     }
 
@@ -192,7 +195,7 @@ impl SiteModel {
             }
             (WorldEvent::FaultHealed { id, n }, _) => {
                 for flow in &mut self.flows {
-                    flow.interruptions.end(&Obstacle::Fault(id.clone(), *n), event.at);
+                    flow.interruptions.end(&Interruption::Fault(id.clone(), *n), event.at);
                 }
             }
             (_, Some(host)) => self.on_process_change(cluster, host, data, event.at),
@@ -235,7 +238,7 @@ impl SiteModel {
             } else {
                 let end =
                     if kind.is_instant() && kind != FaultType::PartitionSites { now } else { Instant::NEVER };
-                interruptions.all.push((Obstacle::Fault(id.to_owned(), n), recovery, now..end));
+                interruptions.all.push((Interruption::Fault(id.to_owned(), n), recovery, now..end));
             }
         }
     }
@@ -263,25 +266,27 @@ impl SiteModel {
         }
         for Flow { planned, interruptions, running, .. } in &mut self.flows {
             if planned.nodes.contains(&host) || is_server && [planned.from, planned.to].contains(&cluster) {
-                interruptions.end(&Obstacle::Process(host), now);
+                interruptions.end(&Interruption::Process(host), now);
                 let end = if *data == WorldEvent::Paused { Instant::NEVER } else { now };
                 interruptions
                     .all
-                    .extend(recovery.map(|recovery| (Obstacle::Process(host), recovery, now..end)));
+                    .extend(recovery.map(|recovery| (Interruption::Process(host), recovery, now..end)));
             }
             match running.is_empty() {
-                true => interruptions.begin(Obstacle::NoNode, Recovery::Prompt, now),
-                false => interruptions.end(&Obstacle::NoNode, now),
+                true => interruptions.begin(Interruption::NoNode, Recovery::Prompt, now),
+                false => interruptions.end(&Interruption::NoNode, now),
             }
         }
     }
 
-    /// Begins or ends [`Obstacle::Unavailable`] after a change of a process or of the metadata.
+    /// Begins or ends [`Interruption::Unavailable`] after a change of a process or of the metadata.
     pub(super) fn track_availability(&mut self, now: Instant) {
         for index in 0..self.flows.len() {
             match self.can_serve(&self.flows[index]) {
-                true => self.flows[index].interruptions.end(&Obstacle::Unavailable, now),
-                false => self.flows[index].interruptions.begin(Obstacle::Unavailable, Recovery::Prompt, now),
+                true => self.flows[index].interruptions.end(&Interruption::Unavailable, now),
+                false => {
+                    self.flows[index].interruptions.begin(Interruption::Unavailable, Recovery::Prompt, now)
+                }
             }
         }
     }
@@ -315,7 +320,7 @@ impl SiteModel {
         }
         // A creation that has failed is only repeated at the next refresh.
         let can_create = self.stopped_servers.iter().all(|(cluster, _)| ![from, to].contains(cluster))
-            && flow.interruptions.open().all(|obstacle| *obstacle == Obstacle::NoNode);
+            && flow.interruptions.open().all(|interruption| *interruption == Interruption::NoNode);
         has_quorum(from)
             && has_quorum(to)
             && needed.iter().all(|log| log.map_or(can_create, |log| self.can_commit(log)))

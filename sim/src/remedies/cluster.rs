@@ -3,7 +3,6 @@
 use scenarios::draft::Draft;
 use scenarios::model::Scenario;
 
-use super::quoted;
 use crate::plan::Plan;
 
 /// One cluster of a scenario file. Its scenario and plan number only the cluster's own topics, clients and faults.
@@ -60,6 +59,11 @@ impl<'a> ClusterTables<'a> {
             }
         }
     }
+}
+
+/// Formats text as a TOML string.
+pub(crate) fn quoted(text: impl ToString) -> String {
+    serde_json::Value::from(text.to_string()).to_string()
 }
 
 #[cfg(test)]
