@@ -121,7 +121,7 @@ pub fn config() -> CheckerConfig {
             retries_in_order: false,
             resends: false,
             partitions_by_key: false,
-            key_hash: None,
+            key_hash: Some(plan::config::KeyHash::Fnv1a),
             transactions: None,
             limits: default_limits(),
             transactional_id: None,

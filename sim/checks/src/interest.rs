@@ -194,6 +194,7 @@ impl Interest {
             | HistoryEvent::GroupFenced { .. }
             | HistoryEvent::LeftPaused { .. }
             | HistoryEvent::ProcessingFailed { .. }
+            | HistoryEvent::AutoCommitStarted { .. }
             | HistoryEvent::OffsetsCommitted { .. }
             | HistoryEvent::OffsetsFetched { .. } => Interest::GROUP_CLIENT,
             HistoryEvent::Derived { .. }

@@ -272,8 +272,8 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.has_standby_members |= plan.standby.contains(&member.host);
         group.keeps_producer_epoch = transaction_version(plan, member) < 2;
         group.auto_commits = config.enable_auto_commit;
-        if !config.auto_offset_store && member.processing.as_ref().is_some_and(|work| work.in_background) {
-            group.background_storing_members.push(member.host);
+        if !config.auto_offset_store && member.processing.is_some() {
+            group.storing_members.push(member.host);
         }
         if config.enable_auto_commit {
             group.commit_interval = group.commit_interval.max(config.auto_commit_interval);

@@ -241,6 +241,8 @@ impl RunStats {
             | HistoryEvent::EpochReceived { .. }
             | HistoryEvent::JoinRefused { .. }
             | HistoryEvent::CommitFailed { .. }
+            | HistoryEvent::AutoCommitStarted { .. }
+            | HistoryEvent::ProducerIdAssigned { .. }
             | HistoryEvent::External(_)
             | HistoryEvent::ResetRequested { .. }
             | HistoryEvent::OffsetsCommitted { .. }

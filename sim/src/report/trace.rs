@@ -539,6 +539,8 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
         HistoryEvent::Bootstrap { is_done: false } => (Info, "falls back to bootstrap.servers".to_owned()),
         HistoryEvent::EpochRequested => (Info, "initialises its shared transactional.id".to_owned()),
         HistoryEvent::ProducerReplaced { error } => (Info, format!("creates a new producer after {error}")),
+        HistoryEvent::ProducerIdAssigned { producer_id } => (Debug, format!("has producer id {producer_id}")),
+        HistoryEvent::AutoCommitStarted { .. } => (Debug, "starts an automatic commit".to_owned()),
         HistoryEvent::EpochRequestTimedOut => (Info, "gets no response to InitProducerId".to_owned()),
         HistoryEvent::EpochReceived { producer_id, producer_epoch } => {
             (Info, format!("is producer {producer_id} in epoch {producer_epoch}"))

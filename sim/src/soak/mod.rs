@@ -51,11 +51,8 @@ pub fn file(kind: Kind, seed: u64) -> String {
     let rng = |part: &str| SimRng::new(Seed(seed), &format!("soak/{kind}/{part}"));
     let base = BaseScenario::generate(Features::sample(kind, &mut rng("features")), &mut rng("base"));
     let script = script::generate(&base, &mut rng("script"));
-    // All clusters share `[broker.config]`, and the second one uses KRaft.
-    let has_both_modes = base.has.zookeeper && base.has.mirror;
-    let allowed = ALLOWED.replace(']', if has_both_modes { ", \"unmodelled_config\"]" } else { "]" });
     format!(
-        "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"30m\"\nallow = {allowed}\n{}\n{script}",
+        "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"30m\"\nallow = {ALLOWED}\n{}\n{script}",
         base.text
     )
 }

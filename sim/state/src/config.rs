@@ -268,9 +268,9 @@ pub struct GroupSpec {
     pub poison: Vec<PoisonSpec>,
     /// Whether an automatic commit, if enabled, would cover records that are still being processed.
     pub may_commit_early: bool,
-    /// The members that process records in the background and store their offsets afterwards
+    /// The members that take time to process records and store their offsets afterwards
     /// (`enable.auto.offset.store=false`), so that a commit need not cover all delivered records.
-    pub background_storing_members: Vec<HostId>,
+    pub storing_members: Vec<HostId>,
     /// `enable.auto.commit`.
     pub auto_commits: bool,
     /// `auto.commit.interval.ms`. Members that commit manually do so without delay.

@@ -194,7 +194,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<group::GroupHandsOver>(
         "group-hands-over",
         CheckKind::History,
-        "a member that commits before it revokes partitions has committed every record that it consumed",
+        "an automatic commit, also the one before a revocation, covers every record that the member has consumed",
         "G-11; KAFKA-14196",
         &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,

@@ -54,7 +54,10 @@ impl Detector for OffsetResets {
             });
             let skip = taints.add(taint(request, reads(moved).over(moved.skipped.clone())));
             self.skips.entry(reads(moved)).or_default().extend(skip);
-            taints.add(taint(request, Subject::Input(moved.log, group.clone()).over(moved.repeated.clone())));
+            taints.add(
+                taint(request, Subject::Input(moved.log, group.clone()).over(moved.repeated.clone()))
+                    .once_at(event.event),
+            );
             if moved.offset.is_none() {
                 let partition = model.log(moved.log).id.partition.clone();
                 taints.add(taint(

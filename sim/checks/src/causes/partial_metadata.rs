@@ -91,9 +91,8 @@ impl Behaviour for PartialTopic {
     }];
 
     const LIMITS: &[&str] = &[
-        "**Partial metadata.** The checker does not see which client has fetched it. It covers the keys of \
-        every later record of that topic, and any later exit of a stream application for missing topics or \
-        wrong partition counts.",
+        "**Partial metadata.** The checker does not see which client has fetched it. It covers any later exit of \
+        a stream application for missing topics or wrong partition counts.",
     ];
 
     fn kind(&self) -> CauseKind {

@@ -32,8 +32,6 @@ impl Behaviour for RetentionRule {
         source: "`UnifiedLog.deleteOldSegments`",
     }];
 
-    const LIMITS: &[&str] = &["**Retention** is evaluated for batches, not for segments."];
-
     fn kind(&self) -> CauseKind {
         CauseKind::Retention
     }

@@ -4,9 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
-use broker::time::Instant;
 use broker::trace::{AppendRole, BatchSummary, Observation};
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
@@ -45,18 +44,17 @@ impl Appended {
     /// Returns whether a replica may have expired the producer whose last batch this is. Brokers expire
     /// producers every `producer.id.expiration.check.interval.ms`, and when they rebuild a log's state.
     fn may_have_expired(&self, log: usize, host: HostId, model: &Model) -> bool {
-        let mut intervals =
-            model.config().settings.nodes.iter().map(|node| node.producer_id_expiration_check);
-        let is_check_due = intervals.any(|interval| interval <= model.elapsed_on(host, Instant::ZERO));
-        model.may_have_expired(host, self.max_timestamp)
-            && model.log(log).replica(host).is_some_and(|replica| {
-                is_check_due && replica.expired_event > self.event || replica.rebuilt_event > self.event
-            })
+        let expires_at_ms =
+            self.max_timestamp.saturating_add(model.config().producer_id_expiration.as_millis() as i64);
+        let check = model.log(log).replica(host).map(|replica| replica.producer_expiry);
+        check.is_some_and(|check| check.event > self.event && check.clock_ms >= expires_at_ms)
     }
 }
 
 #[derive(Debug, Default)]
 pub struct Sequences {
+    /// The clients that have had each producer id. There are several if they share a `transactional.id`.
+    owners: VecMap<ProducerId, VecSet<HostId>>,
     /// The last batches of each producer in each log, oldest first.
     recent: BTreeMap<(usize, ProducerId), VecDeque<Appended>>,
     /// The producers that had batches on a discarded branch: their newest epoch there, and the taint of the
@@ -102,18 +100,22 @@ fn reset_after(cause: &Cause) -> Cause {
     Cause::SequenceReset(ResetTrigger::After(Box::new(cause.clone())))
 }
 
-/// Taints the records of producers that have no acknowledgement from a partition yet, if records were deleted from
+/// Taints the records in flight of a producer that is new to a partition, if records were deleted from
 /// it. Its leader then accepts any first sequence number of an unknown producer, so a later batch can overtake the
 /// first one (KAFKA-14312).
-fn on_first_batch_overtaken(log: usize, leader: HostId, observed: Observed<'_>, taints: &mut Taints) {
+fn on_first_batch_overtaken(
+    log: usize,
+    leader: HostId,
+    owners: &VecSet<HostId>,
+    observed: Observed<'_>,
+    taints: &mut Taints,
+) {
     let model = observed.model;
     let start = model.log(log).replica(leader).map_or(0, |replica| replica.start);
     let Some(deletion) = taints.at(&Subject::Log(log), start - 1).filter(|_| start > 0) else { return };
     let (cause, partition) = (reset_after(&deletion.cause), &model.log(log).id.partition);
-    for host in active_writers(&partition.topic, model) {
-        if !model.client(host).acked.contains_key(partition) {
-            taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
-        }
+    for &host in owners {
+        taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
     }
 }
 
@@ -134,6 +136,9 @@ impl Detector for Sequences {
                 Some(log),
             ) => {
                 self.on_append(log, host, batch, observed, taints);
+            }
+            (EventData::Client(HistoryEvent::ProducerIdAssigned { producer_id }), _) => {
+                self.owners.entry(*producer_id).or_default().insert(host);
             }
             (EventData::Node(_), Some(log)) => on_records_removed(log, observed, taints),
             (EventData::Client(HistoryEvent::OutOfSequence { partition, first, identity, by }), _) => {
@@ -186,8 +191,9 @@ impl Sequences {
         let (model, identity) =
             (observed.model, (batch.producer_id, batch.producer_epoch, batch.base_sequence));
         let recent = self.recent.entry((log, batch.producer_id)).or_default();
+        let owners = self.owners.entry(batch.producer_id).or_default();
         if recent.is_empty() && batch.base_sequence > 0 {
-            on_first_batch_overtaken(log, host, observed, taints);
+            on_first_batch_overtaken(log, host, owners, observed, taints);
         }
         let is_in_log = |one: &&Appended| {
             let epoch = model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(one.offset));
@@ -197,7 +203,7 @@ impl Sequences {
         if has_old
             && recent.iter().rev().find(is_in_log).is_none_or(|last| last.may_have_expired(log, host, model))
         {
-            on_producer_expired(log, host, batch, observed, taints);
+            on_producer_expired(log, owners, batch, observed, taints);
             let partition = &model.log(log).id.partition;
             let is_late = recent.back().is_some_and(|last| last.identity >= identity);
             for (_, first, last) in self.held.iter().filter(|(own, ..)| is_late && own == partition) {
@@ -293,7 +299,7 @@ impl Sequences {
 /// (`ProducerStateManager.isProducerExpired`).
 fn on_producer_expired(
     log: usize,
-    leader: HostId,
+    owners: &VecSet<HostId>,
     batch: &BatchSummary,
     observed: Observed<'_>,
     taints: &mut Taints,
@@ -306,14 +312,7 @@ fn on_producer_expired(
         observed.event.event,
     ));
     let partition = &model.log(log).id.partition;
-    let is_other = |host: &HostId| {
-        let (log, acked) = (model.log(log), model.client(*host).acked.get(partition));
-        let last = acked.and_then(|acked| log.batch_at(&log.committed, acked.offset));
-        last.filter(|last| last.producer_id >= 0).is_some_and(|last| {
-            last.producer_id != batch.producer_id && !model.may_have_expired(leader, last.max_timestamp)
-        })
-    };
-    for host in active_writers(&partition.topic, model).filter(|host| !is_other(host)) {
+    for &host in owners {
         if let Some((first, last)) = model.client(host).indeterminate.get(partition) {
             let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
             taints.add(Taint::new(cause.clone(), scope, observed.event.event));
@@ -372,10 +371,6 @@ impl Behaviour for ResetTrigger {
                 that wrote them",
         source: "KIP-360, KAFKA-14397, KAFKA-14312",
     }];
-
-    const LIMITS: &[&str] =
-        &["**Overtaken first batches** cover the records in flight of every producer that has no \
-        acknowledgement from that partition yet."];
 
     fn kind(&self) -> CauseKind {
         CauseKind::SequenceReset

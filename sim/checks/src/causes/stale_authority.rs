@@ -151,8 +151,9 @@ fn on_offset_fetch(
         let offset = offset.unwrap_or(0);
         let is_old =
             model.commits(&(group.clone(), partition.clone())).iter().any(|commit| commit.offset > offset);
-        let reprocessed = input_from(group, partition, offset, model).filter(|_| is_old);
-        reprocessed.into_iter().for_each(|scope| _ = taints.add(stale.derive(scope)));
+        if is_old && let Some(scope) = input_from(group, partition, offset, model) {
+            taints.add(stale.derive(scope).once_at(event.event));
+        }
     }
     taints.add_for_current_event(stale);
 }

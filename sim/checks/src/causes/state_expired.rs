@@ -62,12 +62,6 @@ impl Behaviour for Expiry {
         },
     ];
 
-    const LIMITS: &[&str] = &[
-        "**Expired producers.** A producer whose timestamps are older than `producer.id.expiration.ms` counts \
-        as expired once a replica has expired any producer or rebuilt its state. The interval between two \
-        checks for expired producers is not checked.",
-    ];
-
     fn kind(&self) -> CauseKind {
         CauseKind::StateExpired
     }
@@ -177,8 +171,10 @@ impl ExpiredState {
             model.commits_of(group).filter(|(key, _)| !self.offset_expiry.is_within_retention(key, model))
         {
             let commits = Subject::Commits(group.clone(), Some(key.1.clone())).over(earlier.clone());
-            let scopes = input_from(group, &key.1, 0, model).into_iter().chain([commits]);
-            scopes.for_each(|scope| _ = taints.add(expired.derive(scope)));
+            taints.add(expired.derive(commits));
+            if let Some(input) = input_from(group, &key.1, 0, model) {
+                taints.add(expired.derive(input).once_at(event.event));
+            }
         }
         taints.add(expired);
     }

@@ -87,6 +87,11 @@ impl Taint {
         Taint { consequence: Some(consequence), ..self.derive(scope) }
     }
 
+    /// Limits the cause to one event, so that it explains one repetition of earlier work and no further one.
+    pub fn once_at(self, event: u64) -> Taint {
+        Taint { closed: Some(event), ..self }
+    }
+
     fn extend(&mut self, next: &Taint) {
         let (end, last) =
             (self.scope.range.end, self.extensions.last().map_or(self.opened, |(event, _)| *event));

@@ -1,6 +1,8 @@
 //! Causes for losing records that were sent with `acks=1` (which only a leader change can lose) or with
 //! `acks=0`.
 
+mod unanswered;
+
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use plan::HostId;
@@ -13,8 +15,8 @@ use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{CauseDescription, Explains, LOST, plain};
 use crate::causes::outages::RootCause;
 use crate::causes::scopes::records_of;
-use crate::causes::send_failed::can_be_rejected;
 use crate::causes::taint::TaintId;
+use crate::causes::weak_ack::unanswered::UnansweredWrites;
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// A leader change, tracked until a producer can get no more acknowledgements from the previous leaders.
@@ -30,9 +32,7 @@ struct Failover {
 #[derive(Debug, Default)]
 pub struct WeakAcks {
     failovers: Vec<Failover>,
-    /// For each producer with `acks=0`, the time until which it may write to a connection that a broker has
-    /// closed.
-    disconnected_until: VecMap<HostId, Instant>,
+    unanswered: UnansweredWrites,
     /// For each producer with `acks=0`, the time of its last write, and the records of that instant with
     /// their partition numbers.
     last_written: VecMap<HostId, (Instant, Vec<(i32, Value)>)>,
@@ -48,7 +48,7 @@ impl Detector for WeakAcks {
                 !is_over
             });
         }
-        self.observe_early_send(observed, taints);
+        self.unanswered.observe(observed, taints);
         self.observe_dropped_connection(observed, taints);
         let Some((index, log)) = step.log.map(|index| (index, model.log(index))) else { return };
         let before = step.partition.as_ref().and_then(|change| change.before.as_ref());
@@ -59,54 +59,12 @@ impl Detector for WeakAcks {
         }
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
-        let config = model.config();
-        let is_operated = !config.topic_deletions.is_empty()
-            || !config.partition_additions.is_empty()
-            || !config.settings.changes.is_empty();
-        for producer in config.producers.iter().filter(|producer| producer.acks == Acks::None) {
-            let is_first_incarnation = model
-                .client(producer.host)
-                .newest
-                .is_none_or(|value| value.producer() % Value::INCARNATIONS == 0);
-            let is_safe = model.has_had_no_fault(&[producer.host])
-                && !is_operated
-                && config.quotas_of(producer.host).next().is_none()
-                && is_first_incarnation
-                && model.is_running(producer.host)
-                && !can_be_rejected(producer, model);
-            if !is_safe {
-                taints.add(Taint::new(
-                    Cause::WeakAck(Acks::None),
-                    Subject::Records(None).over(records_of(producer)),
-                    0,
-                ));
-            }
-        }
+    fn finish(&self, end: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+        self.unanswered.finish(end, model, taints);
     }
 }
 
 impl WeakAcks {
-    /// Records that a batch with `acks=0` may be lost because the first leader of a new partition has not
-    /// started yet. The broker then closes the connection (`KafkaApis.handleProduceRequest`), which also
-    /// loses the batches that the producer sends within the next round trip.
-    fn observe_early_send(&mut self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
-        let (EventData::Client(HistoryEvent::Acked { acks: Acks::None, partition, values, .. }), Some(host)) =
-            (&event.data, event.host)
-        else {
-            return;
-        };
-        if model.log_of(partition).is_none_or(|log| model.log(log).last_takeover_event == 0) {
-            self.disconnected_until.insert(host, event.at + model.round_trip());
-        }
-        if self.disconnected_until.get(&host).is_some_and(|until| event.at <= *until) {
-            for value in values {
-                let scope = Subject::Records(None).at(value.0 as i64);
-                taints.add(Taint::new(Cause::WeakAck(Acks::None), scope, event.event));
-            }
-        }
-    }
-
     /// Records that the records in a request with `acks=0` are lost because the network had dropped its
     /// connection. The network reports that after the producer has reported the records, at the same instant.
     fn observe_dropped_connection(&mut self, Observed { event, .. }: Observed<'_>, taints: &mut Taints) {
@@ -124,8 +82,7 @@ impl WeakAcks {
                 let records = written.into_iter().flat_map(|(_, records)| records);
                 for (_, value) in records.filter(|(partition, _)| partitions.contains(partition)) {
                     let scope = Subject::Records(None).at(value.0 as i64);
-                    // Like `acks=0` itself, it is open from the start, so that the more specific reason is
-                    // reported.
+                    // It is open from the start, so that this more specific reason is reported.
                     taints.add(Taint::new(
                         Cause::SentOnDroppedConnection(DroppedConnection(*idle_timeout)),
                         scope,
@@ -176,21 +133,17 @@ impl Failover {
 impl Behaviour for Acks {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::WeakAck,
-        recorded_when: "With `acks=0`: a fault, an operator or a limit may have affected the producer, or \
-                the producer sends before a partition's first leader has started, or on a connection that \
-                `idle_timeout` has dropped. With `acks=1`: the leader of a partition changes, or a replica \
-                restarts.",
-        scope: "The producer's records. If it sent before the first leader had started, only the records \
-                of one round trip. On a dropped connection, only those of the lost request. With `acks=1`, \
-                only the records in the affected partition.",
+        recorded_when: "With `acks=0`: a fault, a change of the partition, a rejected batch or a stop of the \
+                producer may have affected a record, or the producer sends before a partition's first leader has \
+                started, or on a connection that `idle_timeout` has dropped. With `acks=1`: the leader of a \
+                partition changes, or a replica restarts.",
+        scope: "With `acks=0`, the records from the last one that a consumer received before that to the first \
+                one that it receives afterwards, and those of one more round trip. On a dropped connection, only \
+                those of the lost request. With `acks=1`, the producer's records in the affected partition.",
         closes: "`acks=1`: when the producer can get no more responses from earlier leaders.",
         explains: "Lost records",
         source: "`acks`",
     }];
-
-    const LIMITS: &[&str] =
-        &["**Producer settings.** After any fault that can affect a producer with `acks=0`, that setting \
-        explains the loss of any of its records."];
 
     fn kind(&self) -> CauseKind {
         CauseKind::WeakAck
@@ -245,19 +198,32 @@ mod tests {
     use crate::CheckResult;
     use crate::fixture::{ConfigEdits, PRODUCER, TraceBuilder, config, partition, values};
 
+    /// Record 3 is in flight when a broker crashes, and record 5 is the first that arrives afterwards.
     #[test]
-    fn acks_0_explains_a_loss_only_after_a_fault() {
-        for has_fault in [false, true] {
-            let mut config = config().with_producer(|one| one.acks = Acks::None);
-            config.topic_deletions.clear();
-            config.settings.changes.clear();
-            let (mut trace, mut taints) = (TraceBuilder::started(config), Taints::default());
-            if has_fault {
-                trace.crash(1, plan::trace::CrashMode::Process);
+    fn acks_0_explains_only_the_losses_around_a_fault() {
+        use CheckResult::{PermittedLoss, Violated};
+        for (lost, expected) in [(1, Violated), (3, PermittedLoss), (4, PermittedLoss), (6, Violated)] {
+            let mut trace =
+                TraceBuilder::started(config().with_producer(|producer| producer.acks = Acks::None));
+            for n in 0..8 {
+                let (acks, record) = (Acks::None, values(n..n + 1));
+                let values = record.clone();
+                let written = HistoryEvent::Acked {
+                    partition: partition(),
+                    acks,
+                    is_idempotent: false,
+                    base_offset: None,
+                    values,
+                };
+                trace.wait(1_000).client(PRODUCER, written);
+                if n != lost {
+                    trace.poll(n as i64, record.clone()).add_final_records(0, None, record);
+                }
+                if n == 3 {
+                    trace.crash(1, plan::trace::CrashMode::Process);
+                }
             }
-            let end = trace.end();
-            WeakAcks::default().finish(&end, &Context::default(), trace.model(), &mut taints);
-            assert_eq!(taints.all().len(), usize::from(has_fault));
+            assert_eq!(trace.outcome("writes-succeed"), expected, "record {lost}");
         }
     }
 

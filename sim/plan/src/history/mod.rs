@@ -24,6 +24,7 @@
 //! | [`HistoryEvent::GroupAssigned`], [`HistoryEvent::GroupRevoked`], [`HistoryEvent::GroupFenced`], [`HistoryEvent::LeftPaused`] | changes to what a group member may read |
 //! | [`HistoryEvent::OffsetsCommitted`], [`HistoryEvent::OffsetsFetched`] | ok: a group's committed offsets |
 //! | [`HistoryEvent::CommitFailed`] | fail: an offset commit that the client does not retry |
+//! | [`HistoryEvent::AutoCommitStarted`] | invoke: a member commits its positions |
 //! | [`HistoryEvent::ResetRequested`] | invoke: the operator commits offsets for a group |
 //! | [`HistoryEvent::Operated`] | an operator task finished |
 //! | [`HistoryEvent::Derived`] | the application derived a record from another |
@@ -32,6 +33,7 @@
 //! | [`HistoryEvent::EpochRequested`], [`HistoryEvent::EpochReceived`] | a producer initialises a shared `transactional.id` |
 //! | [`HistoryEvent::EpochRequestTimedOut`] | a producer repeats InitProducerId |
 //! | [`HistoryEvent::ProducerReplaced`] | a transform creates a new producer after a fatal error |
+//! | [`HistoryEvent::ProducerIdAssigned`] | InitProducerId succeeded |
 //! | [`HistoryEvent::Bootstrap`], [`HistoryEvent::BrokersKnown`] | which brokers the client can connect to |
 //! | [`HistoryEvent::JoinRefused`] | a config keeps a running member out of its group |
 //! | [`HistoryEvent::ProcessingFailed`] | the application cannot process a record |
@@ -327,6 +329,10 @@ pub enum HistoryEvent {
     Share(ShareMemberEvent),
     /// An event of a MirrorMaker node.
     Mirror(MirrorEvent),
+    /// The producer's batches carry this producer id from now on.
+    ProducerIdAssigned { producer_id: i64 },
+    /// A member with `enable.auto.commit` has chosen these offsets for its next commit.
+    AutoCommitStarted { offsets: Vec<(TopicPartition, Offset)> },
 }
 
 /// The error with which a member exits after [`HistoryEvent::GroupFenced`].

@@ -7,6 +7,12 @@ use plan::trace::TraceEvent;
 use super::{ContributingEvent, Model, QuorumState, Step};
 
 impl Model {
+    fn on_producer_expiry(&mut self, event: &TraceEvent, log: usize, host: HostId) {
+        let clock_ms = self.max_wall_clock_ms(host);
+        let expiry = &mut self.logs[log].replica_mut(host).producer_expiry;
+        (expiry.event, expiry.clock_ms) = (event.event, clock_ms);
+    }
+
     pub(super) fn node(
         &mut self,
         event: &TraceEvent,
@@ -19,7 +25,7 @@ impl Model {
                 let index = self.index(log);
                 step.log = Some(index);
                 self.on_log_opened(index, host, (*log_start, *log_end, *high_watermark), batches, step);
-                self.logs[index].replica_mut(host).rebuilt_event = event.event;
+                self.on_producer_expiry(event, index, host);
                 self.on_log_start_advanced(event, index, host, *log_start, step);
             }
             Observation::LogCreated { log } => {
@@ -50,7 +56,7 @@ impl Model {
                     step.first_truncated =
                         self.logs[index].replica(host).and_then(|replica| replica.chain.batch_end(*to));
                     self.on_truncation(index, host, *to, *reason);
-                    self.logs[index].replica_mut(host).rebuilt_event = event.event;
+                    self.on_producer_expiry(event, index, host);
                     if *reason == TruncationReason::OutOfRange {
                         self.on_log_start_advanced(event, index, host, *to, step);
                     }
@@ -63,7 +69,16 @@ impl Model {
             }
             Observation::ProducersExpired { log } => {
                 let index = self.index(log);
-                self.logs[index].replica_mut(host).expired_event = event.event;
+                let last = std::mem::replace(
+                    &mut self.logs[index].replica_mut(host).producer_expiry.periodic_at,
+                    event.at,
+                );
+                let elapsed = self.elapsed_on(host, last);
+                // A check before its interval has passed explains nothing.
+                if self.config.settings.nodes.iter().any(|node| node.producer_id_expiration_check <= elapsed)
+                {
+                    self.on_producer_expiry(event, index, host);
+                }
             }
             Observation::Flushed { log, up_to } => {
                 let index = self.index(log);

@@ -54,10 +54,8 @@ pub struct Replica {
     pub led_until: u64,
     /// The size of the last ISR that the replica, as leader, knew to be committed.
     pub known_isr_size: usize,
-    /// The event at which the log was last opened or truncated, which rebuilds its producer state.
-    pub rebuilt_event: u64,
-    /// The event at which the periodic check last removed expired producers.
-    pub expired_event: u64,
+    /// When the replica last looked for expired producers.
+    pub producer_expiry: ProducerExpiry,
     /// The local log start offset if it is above the log start offset, and otherwise at most that (KIP-405).
     pub local_start: Offset,
 }
@@ -580,4 +578,15 @@ impl LogModel {
             appends.batches[first..].iter().take_while(|batch| batch.base < fork.offsets.end)
         })
     }
+}
+
+/// When a replica last looked for expired producers: periodically, or when it rebuilt their state (KIP-854).
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ProducerExpiry {
+    /// The trace event.
+    pub event: u64,
+    /// The highest time that the broker's clock can have shown then, in milliseconds since 1970.
+    pub clock_ms: i64,
+    /// The time of the last periodic check that removed a producer.
+    pub(super) periodic_at: Instant,
 }

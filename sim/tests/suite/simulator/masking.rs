@@ -7,6 +7,7 @@
 //! each alone; `ONLY=R17` selects some of those. `masking/overlap.rs` runs them during and after the bug.
 
 mod overlap;
+mod preludes;
 
 use std::sync::atomic::AtomicBool;
 
@@ -26,84 +27,12 @@ use scenarios::model::{Condition, Measure, Micros, Operand, PhaseEnd, PhaseKind}
 use toml::{Table, Value};
 
 use super::runs::rotated;
+use preludes::{ALONE, Needs, Prelude, SEQUENCE};
 
 /// The name of the phase, and the prefix of the prelude's faults.
 const PRELUDE: &str = "prelude";
 /// A bug that depends on a race may need another seed after a prelude.
 const SEEDS: u64 = 4;
-
-struct Prelude {
-    /// The file in `masking/`.
-    name: &'static str,
-    /// The prelude's duration, including the time for the cluster to recover.
-    seconds: u64,
-    causes: &'static [CauseKind],
-    needs: Needs,
-}
-
-/// What a prelude needs from a scenario.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Needs {
-    Topic,
-    ReplicatedTopic,
-    /// A replicated topic in a cluster with KRaft.
-    EligibleLeaders,
-    PartitionedTopic,
-    Coordinator,
-    ThreeControllers,
-    /// A topic in a scenario with a flow from `primary` to `backup`.
-    Mirror,
-    /// A replicated topic in ZooKeeper mode.
-    ZooKeeper,
-    /// A topic in a scenario that has a share group.
-    ShareGroup,
-    /// A replicated topic in a cluster with tiered storage.
-    TieredTopic,
-}
-
-const PRELUDES: &[Prelude] = {
-    use CauseKind::*;
-    const fn of(name: &'static str, seconds: u64, causes: &'static [CauseKind], needs: Needs) -> Prelude {
-        Prelude { name, seconds, causes, needs }
-    }
-    &[
-        // First, so that it does not delete the logs to which the other causes apply.
-        of("recreate-topic", 8, &[DeletedByRequest, TopicReplaced], Needs::Topic),
-        // Early, because brokers first apply retention 30 s after they start, and then every five minutes.
-        of("retention", 55, &[Retention], Needs::Topic),
-        of("unclean-election", 50, &[CommittedSuffixLost], Needs::ReplicatedTopic),
-        of("unclean-election-with-loss", 50, &[CommittedSuffixLost], Needs::ReplicatedTopic),
-        of("coordinator-state-lost", 58, &[CommittedSuffixLost], Needs::Coordinator),
-        of("weak-ack", 38, &[WeakAck], Needs::ReplicatedTopic),
-        of("delete-records", 10, &[DeletedByRequest], Needs::Topic),
-        of("stale-leader", 40, &[StaleAuthority], Needs::ReplicatedTopic),
-        of("delivery-timeout", 15, &[SendFailed, SequenceReset, ClientSetting], Needs::Topic),
-        // Its records have no fields, so a stream application skips them as malformed.
-        of("retry-without-idempotence", 13, &[ClientSetting, QuerySemantics], Needs::Topic),
-        of("injected-error", 4, &[ClientSetting], Needs::Topic),
-        of("expired-producer", 4, &[StateExpired], Needs::Topic),
-        of("add-partitions", 13, &[Repartitioned], Needs::Topic),
-        of("no-eligible-leader", 55, &[NoEligibleLeader], Needs::EligibleLeaders),
-        of("quota", 20, &[Blocked], Needs::Topic),
-        of("controller-disk", 15, &[MetadataLost], Needs::ThreeControllers),
-        of("damaged-batch", 28, &[DiskDamaged], Needs::ReplicatedTopic),
-        of("replication-throttle", 19, &[Blocked], Needs::ReplicatedTopic),
-        of("two-partitioners", 3, &[ClientSetting], Needs::PartitionedTopic),
-        of("aborted-transaction", 5, &[ClientSetting], Needs::Coordinator),
-        // A load is not a cause, but it extends the bounds of the liveness checks.
-        of("coordinator-load", 19, &[], Needs::Coordinator),
-        of("poison-record", 5, &[Blocked], Needs::Coordinator),
-        of("offsets-reset", 5, &[OffsetsReset], Needs::Coordinator),
-        of("mirror-restart", 45, &[MirroredAgain, MirrorGap, NotMirrored], Needs::Mirror),
-        of("groups-fail-over", 10, &[GroupMoved], Needs::Mirror),
-        of("resent-write", 25, &[ResentWrite], Needs::ZooKeeper),
-        of("partial-metadata", 18, &[PartialMetadata], Needs::ZooKeeper),
-        of("share-start-reset", 20, &[ShareStartReset], Needs::ShareGroup),
-        of("share-discards", 10, &[DeliveryLimit, DeadLetterDropped], Needs::ShareGroup),
-        of("tiering-reenabled", 18, &[TieringReenabled], Needs::TieredTopic),
-        of("tiered-unclean-election", 64, &[DivergentRemoteRead, StaleUploadOffset], Needs::TieredTopic),
-    ]
-};
 
 /// Preludes after which a schedule no longer triggers its bug, with the ids of the bugs.
 const PREVENTED: &[(&[&str], &[&str])] = &[
@@ -403,8 +332,9 @@ fn cases_of(file: &str, is_in_sequence: bool) -> Vec<Case> {
     let is_listed = |list: &[(&[&str], &[&str])], prelude: &Prelude| {
         list.iter().any(|(names, ids)| names.contains(&prelude.name) && ids.iter().any(is_own))
     };
-    let (sequence, alone): (Vec<Part<'_>>, _) = PRELUDES
+    let (sequence, alone): (Vec<Part<'_>>, _) = SEQUENCE
         .iter()
+        .chain(if is_in_sequence { &[] } else { ALONE })
         .filter(|prelude| !is_listed(PREVENTED, prelude))
         .flat_map(|prelude| prelude.topics(&plan).into_iter().map(move |topic| Part { prelude, topic }))
         .partition(|part| is_in_sequence && !is_listed(OUTSIDE_SEQUENCE, part.prelude));
@@ -437,13 +367,6 @@ fn miss(outcome: &Outcome) -> Option<String> {
             own.check, own.result, own.explained, own.causes
         )
     })
-}
-
-#[test]
-fn every_cause_has_a_prelude() {
-    for cause in CauseKind::ALL {
-        assert!(PRELUDES.iter().any(|prelude| prelude.causes.contains(cause)), "{cause:?} has no prelude");
-    }
 }
 
 /// The sequence has unclean elections, which once disabled `remote-state-matches` for the rest of the run.
@@ -527,7 +450,10 @@ fn every_prelude_has_its_effect() {
 
 #[test]
 fn the_preludes_of_share_groups_have_their_effect() {
-    assert_preludes_explain("museum/Q02-acquired-during-release.toml", Needs::ShareGroup);
+    assert_preludes_explain(
+        "museum/Q02-acquired-during-release.toml",
+        SEQUENCE.iter().filter(|prelude| prelude.needs == Needs::ShareGroup),
+    );
 }
 
 /// A lag that ends and a group that returns explain nothing.
@@ -551,21 +477,29 @@ fn the_preludes_of_mirrors_have_their_effect() {
 
 #[test]
 fn the_preludes_of_tiered_storage_have_their_effect() {
-    assert_preludes_explain("museum/T05-restart-forgets-remote-log.toml", Needs::TieredTopic);
+    assert_preludes_explain(
+        "museum/T05-restart-forgets-remote-log.toml",
+        SEQUENCE.iter().filter(|prelude| prelude.needs == Needs::TieredTopic),
+    );
 }
 
-/// Asserts that the causes of each prelude with these needs explain something, before a scenario without its bug.
-fn assert_preludes_explain(file: &str, needs: Needs) {
+#[test]
+#[ignore = "a campaign"]
+fn the_preludes_outside_the_sequence_have_their_effect() {
+    assert_preludes_explain("transactions/copy.toml", ALONE);
+}
+
+/// Asserts that the causes of each prelude explain something, before a scenario without its bug.
+fn assert_preludes_explain(file: &str, preludes: impl IntoIterator<Item = &'static Prelude>) {
     let cases = cases_of(file, false);
-    let own = PRELUDES.iter().filter(|prelude| prelude.needs == needs);
-    for Prelude { name, causes, .. } in own {
+    for Prelude { name, causes, .. } in preludes {
         let case = cases.iter().find(|case| case.title.contains(name)).expect("the prelude applies");
         let plan = Plan { defects: Vec::new(), ..case.plan(1) };
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
         assert_eq!(violations(&outcome), [""; 0], "{name}");
         let explained =
             Vec::from_iter(outcome.check_results.findings.iter().flat_map(|one| one.causes.iter()));
-        assert!(causes.iter().all(|cause| explained.contains(&cause)), "{name}: {explained:?}");
+        assert!(causes.iter().all(|(cause, _)| explained.contains(&cause)), "{name}: {explained:?}");
     }
 }
 

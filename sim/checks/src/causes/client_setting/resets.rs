@@ -118,7 +118,9 @@ impl AutoResets {
         {
             let what = format!("{} resets {partition} to offset {offset}", model.name(host));
             let cause = Cause::ClientSetting(ClientSetting::Rewound);
-            taints.add(Taint::caused_by(cause, scope, ContributingEvent::event(event, what)));
+            taints.add(
+                Taint::caused_by(cause, scope, ContributingEvent::event(event, what)).once_at(event.event),
+            );
         }
     }
 }

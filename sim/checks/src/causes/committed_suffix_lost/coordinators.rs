@@ -357,7 +357,8 @@ fn lose_commits(parent: &Taint, group: &Arc<str>, events: &Range<u64>, model: &M
         };
         let from =
             before.iter().rev().find(|commit| commit.acked_at.is_some()).map_or(0, |commit| commit.offset);
-        taints.add(parent.derive(Subject::Input(log, group.clone()).over(from..lost.offset)));
+        let input = Subject::Input(log, group.clone()).over(from..lost.offset);
+        taints.add(parent.derive(input).once_at(parent.opened.max(events.end)));
     }
 }
 

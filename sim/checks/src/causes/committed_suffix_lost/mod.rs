@@ -95,9 +95,6 @@ impl Behaviour for LossReason {
     }];
 
     const LIMITS: &[&str] = &[
-        "**Input that is processed again.** After a lost commit, expired offsets, an operator's reset, a \
-        stale coordinator or an injected `OFFSET_OUT_OF_RANGE`, those offsets may be processed again any \
-        number of times.",
         "**Lost transaction state** covers all records and commits of that producer until two further \
         transactions have committed.",
         "**A disabled ELR.** A replica that is still listed there may lack the records that it lost in a \

@@ -148,19 +148,23 @@ fn a_lost_batch_explains_only_the_offset_commits_in_it() {
 }
 
 #[test]
-fn a_lost_commit_explains_second_copies_only_of_the_input_that_it_covered() {
-    let copy_again = |offset: Offset| {
+fn a_lost_commit_explains_one_more_copy_only_of_the_input_that_it_covered() {
+    let copy_again = |offset: Offset, times: u64| {
         let mut config = transform_config();
         config.groups = config.groups.into_values().map(|group| (GROUP.to_owned(), group)).collect();
         let mut coordinator = Coordinator::new(config, OFFSETS_TOPIC);
         coordinator.trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3).transform_input(0..3, 0);
         coordinator.commit_offset(1).isolate().commit_offset(2).fail_over();
-        coordinator.trace.transform_input(offset..offset + 1, 3).poll_output(0, values(0..4));
+        for n in 0..times {
+            coordinator.trace.transform_input(offset..offset + 1, 3 + n);
+        }
+        coordinator.trace.poll_output(0, values(0..3 + times));
         coordinator.trace.verdict("exactly-once")
     };
-    assert_violated(&copy_again(0));
-    assert_explained(&copy_again(1), CommittedSuffixLost);
-    assert_violated(&copy_again(2));
+    assert_violated(&copy_again(0, 1));
+    assert_explained(&copy_again(1, 1), CommittedSuffixLost);
+    assert_violated(&copy_again(2, 1));
+    assert_violated(&copy_again(1, 2));
 }
 
 #[test]

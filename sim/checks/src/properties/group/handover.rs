@@ -1,7 +1,6 @@
 //! Checks of the handover of a partition from one member to the next.
 //!
-//! - `group-hands-over` (G-11): a member that commits before it revokes partitions has committed everything
-//!   that it read.
+//! - `group-hands-over` (G-11): an automatic commit covers everything that the member has consumed.
 //! - `group-resumes` (G-8): the new owner of a partition resumes at the group's committed offset.
 
 use broker::collections::VecMap;
@@ -14,29 +13,33 @@ use state::{Model, PartitionKey, Step};
 
 use crate::{Check, Findings, Interest, Violation};
 
-/// Checks that an auto-committing member that revokes its partitions as soon as its commit is acknowledged
-/// has read nothing beyond that commit, so that the next owner repeats nothing. Source: KAFKA-14196; the rule
-/// number is ours.
+/// Checks that an automatic commit covers every record that the member has consumed when it starts. If the member
+/// revokes its partitions as soon as the commit is acknowledged, it has read nothing beyond it meanwhile, so that the
+/// next owner repeats nothing. Source: KAFKA-14196; the rule number is ours.
 #[derive(Debug, Default)]
 pub struct GroupHandsOver {
-    /// The offset after the last record that was delivered to each member.
+    /// The offset after the last record that each member has consumed: received, or processed if it stores its own offsets.
     read: VecMap<(HostId, PartitionKey), Offset>,
     /// Each member's last acknowledged commit, with the time of the acknowledgement.
-    acked_commits: VecMap<HostId, (Instant, VecMap<TopicPartition, Offset>)>,
+    acked_commits: VecMap<HostId, (Instant, Vec<(TopicPartition, Offset)>)>,
 }
 
 impl GroupHandsOver {
-    fn on_revoked(&mut self, host: HostId, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        let Some((_, acked_commits)) = self.acked_commits.get(&host).filter(|(at, _)| *at == event.at) else {
-            return;
-        };
-        for ((_, partition), read) in self.read.iter().filter(|((reader, _), _)| *reader == host) {
-            let Some(partition) = model.existing(partition) else { continue };
-            let Some(committed) = acked_commits.get(partition) else { continue };
+    /// Compares a member's commit with what it has consumed. `occasion` completes "committed offset N of P".
+    fn compare(
+        &self,
+        (host, offsets): (HostId, &[(TopicPartition, Offset)]),
+        occasion: &str,
+        event: &TraceEvent,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        for (partition, committed) in offsets {
+            let Some(read) = self.read.get(&(host, model.key_of(partition))) else { continue };
             findings.evaluations += 1;
             if committed < read {
                 let summary = format!(
-                    "{} revoked {partition} after committing offset {committed}, but had consumed up to offset {read}",
+                    "{} committed offset {committed} of {partition} {occasion}, but had consumed up to offset {read}",
                     model.name(host)
                 );
                 let violation = Violation::detected_at(event, model, model.log_of(partition), summary);
@@ -54,8 +57,16 @@ impl Check for GroupHandsOver {
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let Some(group) = model.config().group_of(host) else { return };
+        let spec = &model.config().groups[group];
+        let stores_offsets = spec.storing_members.contains(&host);
         match &event.data {
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Processed { partition, offsets: (_, end) }) if stores_offsets => {
+                self.read.insert((host, model.key_of(partition)), *end);
+            }
+            EventData::Client(HistoryEvent::AutoCommitStarted { offsets }) => {
+                self.compare((host, offsets), "automatically", event, model, findings)
+            }
+            EventData::Client(HistoryEvent::Polled { partition, records }) if !stores_offsets => {
                 if let Some((last, _)) = records.last() {
                     findings.examined += records.len() as u64;
                     self.read.insert((host, model.key_of(partition)), last + 1);
@@ -67,14 +78,18 @@ impl Check for GroupHandsOver {
                 read.into_iter().for_each(|read| *read = (*read).min(*offset));
             }
             EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
-                self.acked_commits.insert(host, (event.at, offsets.iter().cloned().collect()));
+                self.acked_commits.insert(host, (event.at, offsets.clone()));
             }
             EventData::Client(HistoryEvent::GroupRevoked { is_lost, is_saved, .. }) => {
-                let spec = &model.config().groups[group];
-                let commits_positions = spec.auto_commits && !spec.background_storing_members.contains(&host);
                 // A member stops waiting for its final commit after `max.poll.interval.ms`.
-                if !is_lost && *is_saved && commits_positions {
-                    self.on_revoked(host, event, model, findings);
+                if !is_lost
+                    && *is_saved
+                    && spec.auto_commits
+                    && !stores_offsets
+                    && let Some((at, offsets)) = self.acked_commits.get(&host)
+                    && *at == event.at
+                {
+                    self.compare((host, offsets), "and revoked it", event, model, findings);
                 }
                 self.read.retain(|(reader, _), _| *reader != host);
             }
@@ -163,6 +178,30 @@ mod tests {
                 HistoryEvent::GroupRevoked { group: GROUP.into(), is_lost: false, is_saved },
             );
             trace.outcome("group-hands-over")
+        }
+
+        #[test]
+        fn an_automatic_commit_covers_what_was_received_or_stored() {
+            for (storing_members, consumed) in [(vec![], 4), (vec![HostId(CONSUMER)], 2)] {
+                for (offset, expected) in
+                    [(consumed, CheckResult::Held), (consumed - 1, CheckResult::Violated)]
+                {
+                    let mut config = group_config();
+                    config.groups.get_mut(GROUP).expect("the fixture has the group").storing_members =
+                        storing_members.clone();
+                    let mut trace = TraceBuilder::started(config);
+                    trace.positioned(0).poll(0, values(0..4));
+                    trace.client(
+                        CONSUMER,
+                        HistoryEvent::Processed { partition: partition(), offsets: (0, 2) },
+                    );
+                    trace.client(
+                        CONSUMER,
+                        HistoryEvent::AutoCommitStarted { offsets: vec![(partition(), offset)] },
+                    );
+                    assert_eq!(trace.outcome("group-hands-over"), expected, "offset {offset}");
+                }
+            }
         }
 
         #[test]

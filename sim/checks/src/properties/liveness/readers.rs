@@ -45,6 +45,8 @@ struct CountedWait {
     /// The event from which it counts.
     first_event: u64,
     time: Duration,
+    /// Whether the reader was busy at the last evaluation. Skipped steady state can put the next one after its work.
+    was_busy: bool,
 }
 
 impl ReadersProgress {
@@ -116,12 +118,20 @@ impl Check for ReadersProgress {
                 }
                 let (waiting, key) = (WaitingReader { reader, stall, model }, (reader.index, stall.log));
                 let Some(offset) = waiting.due_offset() else { continue };
+                let is_busy = self.is_busy(reader, model);
                 let counted = match before.get(&key).filter(|counted| counted.wait == stall.wait) {
-                    Some(counted) if self.is_busy(reader, model) => *counted,
+                    Some(counted) if is_busy || counted.was_busy => {
+                        CountedWait { was_busy: is_busy, ..*counted }
+                    }
                     Some(counted) => {
                         CountedWait { time: counted.time + (event.at - self.evaluated_at), ..*counted }
                     }
-                    None => CountedWait { wait: stall.wait, first_event: event.event, time: Duration::ZERO },
+                    None => CountedWait {
+                        wait: stall.wait,
+                        first_event: event.event,
+                        time: Duration::ZERO,
+                        was_busy: is_busy,
+                    },
                 };
                 if counted.time > waiting.bound() {
                     findings.anomaly(waiting.anomaly(offset, counted));

@@ -227,12 +227,15 @@ impl Check for KeyOrder {
                 AnomalyKind::Conflict
             };
             for (load, records) in &moved.by_workload {
-                let scope = Subject::Keys(topic.into()).at(moved.earliest[load].0 as i64);
+                // Another partition count explains a move only to the partition that the key's hash then selects.
+                let mut own = sent.iter().filter(|record| record.1.load() == *load);
+                let is_hashed = own.all(|record| follows_hash(*record, topic, model));
+                let scope = is_hashed.then(|| Subject::Keys(topic.into()).at(moved.earliest[load].0 as i64));
                 let summary = format!(
                     "{topic}: expected each key of a producer in one partition, but {}",
                     moved.describe()
                 );
-                let anomaly = Anomaly::new(kind, [scope], summary)
+                let anomaly = Anomaly::new(kind, scope, summary)
                     .reported_under(TopicPartition::new(topic, WHOLE_TOPIC));
                 findings.anomaly(Anomaly {
                     detail: format!(", and {}", moved.describe()),
@@ -410,6 +413,7 @@ mod tests {
     use crate::fixture::*;
 
     mod key_order {
+        use plan::config::KeyHash;
         use plan::history::{HistoryEvent, MirrorEvent};
 
         use super::*;
@@ -460,6 +464,15 @@ mod tests {
                 trace.add_final_records(1, Some(7), values(first_moved..5));
                 assert_eq!(trace.outcome(NAME), expected, "{copy}, record {first_moved}");
             }
+        }
+
+        #[test]
+        fn added_partitions_explain_no_move_against_the_hash() {
+            let mut trace = TraceBuilder::keyed(config());
+            trace.send(values(1..3)).grow();
+            let key = (0..).find(|key| KeyHash::Fnv1a.of(format!("k{key}").as_bytes()).is_multiple_of(2));
+            trace.add_final_records(0, key, values(1..3)).add_final_records(1, key, values(3..4));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]

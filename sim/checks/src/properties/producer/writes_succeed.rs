@@ -301,7 +301,10 @@ mod tests {
         };
         for (in_log, lost) in [(1..4, None), (2..3, Some(2))] {
             let mut trace = TraceBuilder::started(config().with_producer(|one| one.acks = Acks::None));
-            trace.client(PRODUCER, sent_without_acks()).add_final_records(0, None, values(in_log));
+            trace
+                .client(PRODUCER, sent_without_acks())
+                .crash(1, plan::trace::CrashMode::Process)
+                .add_final_records(0, None, values(in_log));
             let result = trace.verdict(NAME);
             let loss = result.permitted.first();
             assert_eq!(loss.map(|one| (one.anomaly, one.records)), lost.map(|lost| (Harm::Lost, lost)));

@@ -146,7 +146,11 @@ impl ExactlyOnce {
         scopes.extend(copies.iter().map(|(value, _)| Subject::Records(None).at(value.0 as i64)));
         scopes.extend(output.map(|output| Subject::Transactions(output).at(at)));
         let happened = copies.iter().map(|(_, event)| *event).fold(run.event, u64::max);
+        // Each repetition needs a cause of its own, after the copy before it.
+        let earlier = copies.iter().map(|(_, event)| *event).filter(|event| *event < run.event);
+        let since = if earlier.clone().count() > 1 { earlier.max() } else { None };
         let anomaly = Anomaly::new(AnomalyKind::Duplicate, scopes, summary)
+            .since(since.unwrap_or(0))
             .at(output, at..at + 1)
             .reported_under(from.clone());
         findings.anomaly(match model.log(*log).is_forked_at(offset) {

@@ -194,7 +194,7 @@ impl GroupConsumer {
         if self.is_closing {
             self.continue_close(now, out);
         } else if is_member && !self.membership.member.library.is_java() {
-            self.auto_commit(now);
+            self.auto_commit(now, out);
         }
         self.offsets.pump(&self.membership, &mut self.coordinator, now, out);
         self.readers.values_mut().for_each(|reader| reader.pump(now, out));
@@ -249,7 +249,7 @@ impl GroupConsumer {
         }
         self.poll_membership(now, out);
         self.restore_released();
-        self.auto_commit(now);
+        self.auto_commit(now, out);
         let is_java = self.membership.member.library.is_java();
         if is_java && self.readers.values().any(Consumer::lacks_offset) {
             // In Java every poll throws an exception here, and the application keeps polling.
@@ -408,7 +408,7 @@ impl GroupConsumer {
         let has_left = matches!(self.membership.stage, Stage::Leaving | Stage::Closed);
         // A member that has just been evicted has nothing left to commit.
         let is_lost = std::mem::take(&mut self.membership.is_lost);
-        if !has_left && (is_lost || self.is_final_commit_done(CLOSE_TIMEOUT, now)) {
+        if !has_left && (is_lost || self.is_final_commit_done(CLOSE_TIMEOUT, now, out)) {
             self.revoke_all(is_lost, out);
             self.membership.leave(&mut self.coordinator, now, out);
         }
@@ -419,14 +419,14 @@ impl GroupConsumer {
         if std::mem::take(&mut self.membership.is_lost) {
             self.revoke_all(true, out);
         }
-        if self.membership.has_new_assignment && self.may_apply_assignment(now) {
+        if self.membership.has_new_assignment && self.may_apply_assignment(now, out) {
             (self.membership.has_new_assignment, self.final_commit_deadline) = (false, None);
             self.apply_assignment(now, out);
         }
         if self.membership.needs_rejoin(&self.coordinator)
             && self.coordinator.ready(now, out)
             && (self.is_cooperative_librdkafka()
-                || self.is_final_commit_done(self.config.max_poll_interval, now))
+                || self.is_final_commit_done(self.config.max_poll_interval, now, out))
         {
             if !self.config.is_cooperative() {
                 self.revoke_all(false, out);
@@ -438,10 +438,10 @@ impl GroupConsumer {
 
     /// Starts the final commit before revocation (`onJoinPrepare`) and returns whether it has completed or
     /// timed out. Meanwhile no records are delivered that the commit would not cover (KAFKA-14196).
-    fn is_final_commit_done(&mut self, timeout: Duration, now: Instant) -> bool {
+    fn is_final_commit_done(&mut self, timeout: Duration, now: Instant, out: &mut Outputs) -> bool {
         if self.final_commit_deadline.is_none() {
             if self.config.enable_auto_commit {
-                self.commit_positions();
+                self.commit_positions(out);
             }
             self.final_commit_deadline = Some(now + timeout);
         }
@@ -455,10 +455,10 @@ impl GroupConsumer {
     }
 
     /// Returns whether the offsets of the partitions about to be revoked are committed.
-    fn may_apply_assignment(&mut self, now: Instant) -> bool {
+    fn may_apply_assignment(&mut self, now: Instant, out: &mut Outputs) -> bool {
         self.membership.remote.is_none() && !self.is_cooperative_librdkafka()
             || self.owned.is_subset(&self.membership.last_assignment.partitions)
-            || self.is_final_commit_done(self.config.max_poll_interval, now)
+            || self.is_final_commit_done(self.config.max_poll_interval, now, out)
     }
 
     /// Applies the new assignment: keeps reading retained partitions and fetches the committed offsets of new
@@ -520,18 +520,23 @@ impl GroupConsumer {
         }
     }
 
-    fn auto_commit(&mut self, now: Instant) {
+    fn auto_commit(&mut self, now: Instant, out: &mut Outputs) {
         if self.config.enable_auto_commit && self.commit_at <= now {
             self.commit_at = now + self.config.auto_commit_interval;
-            self.commit_positions();
+            self.commit_positions(out);
         }
     }
 
-    fn commit_positions(&mut self) {
+    fn commit_positions(&mut self, out: &mut Outputs) {
         if self.renews_offsets {
             self.offsets.forget_committed(|_| true);
         }
-        self.offsets.commit(self.positions_to_commit().collect::<Vec<_>>());
+        let positions = Vec::from_iter(self.positions_to_commit());
+        if positions.iter().any(|position| self.offsets.is_new(position)) {
+            let offsets = positions.iter().map(|(partition, (offset, _))| (partition.clone(), *offset));
+            out.history.push(HistoryEvent::AutoCommitStarted { offsets: offsets.collect() });
+        }
+        self.offsets.commit(positions);
     }
 
     /// Returns the positions of an automatic commit, or the stored ones without `enable.auto.offset.store`.

@@ -39,6 +39,7 @@ impl Producer {
             && given.error_code == NO_ERROR
         {
             sequences.set_producer(given.producer_id.0, given.producer_epoch);
+            out.history.push(HistoryEvent::ProducerIdAssigned { producer_id: given.producer_id.0 });
             self.id_request.failures = 0;
             return;
         }

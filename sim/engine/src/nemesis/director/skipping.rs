@@ -102,6 +102,7 @@ fn is_routine(data: &EventData) -> bool {
                 | Client::Processed { .. }
                 | Client::RecordProcessed { .. }
                 | Client::Derived { .. }
+                | Client::AutoCommitStarted { .. }
                 | Client::OffsetsCommitted { .. }
                 | Client::TransactionBegun
                 | Client::TransactionCheckpointed

@@ -93,6 +93,8 @@ impl ClusterView {
             | HistoryEvent::ProducerReplaced { .. }
             | HistoryEvent::EpochReceived { .. }
             | HistoryEvent::CommitFailed { .. }
+            | HistoryEvent::AutoCommitStarted { .. }
+            | HistoryEvent::ProducerIdAssigned { .. }
             | HistoryEvent::External(_)
             | HistoryEvent::ResetRequested { .. }
             | HistoryEvent::Throttled { .. }

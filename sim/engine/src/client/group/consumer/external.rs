@@ -23,7 +23,7 @@ impl GroupConsumer {
     /// Stops reading partitions ahead of their revocation, which still waits for the pending commits.
     pub fn release(&mut self, partitions: &[TopicPartition], now: Instant, out: &mut Outputs) {
         if self.config.enable_auto_commit && !self.membership.is_lost {
-            self.commit_positions();
+            self.commit_positions(out);
         }
         for one in partitions.iter().filter(|one| self.owned.contains(*one)) {
             self.released.insert(one.clone());

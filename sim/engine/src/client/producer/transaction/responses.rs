@@ -5,6 +5,7 @@ use broker::io::Address;
 use broker::time::Instant;
 use broker::wire::messages::{AddPartitionsToTxnResponse, FindCoordinatorResponse, TxnOffsetCommitResponse};
 use broker::wire::{ErrorCode, NO_ERROR, Response};
+use plan::history::HistoryEvent;
 
 use super::TransactionStage;
 use super::state::{PendingOffsets, Step, TransactionTag};
@@ -99,6 +100,7 @@ impl Producer {
             (Step::InitProducerId, Response::InitProducerId(given)) => {
                 transactions.needs_epoch = false;
                 self.sequences = Some(Sequences::of(given.producer_id.0, given.producer_epoch));
+                out.history.push(HistoryEvent::ProducerIdAssigned { producer_id: given.producer_id.0 });
                 transactions.stage = TransactionStage::Ready;
             }
             (Step::AddPartitions, _) => {
