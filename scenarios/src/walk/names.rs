@@ -155,7 +155,8 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             Reference::Partition(partition)
                 if partitions(&partition.topic).is_none() && walk.sites.has_topic(&partition.topic) => {}
             Reference::Topic(topic) if walk.sites.has_topic(topic) => {}
-            Reference::Group(id) | Reference::AnyGroup(id) if walk.sites.groups.contains(id) => {}
+            Reference::Group(id) | Reference::AnyGroup(id) | Reference::ShareGroup(id)
+                if walk.sites.groups.contains(id) => {}
             Reference::Client(name)
                 if walk.sites.movable_clients.iter().any(|(table, count)| is_client(name, table, *count)) => {
             }

@@ -22,10 +22,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, root: Node, variant: Option<String>) -> 
     let params = params::resolve(walk, &mut table);
     let trees = sites::split(walk, table);
     let mut first = Scenario { params, ..one_cluster(walk, &trees[0], variant, None) };
-    let producers = first.producers.iter().map(|producer| (producer.name.as_str(), &producer.count));
-    for (table, count) in producers.chain(first.groups.iter().map(|group| (group.name(), &group.members))) {
-        walk.sites.movable_clients.push((table.to_owned(), count.max().unwrap_or(0)));
-    }
+    walk.sites.add_movable_clients(&first);
     for tree in &trees[1..] {
         walk.configs.clear();
         let other = one_cluster(walk, tree, None, Some(&first));

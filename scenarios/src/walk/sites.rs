@@ -32,6 +32,23 @@ pub(super) struct SiteNames {
 }
 
 impl SiteNames {
+    /// Adds the names of what a failover can move away from the first cluster.
+    pub fn add_movable_clients(&mut self, first: &Scenario) {
+        for (table, count) in super::names::client_names(first) {
+            let mut staying = first
+                .consumers
+                .iter()
+                .map(|consumer| &consumer.name)
+                .chain(first.sites.mirrors.iter().map(|mirror| &mirror.name));
+            if staying.all(|name| name != table) {
+                self.movable_clients.push((table.to_owned(), count));
+            }
+        }
+        self.groups.extend(first.group_ids().map(|id| id.to_string()));
+        self.groups.extend(first.share_groups.iter().map(|group| group.id.clone()));
+        self.topics.extend(first.stream_topics.keys().cloned());
+    }
+
     /// Returns whether any cluster has a topic with this name, or it names a copy of one.
     pub fn has_topic(&self, name: &str) -> bool {
         let is_copy = |cluster: &String| {

@@ -75,7 +75,7 @@ impl Plan {
     ///
     /// See `build`.
     pub fn from_scenario(scenario: &Scenario, source_digest: &str, seed: Seed) -> Result<Plan, PlanError> {
-        let mut plan = Plan::of_one_cluster(scenario, source_digest, seed, 1)?;
+        let mut plan = Plan::of_one_cluster(scenario, source_digest, seed, &[])?;
         if !scenario.sites.is_empty() {
             plan.add_sites(scenario)?;
         }
@@ -85,14 +85,22 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Builds the plan of a scenario's first cluster, whose producers are numbered from `first_producer`.
+    /// Builds the plan of one cluster, whose hosts and producers are numbered after those of the `earlier` ones.
     pub(super) fn of_one_cluster(
         scenario: &Scenario,
         source_digest: &str,
         seed: Seed,
-        first_producer: u32,
+        earlier: &[Plan],
     ) -> Result<Plan, PlanError> {
-        let Nodes { mut hosts, standby, observers } = nodes(scenario, seed)?;
+        let (nodes, first_producer) = (nodes(scenario, seed)?, super::sites::next_writer(earlier));
+        let mut hosts = Vec::new();
+        for host in earlier.last().iter().flat_map(|plan| &plan.hosts) {
+            push_client(&mut hosts, host.name.clone());
+        }
+        let hosts_before = hosts.len() as u32;
+        hosts.extend(nodes.hosts);
+        let [standby, observers] = [nodes.standby, nodes.observers]
+            .map(|own| Vec::from_iter(own.iter().map(|host| HostId(hosts_before + host.0))));
         let brokers =
             hosts.iter().filter(|h| matches!(h.kind, HostKind::Node { is_broker: true, .. })).count();
         let brokers = (brokers - standby.len()) as u32;
@@ -130,10 +138,11 @@ impl Plan {
             source_digest: source_digest.to_owned(),
             defects: defects(scenario)?,
             hosts,
-            foreign_hosts: 0,
-            first_host: 0,
+            hosts_before,
+            hosts_after: 0,
             moved_clients: Vec::new(),
             copies: Vec::new(),
+            transactional_copies: Vec::new(),
             sites: None,
             racks: BTreeMap::new(),
             topics,

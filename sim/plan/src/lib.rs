@@ -100,7 +100,7 @@ pub use own_code::PlannedApplication;
 pub use replication_keys::ReplicationKeys;
 pub use sample::{below, pareto_quantiles, sample, usual_range};
 pub use share::{PlannedShareGroup, PlannedShareMember, ShareWork};
-pub use sites::{HostIds, PlannedMirror, Site, Sites};
+pub use sites::{PlannedMirror, Site, Sites};
 pub use stream::{
     PlannedGlobalTables, PlannedPullClient, PlannedStream, PlannedStreamProcessing, random_json_value,
     topic_configs,

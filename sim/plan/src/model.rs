@@ -32,18 +32,21 @@ pub struct Plan {
     /// All machines, indexed by [`HostId`]: brokers first, then ZooKeeper servers, then dedicated
     /// controllers, then clients.
     pub hosts: Vec<PlannedHost>,
-    /// The number of hosts, at the end of `hosts`, that belong to other clusters.
+    /// The number of hosts, at the start of `hosts`, that belong to other clusters.
     #[serde(default, skip_serializing_if = "is_zero")]
-    pub foreign_hosts: u32,
-    /// The id that the first of `hosts` has in the world.
+    pub hosts_before: u32,
+    /// The number of such hosts at the end.
     #[serde(default, skip_serializing_if = "is_zero")]
-    pub first_host: u32,
-    /// The producers and group members that stay down until a failover moves their originals to this cluster.
+    pub hosts_after: u32,
+    /// The clients that stay down until a failover moves their originals to this cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub moved_clients: Vec<HostId>,
     /// The topics to which MirrorMaker copies the records of applications.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<String>,
+    /// Those of `copies` that MirrorMaker writes in transactions (KIP-618).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub transactional_copies: Vec<String>,
     /// The other clusters, in the plan of the first of several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sites: Option<Box<super::Sites>>,
@@ -496,9 +499,7 @@ impl Plan {
 
     /// Returns the id of the group, of whatever kind, that has a member on this host.
     pub fn group_of(&self, host: HostId) -> Option<&String> {
-        let members = self.members.iter().map(|member| (&member.group, member.host));
-        let mut all = members.chain(self.share_members().map(|(id, member)| (id, member.host)));
-        all.find(|(_, own)| *own == host).map(|(id, _)| id)
+        self.all_members().find(|(_, own, _)| *own == host).map(|(id, ..)| id)
     }
 
     /// Returns the `client.id` of each client that sets one.

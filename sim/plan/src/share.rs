@@ -198,7 +198,7 @@ impl Plan {
     }
 
     /// Checks that the cluster accepts a group's configs and members, and can create the topics of its coordinators.
-    fn check_share_group(&self, group: &PlannedShareGroup) -> Result<(), String> {
+    pub(super) fn check_share_group(&self, group: &PlannedShareGroup) -> Result<(), String> {
         check_configs("group", &group.config).map_err(|error| error.to_string())?;
         group.config.iter().try_for_each(|(name, value)| self.check_bounds(name, value))?;
         if group.dead_letter_topic().is_some_and(|name| name.starts_with("__")) {

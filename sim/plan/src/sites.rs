@@ -1,8 +1,7 @@
 //! The plan of a run with several clusters.
 //!
-//! Each cluster has a plan of its own. It lists the cluster's hosts first, and then all other hosts of the world as
-//! [foreign hosts](Plan::foreign_hosts), so a cluster's host ids are a rotation of the world's ([`HostIds`]). The
-//! first cluster's ids are the world's. Its plan has the [`Sites`], and MirrorMaker's nodes are among its clients.
+//! Each cluster has a plan of its own. A host has the same id in all of them, and is [foreign](Plan::is_foreign) in all but
+//! one. The first cluster's plan has the [`Sites`], and MirrorMaker's nodes are among its clients.
 
 mod failover;
 
@@ -14,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::build::{parse_configs, push_client};
 use super::sample::sample_value;
-use super::{HostId, Plan, PlanError, PlannedLink, PlannedMember, PlannedProducer, ProducerExit};
+use super::{HostId, Plan, PlanError, PlannedLink, ProducerExit};
 use crate::config::{Configs, MirrorConfig};
 use crate::seed::Seed;
 
@@ -23,8 +22,8 @@ const LONGEST_CLIENT_WAIT: Duration = Duration::from_secs(300);
 /// The time allowed for the requests and rebalances that follow a long wait. Source: ours.
 const RECOVERY_TIME: Duration = Duration::from_secs(180);
 
-/// The clusters of a run, and what connects them. Clusters are given by index, and hosts by the world's ids.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+/// The clusters of a run, and what connects them. Clusters are given by index.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Sites {
     /// The site of each cluster, the first cluster first.
     pub all: Vec<Site>,
@@ -39,35 +38,9 @@ pub struct Sites {
 pub struct Site {
     /// The cluster's name, which is its alias in MirrorMaker.
     pub name: String,
-    /// The relation of the cluster's host ids to the world's.
-    pub ids: HostIds,
+
     /// The machines that are lost with the site: the cluster, its clients, and the nodes of the flows into it.
     pub hosts: Vec<HostId>,
-    /// The producers that a failover to this cluster starts.
-    pub standby_producers: Vec<PlannedProducer>,
-    /// The group members that a failover to this cluster starts. They read their topics and the copies of them.
-    pub standby_members: Vec<PlannedMember>,
-}
-
-/// Converts between the host ids of one cluster's plan and those of the world.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HostIds {
-    /// The world's id of the cluster's first host.
-    first: u32,
-    /// The number of hosts in the world.
-    count: u32,
-}
-
-impl HostIds {
-    /// Returns the world's id of a host of the cluster's plan.
-    pub fn to_world(self, host: HostId) -> HostId {
-        HostId((host.0 + self.first) % self.count)
-    }
-
-    /// Returns the id that a host of the world has in the cluster's plan.
-    pub fn to_cluster(self, host: HostId) -> HostId {
-        HostId((host.0 + self.count - self.first) % self.count)
-    }
 }
 
 /// One MirrorMaker flow.
@@ -133,12 +106,13 @@ impl Plan {
 
     /// Returns whether a host belongs to another cluster.
     pub fn is_foreign(&self, host: HostId) -> bool {
-        self.foreign_hosts > 0 && (host.0 + self.foreign_hosts) as usize >= self.hosts.len()
+        host.0 < self.hosts_before
+            || self.hosts_after > 0 && (host.0 + self.hosts_after) as usize >= self.hosts.len()
     }
 
     /// Returns whether the run has other clusters than this one.
     pub fn has_other_clusters(&self) -> bool {
-        self.foreign_hosts > 0
+        self.hosts_before + self.hosts_after > 0
     }
 
     /// Returns whether MirrorMaker writes to this topic: it is a copy, or one of MirrorMaker's own.
@@ -161,12 +135,13 @@ impl Plan {
             producer.exit.get_or_insert(ProducerExit::AfterFlush);
         }
         let mut plans = vec![self.clone()];
+        failover::add_moved_clients(self, &mut plans, &sites, scenario)?;
         for (other, site) in scenario.sites.others.iter().zip(&sites.all[1..]) {
             let seed = Seed(self.seed.derive(&format!("cluster/{}", site.name)));
-            let plan = Plan::of_one_cluster(other, "", seed, next_writer(&plans))?.named(&site.name);
+            let plan = Plan::of_one_cluster(other, "", seed, &plans)?.named(&site.name);
             plans.push(Plan { variant: None, ..plan }); // The first plan names the source.
+            failover::add_moved_clients(self, &mut plans, &sites, scenario)?;
         }
-        failover::add_moved_clients(&mut plans, &sites, scenario)?;
         sites.add_copies(&mut plans);
         for (mirror, table) in sites.mirrors.iter().zip(&scenario.sites.mirrors) {
             sites.check_mirror(mirror, table.span, &plans)?;
@@ -194,9 +169,8 @@ impl Plan {
 
     /// Returns each client with each topic that it reads.
     fn subscriptions(&self) -> impl Iterator<Item = (HostId, &String)> {
-        let members = self.members.iter().map(|member| (member.host, &member.topics));
-        let members = members.chain(self.share_members().map(|(_, member)| (member.host, &member.topics)));
-        let members = members.flat_map(|(host, topics)| topics.iter().map(move |topic| (host, topic)));
+        let members =
+            self.all_members().flat_map(|(_, host, topics)| topics.iter().map(move |topic| (host, topic)));
         members.chain(self.consumers.iter().map(|consumer| (consumer.host, &consumer.topic)))
     }
 
@@ -224,7 +198,7 @@ impl Plan {
 
     /// Appends the cluster's name to the names that every cluster has, as in `broker-0.backup`.
     fn named(mut self, cluster: &str) -> Plan {
-        for index in 0..self.hosts.len() {
+        for index in self.hosts_before as usize..self.hosts.len() {
             if self.hosts[index].kind.is_server() || self.is_internal(HostId(index as u32)) {
                 self.hosts[index].name += &format!(".{cluster}");
             }
@@ -257,8 +231,12 @@ impl Sites {
     fn add_copies(&self, plans: &mut [Plan]) {
         for mirror in self.all.iter().flat_map(|_| &self.mirrors) {
             for copy in self.copies_by(mirror, &plans[mirror.from]) {
-                if !plans[mirror.to].copies.contains(&copy) {
-                    plans[mirror.to].copies.push(copy);
+                let Plan { copies, transactional_copies, .. } = &mut plans[mirror.to];
+                if mirror.config.typed().is_exactly_once && !transactional_copies.contains(&copy) {
+                    transactional_copies.push(copy.clone());
+                }
+                if !copies.contains(&copy) {
+                    copies.push(copy);
                 }
             }
         }
@@ -285,28 +263,15 @@ impl Sites {
 
     /// Gives every cluster the hosts of the others, and adds the links between sites.
     fn connect(&mut self, plans: &mut [Plan], scenario: &Scenario) {
-        let names = Vec::from_iter(plans.iter().flat_map(|plan| &plan.hosts).map(|host| host.name.clone()));
-        let mut ids = HostIds { first: 0, count: names.len() as u32 };
+        let all = plans[plans.len() - 1].hosts.clone();
         for (plan, site) in plans.iter_mut().zip(&mut self.all) {
-            let own = plan.hosts.len() as u32;
-            let hosts = plan.hosts().map(|(host, _)| ids.to_world(host));
+            let own = (plan.hosts_before..plan.hosts.len() as u32).map(HostId);
             site.hosts
-                .extend(hosts.filter(|host| self.mirrors.iter().all(|mirror| !mirror.nodes.contains(host))));
-            for producer in
-                plan.producers.iter().filter(|producer| plan.moved_clients.contains(&producer.host))
-            {
-                site.standby_producers
-                    .push(PlannedProducer { host: ids.to_world(producer.host), ..producer.clone() });
+                .extend(own.filter(|host| self.mirrors.iter().all(|mirror| !mirror.nodes.contains(host))));
+            for host in &all[plan.hosts.len()..] {
+                push_client(&mut plan.hosts, host.name.clone());
+                plan.hosts_after += 1;
             }
-            for member in plan.members.iter().filter(|member| plan.moved_clients.contains(&member.host)) {
-                site.standby_members
-                    .push(PlannedMember { host: ids.to_world(member.host), ..member.clone() });
-            }
-            for host in (own..ids.count).map(HostId) {
-                push_client(&mut plan.hosts, names[ids.to_world(host).0 as usize].clone());
-            }
-            (site.ids, plan.first_host, plan.foreign_hosts) = (ids, ids.first, ids.count - own);
-            ids.first += own;
         }
         // The first cluster keeps the time.
         for phase in plans[1..].iter_mut().flat_map(|plan| &mut plan.phases) {
@@ -360,9 +325,11 @@ impl Sites {
         }
         let (source, target) = (plan(mirror.from), plan(mirror.to));
         let copies = self.copies_by(mirror, source);
-        let mut written = target.written_topics().filter(|(host, _)| !target.moved_clients.contains(host));
-        match written.find(|(_, topic)| copies.contains(topic)) {
-            Some((_, copy)) => refuse(format!(
+        let written = target.written_topics().filter(|(host, _)| !target.moved_clients.contains(host));
+        let dead_letters = target.share_groups.values().filter_map(|group| group.dead_letter_topic());
+        let mut written = written.map(|(_, topic)| topic.as_str()).chain(dead_letters);
+        match written.find(|topic| copies.iter().any(|copy| copy == topic)) {
+            Some(copy) => refuse(format!(
                 "it would write to {copy}, which clients of {} write: exclude it with `topics.exclude`. With \
                  IdentityReplicationPolicy in a cycle of flows, MirrorMaker copies each record without end",
                 name(mirror.to)
@@ -373,6 +340,6 @@ impl Sites {
 }
 
 /// Returns the lowest number that no writer of any cluster has.
-fn next_writer(plans: &[Plan]) -> u32 {
+pub(super) fn next_writer(plans: &[Plan]) -> u32 {
     plans.iter().flat_map(Plan::writers).map(|(number, _)| number).max().unwrap_or(0) + 1
 }

@@ -379,7 +379,7 @@ pub(super) fn commits_us(members: &[PlannedMember]) -> u64 {
     of_groups.collect::<VecMap<_, _>>().into_values().fold(0, u64::saturating_add)
 }
 
-fn owned(pairs: &[(&str, &str)]) -> ConfigMap {
+pub(super) fn owned(pairs: &[(&str, &str)]) -> ConfigMap {
     btree_map(pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())))
 }
 

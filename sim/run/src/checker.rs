@@ -114,7 +114,7 @@ impl RunChecker for KafkaChecker {
 }
 
 /// Derives the checker's configuration from a plan.
-fn checker_config(plan: &Plan) -> CheckerConfig {
+pub(super) fn checker_config(plan: &Plan) -> CheckerConfig {
     let consumers = plan.consumers.iter().map(|consumer| {
         let config = consumer.config.typed();
         ConsumerSpec {
@@ -480,6 +480,7 @@ fn settings(plan: &Plan) -> PlannedSettings {
         brokers: brokers.collect(),
         topics: btree_map(internal.into_iter().chain(shares).chain(remote).chain(planned)),
         copies: plan.copies.clone(),
+        transactional_copies: plan.transactional_copies.clone(),
         has_mirrored_topics: plan.has_other_clusters(),
         initial_min_isr: initial_min_isr(plan),
         changes,

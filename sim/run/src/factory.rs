@@ -309,14 +309,14 @@ fn stream_load(
         defects: plan.defect_set(),
     };
     let threads = plan.members.iter().filter(|other| plan.process_of(other.host) == member.host);
-    let in_world = |host: HostId| HostId(plan.first_host + host.0);
+
     let thread = |own: &PlannedMember| {
-        Some(ThreadSpec { host: in_world(own.host), member: group_member(plan, own), number: own.number()? })
+        Some(ThreadSpec { host: own.host, member: group_member(plan, own), number: own.number()? })
     };
     Ok(StreamLoad {
         application: Arc::new(application),
         threads: threads.filter_map(thread).collect(),
-        global_thread: stream.global.as_ref().map(|global| in_world(global.thread)),
+        global_thread: stream.global.as_ref().map(|global| global.thread),
     })
 }
 
@@ -325,7 +325,8 @@ fn pull_client(plan: &Plan, client: &PlannedPullClient) -> Result<PullClientConf
     let stream =
         members.find_map(|member| member.stream.as_ref()).ok_or(RunError::NotANode(client.host.0))?;
     let (topology, partitions) = stream.deploy(&client.application, &plan.topics)?;
-    let instances = plan.static_members(&Target::Members(client.application.clone()));
+    let mut instances = plan.static_members(&Target::Members(client.application.clone()));
+    instances.retain(|host| plan.moved_clients.contains(host) == plan.moved_clients.contains(&client.host));
     Ok(PullClientConfig {
         instances: instances.iter().copied().zip(addresses(plan, instances.clone())).collect(),
         partitions: PullClientConfig::partitions_of(&topology, &partitions),

@@ -5,8 +5,8 @@ use checks::{CheckResults, Measurements, PermittedLoss};
 use diagnosis::{Diagnosis, ExplainQuery};
 use engine::nemesis::PhaseRecord;
 use engine::world::Traffic;
+use plan::Plan;
 use plan::trace::{Checkpoint, TraceEvent};
-use plan::{HostIds, Plan};
 use reports::model::{EndReason, Goal, Operations, UnfiredFault};
 use scenarios::model::Level;
 
@@ -80,23 +80,17 @@ impl Outcome {
         self.clusters().map(|cluster| &cluster.check_results.measurements)
     }
 
-    /// Returns the outcome of the further cluster that has made a finding, its host ids, and the query in those ids.
-    /// Returns `None` for a finding of the first cluster, or one across clusters.
-    pub fn other_cluster_of<'q>(
-        &self,
-        query: &ExplainQuery<'q>,
-    ) -> Option<(&Outcome, HostIds, ExplainQuery<'q>)> {
-        let mut others = self.other_clusters.iter().zip(&self.plan.sites.as_ref()?.all[1..]);
-        let (other, site) = others.find(|(other, _)| {
+    /// Returns the outcome of the cluster that has made a finding. The first cluster makes those across clusters.
+    pub fn cluster_of(&self, query: &ExplainQuery<'_>) -> &Outcome {
+        let has_finding = |other: &&Outcome| {
             let mut findings =
                 other.check_results.findings.iter().filter(|finding| finding.check == query.check);
             findings.any(|own| {
-                own.violations.iter().any(|one| one.event == query.event)
-                    || own.permitted.iter().any(|one| one.event == query.event)
+                own.violations.iter().any(|violation| violation.event == query.event)
+                    || own.permitted.iter().any(|loss| loss.event == query.event)
             })
-        })?;
-        let host = query.host.map(|host| site.ids.to_cluster(host));
-        Some((other, site.ids, ExplainQuery { host, ..query.clone() }))
+        };
+        self.other_clusters.iter().find(has_finding).unwrap_or(self)
     }
 
     /// Returns the traced event with this number, and the plan of its cluster, which names its hosts.

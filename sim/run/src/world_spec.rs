@@ -7,7 +7,7 @@ use engine::client::SlowRecordsSeen;
 use engine::world::{
     ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, SharedStore, Timing, WorldSpec,
 };
-use plan::{HostId, Plan};
+use plan::Plan;
 use scenarios::model::Distribution;
 
 use super::{ProgramFactory, RunError};
@@ -25,9 +25,7 @@ pub(super) fn world_spec(
 ) -> Result<WorldSpec, RunError> {
     let mut hosts = host_specs(plan, factory)?;
     for other in plan.clusters().skip(1) {
-        for host in host_specs(&plan.with_run_settings(other), factory)? {
-            hosts.push(HostSpec { id: HostId(hosts.len() as u32), ..host });
-        }
+        hosts.extend(host_specs(&plan.with_run_settings(other), factory)?);
     }
     Ok(WorldSpec {
         seed: plan.seed,
@@ -79,12 +77,11 @@ fn net(plan: &Plan) -> NetSpec {
             });
         }
     }
-    NetSpec {
-        latency: LatencyDist::of(&network.latency),
-        loss_ppm: network.loss_ppm,
-        links,
-        idle: super::idle_limits::idle_spec(plan),
+    let mut idle = super::idle_limits::idle_spec(plan);
+    for other in plan.clusters().skip(1) {
+        idle.hosts.extend(super::idle_limits::idle_spec(other).hosts);
     }
+    NetSpec { latency: LatencyDist::of(&network.latency), loss_ppm: network.loss_ppm, links, idle }
 }
 
 /// Returns warnings about latency distributions that the simulator only approximates.

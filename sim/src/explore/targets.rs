@@ -61,7 +61,7 @@ impl TargetPicker<'_> {
         let (plan, [_, to]) = (self.run_state.plan, self.flow()?);
         let (target, failover) =
             (plan.clusters().nth(plan.sites.as_ref()?.index_of(&to))?, Failover::to(&to));
-        plan.why_no_failover(target, failover.clients).is_none().then_some(failover)
+        plan.can_fail_over_to(target).then_some(failover)
     }
 
     /// Chooses a node of MirrorMaker.

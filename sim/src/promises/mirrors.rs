@@ -183,7 +183,7 @@ pub(super) fn promises(plan: &Plan) -> Vec<Guarantee> {
         let (config, target) = (mirror.config.typed().clone(), clusters[mirror.to].first_controller_config());
         let min_isr =
             TopicConfig::resolve(target, &Default::default()).map_or(1, |topic| topic.min_insync_replicas);
-        let members = Vec::from_iter(plan.movable_members().filter(|_| sites.accepts_clients(mirror.to)));
+        let members = Vec::from_iter(plan.members.iter().filter(|_| sites.accepts_clients(mirror.to)));
         let flow = Flow {
             has_transactions: clusters[mirror.from].has_transactions(),
             min_isr: if config.replication_factor == 1 { 1 } else { min_isr },

@@ -85,12 +85,8 @@ pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
 
 /// Returns the events that explain a finding, if the trace was kept and includes the finding.
 fn explanation(outcome: &Outcome, query: &ExplainQuery<'_>) -> Option<Explanation> {
-    let Some((other, ids, query)) = outcome.other_cluster_of(query) else {
-        return explain(&outcome.plan, outcome.trace.as_deref()?, query);
-    };
-    let mut explained = explanation(other, &query)?;
-    explained.steps.iter_mut().for_each(|step| step.host = step.host.map(|host| ids.to_world(host)));
-    Some(explained)
+    let cluster = outcome.cluster_of(query);
+    explain(&cluster.plan, cluster.trace.as_deref()?, query)
 }
 
 /// Returns the name of a host, or `world` for an event that belongs to no host.

@@ -135,9 +135,9 @@ impl BaseScenario {
         }
     }
 
-    /// Like [`add`](Self::add), without the configs that the cluster's release of Kafka lacks.
+    /// Like [`add`](Self::add), without the configs that a cluster's release of Kafka lacks.
     fn add_configs(&mut self, template: &str, rng: &mut SimRng) {
-        let release = if self.has.zookeeper { Release::ZooKeeper } else { Release::KRaft };
+        let release = if self.has.has_old_release() { Release::ZooKeeper } else { Release::KRaft };
         for line in rng.expand(template).lines() {
             let name = line.split_whitespace().next().unwrap_or_default();
             let is_of_kraft =

@@ -55,6 +55,8 @@ pub(super) struct Features {
     pub transactional_producer: bool,
     pub deployment: bool,
     pub mirror: bool,
+    /// Whether the second cluster is in ZooKeeper mode. Implies `mirror`.
+    pub zookeeper_target: bool,
     /// A `[data]` table, so that recoveries, loads and restorations take time.
     pub declared_data: bool,
 }
@@ -67,7 +69,7 @@ impl Features {
         let needs_kraft = kind == Kind::Shares;
         let migration = has(Kind::Migration, 30) && !needs_kraft;
         let zookeeper = has(Kind::ZooKeeper, 6) && !needs_kraft || migration;
-        Features {
+        let mut has = Features {
             safety: has(Kind::Safe, 2) && kind != Kind::Any,
             zookeeper,
             migration,
@@ -79,6 +81,16 @@ impl Features {
             transform: rng.one_in(6),
             transactional_producer: rng.one_in(6),
             declared_data: rng.one_in(16),
-        }
+            zookeeper_target: false,
+        };
+        // The clusters share their configs, and ZooKeeper mode refuses those of a migration and of share groups.
+        has.zookeeper_target =
+            has.mirror && !migration && !has.share_group && rng.one_in(if zookeeper { 2 } else { 4 });
+        has
+    }
+
+    /// Returns whether any cluster runs Kafka 3.9, which lacks newer configs and group protocols.
+    pub fn has_old_release(self) -> bool {
+        self.zookeeper || self.zookeeper_target
     }
 }

@@ -28,9 +28,7 @@ impl BaseScenario {
     /// Adds the cluster `b`, a flow into it, and sometimes a flow back and a reader of the copy.
     pub fn second_cluster(&mut self, rng: &mut SimRng) {
         let brokers = self.topics.iter().map(|topic| topic.replicas).fold(3, u32::max);
-        // The clusters share their configs, and ZooKeeper mode refuses those of KRaft.
-        let coordination =
-            if self.has.zookeeper && !self.has.migration { "<zookeeper|kraft>" } else { "kraft" };
+        let coordination = if self.has.zookeeper_target { "zookeeper" } else { "kraft" };
         let tables = format!(
             "[[cluster]]
             name = 'b'
@@ -47,7 +45,8 @@ impl BaseScenario {
         let mut copy = "a.orders";
         if rng.one_in(3) {
             self.add(&format!("[[mirror]] \n from = 'b' \n to = 'a' \n {flow}"), rng);
-        } else if rng.one_in(5) {
+        } else if rng.one_in(5) && !self.has.stream && !self.has.share_group {
+            // Changelogs and dead-letter topics cannot be checked if MirrorMaker also writes to them.
             copy = "orders";
             self.add(
                 "replication.policy.class = 'org.apache.kafka.connect.mirror.IdentityReplicationPolicy'",
@@ -83,13 +82,13 @@ impl FaultGenerator<'_> {
         };
         let (there, back, lose) =
             (failover("b"), failover("a"), |site: &str| SiteAction::Lose(site.to_owned()));
-        let has = self.base.has;
-        let actions = match self.rng.index(8) {
+
+        let actions = match self.rng.index(9) {
             0 => vec![],
             1 => vec![lose("b")],
-            // These applications cannot move.
-            n if has.stream || has.transform || has.share_group => Vec::from_iter((n > 5).then(|| lose("a"))),
+
             2 | 3 => vec![there],
+            8 => vec![lose("a")],
             4 | 5 => vec![there, back],
             _ => vec![lose("a"), there],
         };

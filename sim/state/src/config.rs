@@ -43,6 +43,8 @@ pub struct PlannedSettings {
     pub has_mirrored_topics: bool,
     /// The topics to which MirrorMaker copies the records of applications.
     pub copies: Vec<String>,
+    /// Those that it writes in transactions.
+    pub transactional_copies: Vec<String>,
     /// The faults that change a configuration, by fault id.
     pub changes: BTreeMap<String, (AlterTarget, ConfigMap)>,
     /// The reassignments with a throttle, by fault id: the topic, and the rate in bytes per second.
@@ -738,8 +740,9 @@ impl CheckerConfig {
         self.is_transactional(topic) && self.isolation(reader) == Some(false)
     }
 
-    fn is_transactional(&self, topic: &str) -> bool {
-        self.groups.values().any(|group| group.output_topic.as_deref() == Some(topic))
+    pub(crate) fn is_transactional(&self, topic: &str) -> bool {
+        self.settings.transactional_copies.iter().any(|copy| copy == topic)
+            || self.groups.values().any(|group| group.output_topic.as_deref() == Some(topic))
             || self.producers.iter().any(|one| one.transactional_id.is_some() && one.topic == topic)
     }
 

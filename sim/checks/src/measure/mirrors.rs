@@ -7,7 +7,7 @@ use broker::time::Instant;
 use plan::history::{HistoryEvent, MirrorEvent};
 use plan::trace::EventData;
 use reports::model::{self as m, ConfigDifference, MirrorLag, Mirroring, TranslatedOffset};
-use state::sites::{CopiedPartition, Flow, GroupOffsets, MovableGroup, Record, SiteFailover, SiteModel};
+use state::sites::{CopiedPartition, Flow, MovableGroup, Record, SiteFailover, SiteModel};
 
 const NEVER: Instant = Instant(u64::MAX);
 
@@ -113,7 +113,7 @@ fn flow(sites: &SiteModel, index: usize) -> m::MirrorFlow {
     }));
     errors.sort();
     errors.dedup();
-    let mut offsets = translations(sites, index, &sites.offsets, NEVER);
+    let mut offsets = translations(sites, index, NEVER);
     let has_moved = |group: &str| sites.groups_at.is_some() && sites.groups.contains_key(group);
     offsets.retain(|group, _| !has_moved(group) && !sites.is_lost(flow.planned.to));
     m::MirrorFlow {
@@ -132,22 +132,18 @@ fn flow(sites: &SiteModel, index: usize) -> m::MirrorFlow {
 }
 
 /// Returns the offsets of each group on the source of a flow, with those on the target.
-fn translations(
-    sites: &SiteModel,
-    index: usize,
-    offsets: &GroupOffsets,
-    at: Instant,
-) -> BTreeMap<String, Vec<TranslatedOffset>> {
+fn translations(sites: &SiteModel, index: usize, at: Instant) -> BTreeMap<String, Vec<TranslatedOffset>> {
     let (flow, mut all) = (&sites.flows[index], BTreeMap::<_, Vec<_>>::new());
     let delivered = BTreeMap::from_iter(sites.groups.iter().map(|(id, group)| (id, group.delivered(..=at))));
-    for ((cluster, group, partition), &(committed, _)) in offsets {
+    for (cluster, group, partition) in sites.commits.keys() {
+        let Some(committed) = sites.offset_at(*cluster, group, partition, at) else { continue };
         let is_own = |one: &&CopiedPartition| {
             (one.flow, one.cluster, &one.partition) == (Some(index), *cluster, partition)
         };
         let Some((copied, copy)) = sites.copied.iter().find(is_own).zip(flow.copy_of(partition)) else {
             continue;
         };
-        let translated = offsets.get(&(flow.planned.to, group.clone(), copy)).map(|(offset, _)| *offset);
+        let translated = sites.offset_at(flow.planned.to, group, &copy, at);
         let is_repeated = |one: &&Record| {
             (one.offset < committed || delivered.get(group).is_some_and(|all| all.contains(&one.value())))
                 && translated.is_some()
@@ -210,11 +206,11 @@ fn write_interruptions(sites: &SiteModel, index: usize, to: usize) -> Vec<Option
     let failover = &sites.failovers[index];
     let Some(started) = failover.producers_started else { return Vec::new() };
     let next = sites.failovers[index + 1..].iter().find_map(|one| one.producers_started).unwrap_or(NEVER);
-    let times = sites.sites.all[to].standby_producers.iter().map(|producer| {
-        let first =
-            sites.producers[&producer.host].resumptions.iter().find(|at| (started..next).contains(at))?;
-        Some(first.0 - failover.interrupted_at.0)
-    });
+    let times =
+        sites.plans[to].moved_clients.iter().filter_map(|host| sites.producers.get(host)).map(|producer| {
+            let first = producer.resumptions.iter().find(|at| (started..next).contains(at))?;
+            Some(first.0 - failover.interrupted_at.0)
+        });
     times.collect()
 }
 
@@ -229,7 +225,10 @@ fn read_interruption(
     let resumed = group.resumptions.iter().find(|at| period.contains(at))?;
     let delivered = group.delivered(..=period.start);
     let unread = durable(sites, |one| {
-        one.flow.is_none() && one.cluster == failover.from && group.topics.contains(&*one.partition.topic)
+        one.flow.is_none()
+            && one.cluster == failover.from
+            && group.topics.contains(&*one.partition.topic)
+            && !group.state_topics.contains(&*one.partition.topic)
     })
     .filter(|one| !delivered.contains(&one.value()) && group.passed.get(&one.log) <= Some(&one.offset));
     let waiting = unread.filter_map(|one| one.acked_at).fold(failover.interrupted_at, Instant::min);
@@ -241,7 +240,7 @@ fn failover(sites: &SiteModel, index: usize) -> m::SiteFailover {
     let SiteFailover { action, from, began, producers_started, groups_started, .. } = &sites.failovers[index];
     let to = sites.sites.index_of(&action.to);
     let flow = sites.flows.iter().position(|flow| (flow.planned.from, flow.planned.to) == (*from, to));
-    let switched = producers_started.or(groups_started.as_ref().map(|(at, _)| *at)).unwrap_or(began.at);
+    let switched = producers_started.or(*groups_started).unwrap_or(began.at);
     let is_missing = |one: &&Record| {
         one.acked_at <= Some(switched)
             && !one.lost_copies.iter().any(|held| held.contains(&switched))
@@ -265,12 +264,9 @@ fn failover(sites: &SiteModel, index: usize) -> m::SiteFailover {
 
 fn moved_groups(sites: &SiteModel, index: usize, flow: Option<usize>) -> BTreeMap<String, m::MovedGroup> {
     let failover = &sites.failovers[index];
-    let Some(&(started, ref offsets)) = failover.groups_started.as_ref() else { return BTreeMap::new() };
-    let next = sites.failovers[index + 1..]
-        .iter()
-        .find_map(|one| Some(one.groups_started.as_ref()?.0))
-        .unwrap_or(NEVER);
-    let mut offsets = flow.map(|flow| translations(sites, flow, offsets, started)).unwrap_or_default();
+    let Some(started) = failover.groups_started else { return BTreeMap::new() };
+    let next = sites.failovers[index + 1..].iter().find_map(|later| later.groups_started).unwrap_or(NEVER);
+    let mut offsets = flow.map(|flow| translations(sites, flow, started)).unwrap_or_default();
     let groups = sites.groups.iter().map(|(id, group)| {
         let (before, after) = (group.delivered(..=started), group.delivered(Instant(started.0 + 1)..=next));
         let is_unread = |one: &&Record| !before.contains(&one.value()) && !after.contains(&one.value());

@@ -1,6 +1,7 @@
 //! Remedies for the behaviours of MirrorMaker 2 and of failovers.
 
 use checks::causes::mirror::{FlowWait, MirrorCause};
+use state::sites::MissingOffset;
 
 use crate::{Change, Remedy};
 
@@ -15,6 +16,10 @@ pub(super) fn remedy(cause: &MirrorCause) -> Option<Remedy> {
             Some("only for consumers with isolation.level=read_committed"),
         ),
         MirrorCause::ReadUncommitted => (Change::Mirrors("consumer.isolation.level", "read_committed"), None),
+        MirrorCause::NoOffset { why: MissingOffset::ShareGroup, .. } => (
+            Change::Clients("share.auto.offset.reset", "earliest".to_owned()),
+            Some("the group gets every record again"),
+        ),
         MirrorCause::NoOffset { .. } => (
             Change::Clients("auto.offset.reset", "earliest".to_owned()),
             Some("a group without an offset reads every record again"),

@@ -5,44 +5,74 @@ use scenarios::model::{FaultAction, MovedClients, RestartPolicy, Scenario, SiteA
 use super::{Sites, next_writer};
 use crate::build::{parse_configs, push_client};
 use crate::config::{Configs, FromConfigMap};
-use crate::{HostId, Plan, PlanError, PlannedMember, PlannedProducer, PlannedTopic};
+use crate::stream::owned;
+use crate::{
+    HostId, Plan, PlanError, PlannedConsumer, PlannedMember, PlannedProducer, PlannedPullClient,
+    PlannedShareMember, PlannedStream, PlannedTopic,
+};
 
-/// Adds successors of the first cluster's clients to each cluster that they can move to. A search can add a failover
-/// during the run, but no failback.
+/// Adds successors of the clients of `home` to the last of `plans`, if they can move there.
+///
+/// A search can add a failover of producers and consumer groups during the run, so these always have successors on a
+/// further cluster. Other clients have them only where a fault of the scenario moves them.
 pub(super) fn add_moved_clients(
+    home: &Plan,
     plans: &mut [Plan],
     sites: &Sites,
     scenario: &Scenario,
 ) -> Result<(), PlanError> {
-    let (home, mut has_failback) = (plans[0].clone(), false);
+    let (cluster, next_number) = (plans.len() - 1, next_writer(plans));
+    let obstacle = if cluster == 0 { None } else { home.why_groups_cannot_move(&plans[cluster]) };
+    let mut moves_producers = cluster > 0 && sites.accepts_clients(cluster);
+    let mut moves_groups = moves_producers
+        && obstacle.is_none()
+        && home.share_groups.is_empty()
+        && home.members.iter().all(|member| member.number().is_none());
     for fault in &scenario.faults {
         let FaultAction::Site(SiteAction::Failover(failover)) = &fault.action else { continue };
-        let to = sites.index_of(&failover.to);
-        if to == 0 {
-            has_failback = true;
-        } else if let Some(reason) = home.why_no_failover(&plans[to], failover.clients) {
-            return Err(PlanError::Failover { to: failover.to.clone(), reason, span: fault.action_span });
+        if sites.index_of(&failover.to) != cluster {
+            continue;
+        }
+        let refuse =
+            |reason| Err(PlanError::Failover { to: failover.to.clone(), reason, span: fault.action_span });
+        if let Some(application) = home.applications.first() {
+            return refuse(format!(
+                "the [[application]] `{}` cannot move: use a [[group]] in its place",
+                application.name
+            ));
+        }
+        moves_producers = true;
+        moves_groups |= failover.clients != MovedClients::Producers;
+        if moves_groups && let Some(reason) = &obstacle {
+            return refuse(reason.clone());
         }
     }
-    for cluster in usize::from(!has_failback)..plans.len() {
-        if sites.accepts_clients(cluster) {
-            let first_number = next_writer(plans);
-            let mut target = NewCluster { plan: &mut plans[cluster], cluster, home: &home, sites };
-            target.add_producers(first_number)?;
-            if cluster == 0 || home.why_groups_cannot_move(target.plan).is_none() {
-                target.add_members()?;
-            }
-            target.plan.settle_within_us = target.plan.settle_within_us.max(home.settle_within_us);
-        }
+    let mut target = NewCluster { plan: &mut plans[cluster], cluster, home, sites, next_number };
+    if moves_producers {
+        target.add_producers()?;
+        target.plan.settle_within_us = target.plan.settle_within_us.max(home.settle_within_us);
+    }
+    if moves_groups {
+        target.add_members()?;
+        target.add_share_groups()?;
     }
     Ok(())
 }
 
 impl Plan {
-    /// Returns the members that a failover moves away from this cluster.
-    pub fn movable_members(&self) -> impl Iterator<Item = &PlannedMember> {
-        let plain = self.members.iter().filter(|member| member.number().is_none());
-        plain.filter(|member| !self.moved_clients.contains(&member.host))
+    /// Returns the group, the host and the subscription of each member of a consumer, streams or share group.
+    pub fn all_members(&self) -> impl Iterator<Item = (&String, HostId, &Vec<String>)> {
+        let members = self.members.iter().map(|member| (&member.group, member.host, &member.topics));
+        members.chain(self.share_members().map(|(id, member)| (id, member.host, &member.topics)))
+    }
+
+    /// Returns whether a failover can move all producers and groups of this cluster to another.
+    pub fn can_fail_over_to(&self, target: &Plan) -> bool {
+        let mut members = self
+            .all_members()
+            .filter(|(_, host, _)| !self.standby.contains(host) && !self.moved_clients.contains(host));
+        self.applications.is_empty()
+            && members.all(|(_, host, _)| target.moved_client(self.host_name(host)).is_some())
     }
 
     /// Returns the successor of the client with this name on this cluster.
@@ -53,33 +83,24 @@ impl Plan {
             .find(|host| self.host_name(*host).rsplit_once('.').is_some_and(|(original, _)| original == name))
     }
 
-    /// Returns why a failover of these clients from this cluster to another cannot be simulated, and what to do.
-    pub fn why_no_failover(&self, target: &Plan, clients: MovedClients) -> Option<String> {
-        let writers =
-            self.members.iter().filter(|member| member.number().is_some()).map(|member| &member.group);
-        let applications = self.applications.iter().map(|application| &application.name);
-        if let Some(id) = writers.chain(self.share_groups.keys()).chain(applications).next() {
-            return Some(format!(
-                "the simulator moves only [[producer]] and [[group]] tables, so `{id}` would be left behind: run it on \
-                 the target with `cluster`, or use a [[group]] in its place"
-            ));
-        }
-        if clients == MovedClients::Producers { None } else { self.why_groups_cannot_move(target) }
-    }
-
+    /// Returns why the groups of this cluster cannot run on another, and what to do.
     fn why_groups_cannot_move(&self, target: &Plan) -> Option<String> {
-        for PlannedMember { group, config, .. } in self.movable_members() {
-            let others = target.static_members(&Target::Members(group.clone()));
-            if others.iter().any(|host| !target.moved_clients.contains(host)) {
+        for (group, ..) in self.all_members() {
+            if target.all_members().any(|(other, ..)| other == group) {
                 return Some(format!("the target has its own group {group}: give that group another id"));
             }
-            if config.typed().consumer.is_assigned_by_broker() && target.is_zookeeper_mode() {
-                return Some(format!(
-                    "the target is in ZooKeeper mode: give group {group} group.protocol=classic"
-                ));
-            }
         }
-        None
+        if !target.is_zookeeper_mode() {
+            return None;
+        }
+        if let Some(group) = self.share_groups.keys().next() {
+            return Some(format!(
+                "the target is in ZooKeeper mode, and cannot have the share group {group}: use KRaft"
+            ));
+        }
+        let member =
+            self.members.iter().find(|member| member.config.typed().consumer.is_assigned_by_broker())?;
+        Some(format!("the target is in ZooKeeper mode: give group {} group.protocol=classic", member.group))
     }
 }
 
@@ -89,14 +110,21 @@ struct NewCluster<'a> {
     cluster: usize,
     home: &'a Plan,
     sites: &'a Sites,
+    /// The producer number of the next client that writes.
+    next_number: u32,
 }
 
 impl NewCluster<'_> {
-    fn add_producers(&mut self, first_number: u32) -> Result<(), PlanError> {
-        let unlimited = self.home.producers.iter().filter(|producer| producer.records.is_none());
-        for (original, number) in unlimited.zip(first_number..) {
-            let (host, config) = (self.add_host(original.host), without_bootstrap_list(&original.config)?);
-            let mut producer = PlannedProducer { host, number, config, ..original.clone() };
+    fn take_number(&mut self) -> u32 {
+        self.next_number += 1;
+        self.next_number - 1
+    }
+
+    fn add_producers(&mut self) -> Result<(), PlanError> {
+        for original in self.home.producers.iter().filter(|producer| producer.records.is_none()) {
+            let (host, config) = (self.successor(original.host), without_bootstrap_list(&original.config)?);
+            let mut producer =
+                PlannedProducer { host, number: self.take_number(), config, ..original.clone() };
             if let Some(transactions) = &mut producer.transactions {
                 transactions.version =
                     transactions.version.min(self.plan.initial_level("transaction.version"));
@@ -107,26 +135,117 @@ impl NewCluster<'_> {
         Ok(())
     }
 
-    /// Adds members that read the topics of their originals, and the copies of these.
     fn add_members(&mut self) -> Result<(), PlanError> {
-        let (home, sites, cluster) = (self.home, self.sites, self.cluster);
-        let flows =
-            sites.mirrors.iter().filter(|flow| flow.to == cluster && sites.accepts_clients(flow.from));
-        for original in home.movable_members().filter(|member| !home.standby.contains(&member.host)) {
-            let mut topics = original.topics.clone();
-            for topic in &original.topics {
-                self.add_topic(topic);
-                let copies = flows.clone().filter_map(|flow| sites.copy_of(flow, topic));
-                topics.extend(copies.filter(|copy| !original.topics.contains(copy)));
+        let home = self.home;
+        for original in home.members.iter().filter(|member| !home.standby.contains(&member.host)) {
+            let (host, config) = (self.successor(original.host), without_bootstrap_list(&original.config)?);
+            let mut member = PlannedMember { host, config, pattern: None, ..original.clone() };
+            match &mut member.stream {
+                Some(stream) => self.deploy(original, stream, host)?,
+                None => member.topics = self.with_copies(&original.topics),
             }
-            let (host, config) = (self.add_host(original.host), without_bootstrap_list(&original.config)?);
-            self.plan.members.push(PlannedMember { host, topics, config, pattern: None, ..original.clone() });
+            if let Some(transform) = &mut member.transform {
+                transform.number = self.take_number();
+                self.add_verifier(&transform.to)?;
+            }
+            self.plan.members.push(member);
+        }
+        for (thread, process) in &home.threads {
+            let (thread, process) = (self.successor(*thread), self.successor(*process));
+            self.plan.threads.insert(thread, process);
+        }
+        for original in &home.pull_clients {
+            let host = self.successor(original.host);
+            self.plan.pull_clients.push(PlannedPullClient { host, ..original.clone() });
         }
         Ok(())
     }
 
-    /// Adds the host of a client's successor, with the same restart policy.
-    fn add_host(&mut self, original: HostId) -> HostId {
+    /// Prepares the successor of a stream thread. Its queries name the same topics as before.
+    fn deploy(
+        &mut self,
+        original: &PlannedMember,
+        stream: &mut PlannedStream,
+        host: HostId,
+    ) -> Result<(), PlanError> {
+        for topic in &stream.deploy(&original.group, &self.home.topics)?.0.topics {
+            self.create_topic(&topic.name);
+        }
+        stream.deploy(&original.group, &self.plan.topics)?;
+        stream.number = self.take_number();
+        if let Some(id) = &mut stream.transactional_id {
+            self.plan.host_name(host).clone_into(id);
+        }
+        if let Some(global) = &mut stream.global {
+            global.thread = self.successor(global.thread);
+        }
+        Ok(())
+    }
+
+    /// Adds the output topic of a transform, with the consumer that `exactly-once` needs.
+    fn add_verifier(&mut self, topic: &str) -> Result<(), PlanError> {
+        let name = format!("output-verifier-{topic}.{}", self.sites.all[self.cluster].name);
+        if self.cluster > 0 && self.plan.client(&name).is_none() {
+            self.create_topic(topic);
+            let config = [
+                ("auto.offset.reset", "earliest"),
+                ("isolation.level", "read_committed"),
+                ("metadata.max.age.ms", "10000"),
+            ];
+            let config = parse_configs(&name, owned(&config))?;
+            let (host, topic) = (push_client(&mut self.plan.hosts, name), topic.to_owned());
+            self.plan.consumers.push(PlannedConsumer {
+                host,
+                topic,
+                partitions: None,
+                config,
+                is_verifier: true,
+            });
+        }
+        Ok(())
+    }
+
+    fn add_share_groups(&mut self) -> Result<(), PlanError> {
+        let home = self.home;
+        for (id, group) in &home.share_groups {
+            self.plan.enable_share_groups();
+            self.plan
+                .check_share_group(group)
+                .map_err(|reason| PlanError::Client { name: id.clone(), reason })?;
+            if let Some(topic) = group.dead_letter_topic() {
+                self.create_topic(topic);
+            }
+            for original in group.members.iter().filter(|member| !home.standby.contains(&member.host)) {
+                let (host, config) =
+                    (self.successor(original.host), without_bootstrap_list(&original.config)?);
+                let topics = self.with_copies(&original.topics);
+                let own = self.plan.share_groups.entry(id.clone()).or_default();
+                own.config.clone_from(&group.config);
+                own.members.push(PlannedShareMember { host, topics, config, work: original.work.clone() });
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the topics of a subscription, and returns them with their copies.
+    fn with_copies(&mut self, topics: &[String]) -> Vec<String> {
+        let (sites, cluster, mut all) = (self.sites, self.cluster, topics.to_vec());
+        for topic in topics {
+            self.add_topic(topic);
+            let flows =
+                sites.mirrors.iter().filter(|flow| flow.to == cluster && sites.accepts_clients(flow.from));
+            all.extend(
+                flows.filter_map(|flow| sites.copy_of(flow, topic)).filter(|copy| !topics.contains(copy)),
+            );
+        }
+        all
+    }
+
+    /// Returns the host of a client's successor. A new one gets the same restart policy.
+    fn successor(&mut self, original: HostId) -> HostId {
+        if let Some(host) = self.plan.moved_client(self.home.host_name(original)) {
+            return host;
+        }
         let name = format!("{}.{}", self.home.host_name(original), self.sites.all[self.cluster].name);
         if let Some(policy) = self.home.restart_policy(original) {
             let target = Target::Client(name.clone());
@@ -137,12 +256,17 @@ impl NewCluster<'_> {
         host
     }
 
-    /// Adds a topic of the first cluster, unless this one declares it or gets a copy of the same name.
+    /// Adds a topic of the first cluster, unless this one gets a copy of the same name.
     fn add_topic(&mut self, name: &str) {
         let mut flows = self.sites.mirrors.iter().filter(|flow| (flow.from, flow.to) == (0, self.cluster));
-        if flows.any(|flow| self.sites.copy_of(flow, name).as_deref() == Some(name))
-            || self.plan.topics.iter().any(|topic| topic.name == name)
-        {
+        if flows.all(|flow| self.sites.copy_of(flow, name).as_deref() != Some(name)) {
+            self.create_topic(name);
+        }
+    }
+
+    /// Adds a topic of the first cluster, unless this one has it.
+    fn create_topic(&mut self, name: &str) {
+        if self.plan.topics.iter().any(|topic| topic.name == name) {
             return;
         }
         let Some(mut topic) = self.home.topics.iter().find(|topic| topic.name == name).cloned() else {

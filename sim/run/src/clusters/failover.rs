@@ -18,17 +18,30 @@ enum Kind {
     Groups,
 }
 
+impl Kind {
+    /// Returns the processes of this kind in a plan: either the originals or their successors.
+    fn hosts(self, plan: &Plan, are_successors: bool) -> Vec<HostId> {
+        let mut hosts: Vec<HostId> = match self {
+            Kind::Producers => plan.producers.iter().map(|producer| producer.host).collect(),
+            Kind::Groups => plan
+                .all_members()
+                .map(|(_, host, _)| host)
+                .chain(plan.pull_clients.iter().map(|client| client.host))
+                .collect(),
+        };
+        hosts.retain(|host| {
+            plan.moved_clients.contains(host) == are_successors && plan.process_of(*host) == *host
+        });
+        hosts
+    }
+}
+
 /// For each kind of client, the cluster that it uses and its current hosts.
 pub(super) struct Clients([(usize, Vec<HostId>); 2]);
 
 impl Clients {
     pub fn of(plan: &Plan) -> Clients {
-        let producers = plan
-            .producers
-            .iter()
-            .map(|producer| producer.host)
-            .filter(|host| !plan.moved_clients.contains(host));
-        Clients([(0, producers.collect()), (0, plan.movable_members().map(|member| member.host).collect())])
+        Clients([Kind::Producers, Kind::Groups].map(|kind| (0, kind.hosts(plan, false))))
     }
 }
 
@@ -76,7 +89,7 @@ impl ClusterSet {
         let fired = ContributingEvent::fault(event, id, *n, what);
         match fault.map(|fault| fault.action.clone()) {
             Some(FaultAction::Site(SiteAction::Lose(name))) => {
-                self.lose_site(self.model.sites().index_of(&name), fired, world)
+                self.lose_site(self.model.sites.index_of(&name), fired, world)
             }
             Some(FaultAction::Site(SiteAction::Failover(action))) => {
                 self.failovers.push_back(Procedure {
@@ -95,24 +108,23 @@ impl ClusterSet {
     fn lose_site(&mut self, index: usize, fired: ContributingEvent, world: &mut dyn Control) {
         self.clusters[index].recorder.lose_site(fired.at);
         self.model.lose_site(index, fired);
-        for host in self.model.sites().all[index].hosts.clone() {
+        for host in self.model.sites.all[index].hosts.clone() {
             self.retire(host);
-            let (recorder, own_id) = self.recorder_of(host);
-            let is_thread = recorder.plan.threads.contains_key(&own_id);
-            _ = !is_thread && world.crash(host, CrashMode::Process);
+            if self.recorder_of(host).plan.process_of(host) == host {
+                world.crash(host, CrashMode::Process);
+            }
         }
     }
 
     fn retire(&mut self, host: HostId) {
-        let (recorder, host) = self.recorder_of(host);
-        recorder.nemesis.retire(host);
+        self.recorder_of(host).nemesis.retire(host);
     }
 
     /// Takes the steps of the first pending failover, until it has to wait. The next begins at a later poll, when the
     /// clusters have seen the clients of this one start.
     pub(super) fn advance_failovers(&mut self, world: &mut dyn Control) {
         if let Some(mut procedure) = self.failovers.pop_front() {
-            let to = self.model.sites().index_of(&procedure.action.to);
+            let to = self.model.sites.index_of(&procedure.action.to);
             let refused = if procedure.progress.is_none() {
                 self.begin(&mut procedure, to, world.now()).err()
             } else {
@@ -161,7 +173,13 @@ impl ClusterSet {
     fn take_step(&mut self, kind: Kind, step: Step, to: usize, world: &mut dyn Control) -> bool {
         let (from, hosts) = self.clients.0[kind as usize].clone();
         match step {
-            Step::AwaitExit => return hosts.iter().all(|host| world.state(*host) == HostState::Down),
+            Step::AwaitExit => {
+                let sends_queries =
+                    |host| self.model.plans[from].pull_clients.iter().any(|client| client.host == host);
+                return hosts
+                    .iter()
+                    .all(|host| world.state(*host) == HostState::Down || sends_queries(*host));
+            }
             Step::AwaitCopies => {
                 return self.model.have_flows_caught_up(|source, target| (source, target) == (from, to));
             }
@@ -181,15 +199,13 @@ impl ClusterSet {
     }
 
     fn start_clients(&mut self, kind: Kind, to: usize, world: &mut dyn Control) {
-        let (site, now) = (self.model.sites().all[to].clone(), world.now());
-        let hosts: Vec<HostId> = match kind {
+        let (mut hosts, now) = (kind.hosts(&self.model.plans[to], true), world.now());
+        match kind {
             Kind::Producers => {
                 self.model.start_producers(now);
-                site.standby_producers
-                    .iter()
-                    .map(|producer| producer.host)
-                    .filter(|_| !self.is_settling())
-                    .collect()
+                if self.is_settling() {
+                    hosts.clear();
+                }
             }
             Kind::Groups => {
                 self.model.start_groups(to, now);
@@ -201,12 +217,11 @@ impl ClusterSet {
                         EventData::World(WorldEvent::GroupMoved { group }),
                     );
                 }
-                site.standby_members.iter().map(|member| member.host).collect()
             }
-        };
+        }
         if !self.model.is_lost(to) {
             for host in &hosts {
-                self.cluster(to).recorder.nemesis.adopt(site.ids.to_cluster(*host));
+                self.cluster(to).recorder.nemesis.adopt(*host);
                 world.start(*host);
             }
         }

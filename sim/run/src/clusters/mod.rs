@@ -21,10 +21,9 @@ pub(super) use outcome::merge;
 
 use engine::world::{ClusterControl, Control, Observer};
 use plan::trace::EventData;
-use plan::{HostId, HostIds, Plan, Sites};
+use plan::{HostId, Plan, Sites};
 use state::SiteModel;
 
-use super::network_limits::{is_lossy, is_network_steady};
 use super::recorder::Recorder;
 
 /// How often a failover and the end of the run look whether the flows and groups have caught up. Source: ours.
@@ -32,8 +31,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 struct Cluster {
     recorder: Recorder,
-    ids: HostIds,
-    /// Its nodes, by the world's ids.
+
+    /// Its nodes.
     servers: Vec<HostId>,
     /// The groups whose events its checker sees.
     groups: VecSet<String>,
@@ -45,7 +44,7 @@ struct Cluster {
 /// The observer of a run with several clusters.
 pub(super) struct ClusterSet {
     clusters: Vec<Cluster>,
-    /// By the world's id, the cluster that a host belongs to.
+    /// The cluster that each host belongs to.
     cluster_of: Vec<usize>,
     /// The cluster whose recorder has the run's fingerprint, which numbers the events of all.
     recording: usize,
@@ -64,34 +63,25 @@ impl ClusterSet {
         let plan = first.plan.clone();
         let others =
             (1..).zip(&sites.others).map(|(index, other)| recorder_of(index, plan.with_run_settings(other)));
-        let mut cluster_of = vec![0; plan.hosts.len()];
-        let clusters = std::iter::once(first).chain(others).zip(&sites.all).enumerate().map(
-            |(index, (mut recorder, site))| {
-                site.hosts
-                    .iter()
-                    .filter(|host| plan.is_foreign(**host))
-                    .for_each(|host| cluster_of[host.0 as usize] = index);
-                recorder.directed = Some(Vec::new());
-                let own = &recorder.plan;
-                let servers = own
-                    .hosts()
-                    .filter(|(_, host)| host.kind.is_server())
-                    .map(|(host, _)| site.ids.to_world(host))
-                    .collect();
-                let groups = own.members.iter().map(|member| &member.group).chain(own.share_groups.keys());
-                let groups = groups.chain(own.applications.iter().map(|one| &one.group)).cloned().collect();
-                for host in own.moved_clients.clone() {
-                    recorder.nemesis.retire(host);
-                }
-                Cluster { recorder, ids: site.ids, servers, groups, alarm: None, is_changed: true }
-            },
-        );
-        let is_reliable = is_network_steady(&plan) && !is_lossy(&plan);
+        let (mut clusters, mut cluster_of, mut configs) = (Vec::new(), Vec::new(), Vec::new());
+        for mut recorder in std::iter::once(first).chain(others) {
+            let own = &recorder.plan;
+            cluster_of.resize(own.hosts.len() - own.hosts_after as usize, clusters.len());
+            configs.push(super::checker::checker_config(own));
+            let servers = own.hosts().map(|(host, _)| host).filter(|host| own.is_server(*host)).collect();
+            let applications = own.applications.iter().map(|application| &application.group);
+            let groups = own.all_members().map(|(group, ..)| group).chain(applications).cloned().collect();
+            for host in &own.moved_clients {
+                recorder.nemesis.retire(*host);
+            }
+            recorder.directed = Some(Vec::new());
+            clusters.push(Cluster { recorder, servers, groups, alarm: None, is_changed: true });
+        }
         ClusterSet {
-            clusters: clusters.collect(),
+            clusters,
             cluster_of,
             recording: 0,
-            model: SiteModel::new(&plan, sites, is_reliable.then(|| plan.max_latency() * 2)),
+            model: SiteModel::new(&plan, sites, configs),
             clients: failover::Clients::of(&plan),
             failovers: VecDeque::new(),
             next_poll: None,
@@ -109,10 +99,9 @@ impl ClusterSet {
         &mut self.clusters[index]
     }
 
-    /// Returns the recorder of a host's cluster, and the id that the host has there.
-    fn recorder_of(&mut self, host: HostId) -> (&mut Recorder, HostId) {
-        let cluster = self.cluster(self.cluster_of[host.0 as usize]);
-        (&mut cluster.recorder, cluster.ids.to_cluster(host))
+    /// Returns the recorder of a host's cluster.
+    fn recorder_of(&mut self, host: HostId) -> &mut Recorder {
+        &mut self.cluster(self.cluster_of[host.0 as usize]).recorder
     }
 
     /// Lets a cluster's recorder act on the world, and follows up on the faults that it injects.
@@ -122,9 +111,9 @@ impl ClusterSet {
         world: &mut dyn Control,
         act: impl FnOnce(&mut Recorder, &mut dyn Control),
     ) {
-        let Cluster { recorder, ids, servers, alarm, is_changed, .. } = self.cluster(index);
+        let Cluster { recorder, servers, alarm, is_changed, .. } = self.cluster(index);
         *is_changed = false;
-        act(recorder, &mut ClusterControl { world, ids: *ids, servers, alarm });
+        act(recorder, &mut ClusterControl { world, servers, alarm });
         for event in recorder.directed.replace(Vec::new()).unwrap_or_default() {
             self.model.observe(index, &event);
             if index == 0 {
@@ -183,20 +172,18 @@ impl ClusterSet {
     fn have_sites_settled(&self, now: Instant) -> bool {
         let phase =
             self.clusters[0].recorder.nemesis.phases().last().map_or(Instant::ZERO, |phase| phase.start);
-        let is_late = now >= phase.max(self.model.progress_at()) + self.model.sites().settle_timeout();
+        let is_late = now >= phase.max(self.model.progress_at) + self.model.sites.settle_timeout();
         self.failovers.is_empty() && (is_late || self.model.have_flows_caught_up(|_, _| true))
     }
 }
 
 impl Observer for ClusterSet {
     fn input(&mut self, at: Instant, host: HostId, input: &Input) {
-        let (recorder, host) = self.recorder_of(host);
-        recorder.input(at, host, input);
+        self.recorder_of(host).input(at, host, input);
     }
 
     fn effect(&mut self, at: Instant, host: HostId, effect: &Effect) {
-        let (recorder, host) = self.recorder_of(host);
-        recorder.effect(at, host, effect);
+        self.recorder_of(host).effect(at, host, effect);
     }
 
     fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
@@ -204,8 +191,7 @@ impl Observer for ClusterSet {
     }
 
     fn backoff(&mut self, host: HostId, end: Instant) {
-        let (recorder, host) = self.recorder_of(host);
-        recorder.backoff(host, end);
+        self.recorder_of(host).backoff(host, end);
     }
 
     fn after_step(&mut self, control: &mut dyn Control) {

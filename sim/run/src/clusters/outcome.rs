@@ -28,10 +28,10 @@ impl ClusterSet {
         let (stopped_early, mut disks) =
             (self.clusters[0].recorder.stopped_early, std::mem::take(&mut end.disks).into_iter());
         let (mut finals, mut all) = (Vec::new(), Vec::new());
-        for (Cluster { mut recorder, .. }, site) in self.clusters.into_iter().zip(&self.model.sites().all) {
+        for (Cluster { mut recorder, .. }, site) in self.clusters.into_iter().zip(&self.model.sites.all) {
             recorder.stopped_early = stopped_early;
             recorder.check_pending();
-            let own = recorder.plan.hosts.len() - recorder.plan.foreign_hosts as usize;
+            let own = recorder.plan.hosts().filter(|(host, _)| !recorder.plan.is_foreign(*host)).count();
             let mut data = FinalData::read(&recorder, disks.by_ref().take(own).collect());
             let own_logs = final_logs::of_own_clients(&recorder.plan, &data.logs);
             let (logs, lacks_broker) =
@@ -146,8 +146,6 @@ fn mark_mirror_writes(findings: &mut [Finding], plan: &Plan) {
 fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     for violation in &mut own.violations {
         violation.summary = format!("on {}, {}", site.name, violation.summary);
-        let hosts = violation.steps.iter_mut().map(|step| &mut step.host).chain([&mut violation.host]);
-        hosts.flatten().for_each(|host| *host = site.ids.to_world(*host));
     }
     for loss in &mut own.permitted {
         loss.reason = format!("on {}, {}", site.name, loss.reason);

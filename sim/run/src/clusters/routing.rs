@@ -10,31 +10,25 @@ use plan::trace::{EventData, TraceEvent, WorldEvent};
 use super::{Cluster, ClusterSet};
 
 impl ClusterSet {
-    pub(super) fn route(&mut self, at: Instant, host: Option<HostId>, mut data: EventData) {
+    pub(super) fn route(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
         // An event about a message belongs to the cluster that serves it.
         let is_server =
             |host: &HostId| self.clusters[self.cluster_of[host.0 as usize]].servers.contains(host);
-        let server = peers(&mut data).map(|peer| *peer).find(is_server);
+        let server = peers(&data).find(is_server);
         let expanded = self.expanded_cluster(host, &data);
         let index =
             expanded.unwrap_or_else(|| server.or(host).map_or(0, |host| self.cluster_of[host.0 as usize]));
-        let ids = self.clusters[index].ids;
-        peers(&mut data).for_each(|peer| *peer = ids.to_cluster(*peer));
+
         let event =
             TraceEvent { event: self.cluster(index).recorder.fingerprint.events() + 1, at, host, data };
         self.model.observe(index, &event);
-        let is_mirror = |host| self.model.sites().mirrors.iter().any(|mirror| mirror.nodes.contains(&host));
+        let is_mirror = |host| self.model.sites.mirrors.iter().any(|mirror| mirror.nodes.contains(&host));
         let is_lost = self.model.is_lost(index) && !host.is_some_and(is_mirror);
-        let (cluster, host) = (&mut self.clusters[index], host.map(|host| ids.to_cluster(host)));
+        let cluster = &mut self.clusters[index];
         if is_lost || cluster.is_about_other_group(&event.data) {
             return cluster.recorder.record_unchecked(at, host, event.data);
         }
-        let metadata = matches!(event.data, EventData::Node(Observation::MetadataCommitted { .. }))
-            .then(|| event.clone());
         cluster.recorder.event(at, host, event.data);
-        if let Some(event) = metadata.filter(|_| cluster.recorder.view.is_new_metadata()) {
-            self.model.observe_metadata(index, &event);
-        }
     }
 
     /// Returns the cluster on which MirrorMaker adds partitions in this event. The keys of its producers can move.
@@ -43,12 +37,12 @@ impl ClusterSet {
             return None;
         };
         let node = host?;
-        self.model.sites().mirrors.iter().find(|mirror| mirror.nodes.contains(&node)).map(|mirror| mirror.to)
+        self.model.sites.mirrors.iter().find(|mirror| mirror.nodes.contains(&node)).map(|mirror| mirror.to)
     }
 }
 
 /// Returns the hosts that an event of the network names.
-fn peers(data: &mut EventData) -> impl Iterator<Item = &mut HostId> {
+fn peers(data: &EventData) -> impl Iterator<Item = HostId> {
     use WorldEvent::{DroppedConnectionUsed, ErrorInjected, LateInitProducerId, MessageDropped, MessageHeld};
     let (one, other) = match data {
         EventData::World(MessageHeld { from, to, .. } | MessageDropped { from, to, .. }) => {
@@ -61,15 +55,20 @@ fn peers(data: &mut EventData) -> impl Iterator<Item = &mut HostId> {
         ) => (Some(broker), None),
         _ => (None, None),
     };
-    one.into_iter().chain(other)
+    one.into_iter().chain(other).copied()
 }
 
 impl Cluster {
     /// Returns whether an event is about MirrorMaker's own group, or about an offset that it commits for a group
-    /// which never reads that copy.
+    /// which never reads that copy, or about dead letters that it copies.
     fn is_about_other_group(&self, data: &EventData) -> bool {
         use Observation::*;
         match data {
+            EventData::Node(DeadLettersAppended { log, .. }) => {
+                let (plan, topic) = (&self.recorder.plan, &*log.partition.topic);
+                plan.is_written_by_mirror(topic)
+                    && plan.share_groups.values().all(|group| group.dead_letter_topic() != Some(topic))
+            }
             EventData::Node(
                 OffsetCommitAccepted { group, partition, .. } | OffsetForgotten { group, partition },
             ) => {

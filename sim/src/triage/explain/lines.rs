@@ -8,11 +8,9 @@ use reports::model::{Anomaly, Effect, Experiment, Fault, Step};
 
 use super::{ExplainContext, fault_step};
 use crate::checks::EvidenceKind;
-use crate::diagnosis::ExplainQuery;
 use crate::history::HistoryEvent;
 use crate::plan::Plan;
 use crate::report::{node, step};
-use crate::run::Outcome;
 use crate::trace::{EventData, TraceEvent};
 use crate::triage::{Symptom, clients_start_event};
 
@@ -120,19 +118,14 @@ fn symptom_step(plan: &Plan, symptom: &Symptom) -> Step {
     )
 }
 
-/// Returns the outcome of the cluster in which a symptom was found, and its query with that cluster's host ids.
-fn cluster_of<'a>(outcome: &'a Outcome, symptom: &'a Symptom) -> (&'a Outcome, ExplainQuery<'a>) {
-    let query = symptom.explain_query();
-    outcome.other_cluster_of(&query).map_or((outcome, query), |(other, _, query)| (other, query))
-}
-
 /// Returns the steps of the symptom's evidence, with the reason for each ISR change.
 fn evidence_steps(
     context: &ExplainContext<'_>,
     symptom: &Symptom,
     report: &Report,
 ) -> Vec<(EvidenceKind, Step)> {
-    let (cluster, query) = cluster_of(context.outcome, symptom);
+    let query = symptom.explain_query();
+    let cluster = context.outcome.cluster_of(&query);
     let plan = &cluster.plan;
     let evidence = diagnosis::evidence(plan, context.trace_of(cluster), &query).unwrap_or_default();
     let with_reason = |(kind, evidence)| {
@@ -156,7 +149,8 @@ fn evidence_steps(
 /// duplicated.
 fn client_steps(context: &ExplainContext<'_>) -> Vec<Step> {
     let symptom = context.symptom;
-    let (cluster, query) = cluster_of(context.outcome, symptom);
+    let query = symptom.explain_query();
+    let cluster = context.outcome.cluster_of(&query);
     let (anomaly, place) = (symptom.anomaly(), query.partition);
     let is_of_share_group = context.outcome.plan.share_groups.keys().any(|id| symptom.is_about_group(id));
     let is_about = |event: &&TraceEvent| match &event.data {

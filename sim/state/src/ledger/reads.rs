@@ -84,7 +84,7 @@ pub struct ReaderProgress {
     /// The event of the last failover to this cluster after which the reader has had a position.
     arrival: u64,
     /// The offsets of `done` that a failover has passed, because they were read on another cluster.
-    pub(super) elsewhere: RangeSet,
+    pub elsewhere: RangeSet,
 }
 
 impl ReaderProgress {

@@ -106,6 +106,11 @@ impl Model {
             .collect()
     }
 
+    /// Returns whether any coordinator is loading its partition.
+    pub(super) fn has_loading_coordinator(&self) -> bool {
+        !self.data_work.loading.is_empty()
+    }
+
     /// Returns whether a coordinator of one of these clients is loading its partition.
     pub fn awaits_coordinator_load(&self, clients: &[HostId]) -> bool {
         let mut waiting = self.data_work.loading.keys().flat_map(|(_, log)| self.coordinated_by(*log));

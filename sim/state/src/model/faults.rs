@@ -81,7 +81,11 @@ impl Model {
                 self.moved_groups.insert(group.clone(), moved);
             }
             WorldEvent::Started { .. }
-                if let Some(group) = event.host.and_then(|host| self.config.group_of(host))
+                if let Some(host) = event.host
+                    && let Some(group) = self
+                        .config
+                        .group_of(host)
+                        .or(self.config.share_group_of(host).map(|(id, _)| &**id))
                     && self.is_on_other_cluster(group) =>
             {
                 self.moved_groups.remove(group);
@@ -117,8 +121,33 @@ impl Model {
     /// Returns whether a group of another cluster has never run on this one.
     pub fn awaits_failover(&self, group: &str) -> bool {
         let first = self.config.groups.get(group).and_then(|spec| spec.members.first());
-        first.is_some_and(|host| self.config.moved_clients.contains(host))
+        first
+            .or_else(|| Some(&self.config.share_groups.get(group)?.members.first()?.host))
+            .is_some_and(|host| self.config.moved_clients.contains(host))
             && !self.arrivals.contains_key(group)
+    }
+
+    /// Returns whether a group subscribes to a copy only after a failback, which has not happened.
+    pub fn awaits_failback(&self, group: &str, topic: &str) -> bool {
+        if let Some(spec) = self.config.groups.get(group) {
+            return spec.failback_topics.iter().any(|own| own == topic);
+        }
+        let Some(spec) = self.config.share_groups.get(group) else { return false };
+        let mut originals =
+            spec.members.iter().filter(|member| !self.config.moved_clients.contains(&member.host));
+        spec.subscribes_to(topic)
+            && !self.arrivals.contains_key(group)
+            && originals.all(|member| member.topics.iter().all(|own| own != topic))
+    }
+
+    /// Returns whether a stream application has moved here, and MirrorMaker writes to its changelogs or repartition topics.
+    pub fn has_mirrored_state(&self, application: &str) -> bool {
+        let (spec, group) = (&self.config.streams[application], &self.config.groups[application]);
+        let mut copies = spec.topology.topics.iter().filter(|topic| self.config.is_copy(&topic.name));
+        self.arrivals.contains_key(application)
+            && copies.any(|topic| {
+                spec.is_changelog(&topic.name) || topic.is_written && group.subscribes_to(&topic.name)
+            })
     }
 
     fn activate(&mut self, id: &str, n: u32, kind: FaultType, targets: &[HostId]) -> ActiveFault {

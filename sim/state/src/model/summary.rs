@@ -117,7 +117,7 @@ impl Model {
         let is_set =
             |predicate: &dyn Fn(&TopicConfig) -> bool| self.past_topic_configs(topic).iter().any(predicate);
         let is_compacted = is_set(&|one| one.cleanup_policy.compacts) || is_changed("cleanup.policy");
-        if is_compacted || config.has_streams() || writers().any(|one| one.transactional_id.is_some()) {
+        if is_compacted || config.has_streams() || config.is_transactional(topic) {
             return Mergeable::None;
         }
         let backdated = writers().map(|one| one.limits.timestamps_behind).max().unwrap_or_default();

@@ -1,5 +1,6 @@
 //! Limits, guarantees and the debugging commands, when the failure is not in the first cluster.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 
 use kafkasim::language::LANGUAGE;
@@ -156,9 +157,27 @@ fn the_order_of_the_clusters_does_not_change_the_plan() {
     assert_eq!(plan.digest(), swapped.digest());
 }
 
+/// The table of `t` has no `cluster` in one file, and that of `pay` in the other, so each cluster is the first once.
 #[test]
-fn a_rerun_confirms_the_remedy_for_a_further_cluster() {
-    let (parsed, plan) = plan_of(&[CLUSTERS, LOSS].concat());
-    let tests = remedies::test_all(&parsed, &simulate(&plan, &RunSetup::kafka(), RunOptions::default()));
-    assert!(!tests.is_empty() && tests.iter().all(|test| test.failure.is_none()), "{tests:?}");
+fn the_order_of_the_clusters_changes_no_verdict_or_advice() {
+    const A: &str = "{ name = 'a', brokers = 1 }";
+    let text = [CLUSTERS, LOSS].concat();
+    let swapped = text
+        .replace(&format!("{A}, "), "")
+        .replace("'isolated' }", &format!("'isolated' }}, {A}"))
+        .replace(" cluster = 'b',", "")
+        .replace("'t',", "'t', cluster = 'a',")
+        .replace("'3s',", "'3s', cluster = 'a',");
+    let [result, of_swapped] = [(text, "a"), (swapped, "b")].map(|(text, first)| {
+        let (parsed, plan) = plan_of(&text);
+        assert_eq!(parsed.scenario.cluster.name.as_deref(), Some(first));
+        let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
+        let tests = remedies::test_all(&parsed, &outcome);
+        assert!(!tests.is_empty() && tests.iter().all(|test| test.failure.is_none()), "{tests:?}");
+        let advice = BTreeSet::from_iter(
+            outcome.diagnosis.remedies.iter().map(|(_, remedy)| remedy.advice().clause()),
+        );
+        (outcome.conclusion.verdict, outcome.conclusion.exit_code, advice, tests.len())
+    });
+    assert_eq!(result, of_swapped);
 }

@@ -105,9 +105,9 @@ fn a_mistake_is_reported_with_its_remedy() {
             "each record without end",
         ),
         (
-            mirrored("", &["[[transform]]\nname = 's'\nfrom = 't'\nto = 'u'", &fault(FAILOVER)])
-                .replace("'t' }]", "'t' }, { name = 'u' }]"),
-            "`s` would be left",
+            mirrored("", &[&group("config.group.protocol = 'consumer'"), &fault(FAILOVER)])
+                .replace("name = 'b',", "name = 'b', coordination = 'zookeeper',"),
+            "give group g group.protocol=classic",
         ),
         (
             mirrored("", &[&group(""), &group("cluster = 'b'").replace("'t'", "'a.t'"), &fault(FAILOVER)]),

@@ -26,6 +26,8 @@ pub enum MirrorCause {
     Blocked(String),
     /// The source deleted the records before they were copied.
     SourceDeleted,
+    /// A task that had been replaced copied records that the source had deleted before its successor could read them.
+    CopiedByReplacedTask,
     /// The source topic was re-created or lost committed records, after the flow had read their offsets.
     SourceRewritten { is_recreated: bool },
     /// The target has lost acknowledged copies or the state of the flow, or an operator has deleted the copy.
@@ -55,6 +57,8 @@ pub enum MirrorCause {
     OtherCluster { group: Arc<str>, has_moved: bool },
     /// The translated offset of this group passed records that producers had written between the copies.
     SharedTopic(Arc<str>),
+    /// The queries of this moved stream application name a topic, but not its copy.
+    RenamedCopy(Arc<str>),
     /// This moved group continued at the offset that it had committed in a deleted topic of the same name.
     StaleOffset(Arc<str>),
     /// A failover has moved the group away from the cluster.
@@ -108,9 +112,9 @@ impl Behaviour for MirrorCause {
         CauseRow {
             kind: CauseKind::GroupMoved,
             recorded_when: "A failover moves a group. It applies `auto.offset.reset` there, an operator has reset it, its new \
-                cluster deletes records or has kept its offset in a deleted topic, or its translated offset passes that cluster's own records. Or a failover moves only its producers.",
+                cluster deletes records or has kept its offset in a deleted topic, or its translated offset passes that cluster's own records. Or it is a stream application, and the copies have other names. Or a failover moves only its producers.",
             scope: "On the old cluster, what the group had not passed. On the new one, the records below the position, the \
-                records to replay, or the deleted ones. For a group that stays, the records of the other cluster.",
+                records to replay, the deleted ones, or those in the renamed copies. For a group that stays, the records of the other cluster.",
             closes: "Never.",
             explains: "Unread records",
             source: "KIP-545",
@@ -118,8 +122,8 @@ impl Behaviour for MirrorCause {
     ];
 
     const LIMITS: &[&str] = &[
-        "A flow has no time bounds once its clusters have lost committed records that it uses, or after a quota, a change \
-        of `min.insync.replicas`, a migration or a restart with `[data]`. A cluster that then stays impaired explains its \
+        "A flow has no time bounds once its clusters have lost committed records that it uses, or after a quota or \
+        a migration. A cluster that then stays impaired explains its \
         whole backlog, and a size or timestamp limit that a record can reach explains any failure of its tasks. Checkpoints \
         of transactional groups have no bound, and content is compared only where both final logs have the record.",
     ];
@@ -132,15 +136,18 @@ impl Behaviour for MirrorCause {
             | TaskFailed { .. }
             | Blocked(_)
             | OtherCluster { has_moved: true, .. } => CauseKind::NotMirrored,
-            SourceDeleted | SourceRewritten { .. } | TargetLost { .. } | CopyExpired(_) => {
-                CauseKind::MirrorGap
-            }
+            SourceDeleted
+            | CopiedByReplacedTask
+            | SourceRewritten { .. }
+            | TargetLost { .. }
+            | CopyExpired(_) => CauseKind::MirrorGap,
             Restarted { .. } | Retried { .. } | Reset | Overtaken => CauseKind::MirroredAgain,
             Setting(_) | ReadUncommitted => CauseKind::ClientSetting,
             NoOffset { .. }
             | GroupReset { .. }
             | OtherCluster { .. }
             | SharedTopic(_)
+            | RenamedCopy(_)
             | StaleOffset(_)
             | GoneBeforeRead(_)
             | GroupMoved => CauseKind::GroupMoved,
@@ -152,23 +159,26 @@ impl Behaviour for MirrorCause {
         use MirrorCause::*;
         const GAP: &[Entry] = &[(Lost, LOST), (Reordered, REORDERED), (Unread, UNREAD)];
         match self {
-            SiteLost { .. } | OnlyOn(_) | Blocked(_) | Setting(_) | CopyExpired(_) => {
+            SiteLost { .. } | OnlyOn(_) | Blocked(_) | Setting(_) | CopyExpired(_) | SourceDeleted => {
                 &[&[(Lost, LOST), (Unread, UNREAD)]]
             }
-            SourceDeleted | TaskFailed { .. } | SourceRewritten { is_recreated: true } => &[GAP],
+            TaskFailed { .. } | SourceRewritten { is_recreated: true } => &[GAP],
             SourceRewritten { .. } => &[GAP, &[(AbortedRead, ABORTED)]],
             TargetLost { .. } => &[GAP, &[(Duplicate, DUPLICATED)]],
-            Retried { is_overtaken: true } => &[&[(Reordered, REORDERED)]],
+            Retried { is_overtaken: true } | CopiedByReplacedTask => &[&[(Reordered, REORDERED)]],
             Restarted { .. } | Retried { .. } | Reset => &[&[(Duplicate, DUPLICATED)]],
             ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
             NoOffset { .. }
             | GroupReset { .. }
             | OtherCluster { .. }
             | SharedTopic(_)
+            | RenamedCopy(_)
             | StaleOffset(_)
             | GoneBeforeRead(_)
             | Overtaken => &[&[(Unread, UNREAD)]],
-            GroupMoved => &[&[(Stalled, None), (Unassigned, None), (Unread, None)]],
+            GroupMoved => {
+                &[&[(Stalled, None), (Unassigned, None), (Unread, None), (OutputNotProduced, None)]]
+            }
         }
     }
 
@@ -234,6 +244,14 @@ impl Behaviour for MirrorCause {
             StaleOffset(group) => (
                 format!("their topic was re-created, and group {group} kept its offset in the old one"),
                 Some("a new topic name, or resetting the group's offsets"),
+            ),
+            RenamedCopy(application) => (
+                format!("the stream application {application} neither reads nor restores copies, whose names begin with the alias of their source"),
+                Some("IdentityReplicationPolicy, which keeps the names of topics"),
+            ),
+            CopiedByReplacedTask => (
+                "a replaced task of MirrorMaker wrote them late, and the source had deleted them before its successor could".to_owned(),
+                Some("deleting only what MirrorMaker has copied"),
             ),
             Blocked(reason) => (reason.clone(), None),
             SourceDeleted => (

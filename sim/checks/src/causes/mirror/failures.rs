@@ -69,8 +69,11 @@ impl FlowCauses<'_> {
     fn rejection(&self, flow: &Flow, topic: &str, copy: &str) -> Option<&'static str> {
         let (sites, from, producer) = (self.sites, flow.planned.from, &flow.config().producer);
         let writers = || sites.plans[from].producers.iter().filter(|writer| writer.topic == topic);
-        let logs = sites.logs.iter().filter(|log| log.cluster == from && *log.id.partition.topic == *topic);
-        let sizes = logs.map(|log| log.largest_batch).chain(writers().map(|writer| writer.value_bytes.max));
+        let logs = sites.logs(from).filter(|log| *log.id.partition.topic == *topic);
+        let sizes = logs
+            .flat_map(|log| log.batches_from(0))
+            .map(|batch| batch.bytes)
+            .chain(writers().map(|writer| writer.value_bytes.max));
         let record = sizes.max()?.saturating_add(RECORD_OVERHEAD);
         if record > producer.max_request_size || u64::from(record) > producer.buffer_memory {
             return Some("a higher producer.max.request.size in MirrorMaker");

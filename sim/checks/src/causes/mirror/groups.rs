@@ -16,6 +16,9 @@ impl FlowCauses<'_> {
         let is_unreachable = flow.is_none() && sites.groups_at != Some(copied.cluster);
         let cause = MirrorCause::OtherCluster { group: id.clone(), has_moved: sites.groups_at.is_some() };
         self.add_at(cause, &failover.began, |_, record| is_unreachable || record.survives_elsewhere);
+        if copied.target.is_some_and(|copy| !group.reads(&sites.log(copy))) {
+            return self.add_at(MirrorCause::RenamedCopy(id.clone()), &failover.began, |_, _| true);
+        }
         if let Some((flow, history)) =
             flow.and_then(|flow| Some((flow, flow.partitions.get(&copied.partition)?)))
         {
@@ -26,7 +29,7 @@ impl FlowCauses<'_> {
         self.add(MirrorCause::GoneBeforeRead(id.clone()), None, |_, record| {
             let (log, offset) =
                 copied.target.zip(record.copies.last().copied()).unwrap_or((record.log, record.offset));
-            let log = &sites.logs[log];
+            let log = sites.log(log);
             log.reused_at(offset)
                 .filter(|_| log.is_rewritten(offset))
                 .into_iter()
@@ -48,6 +51,7 @@ impl FlowCauses<'_> {
         for jump in &group.resets {
             let Some(policy) = group.reset_policy.clone() else { break };
             let why = match flow.filter(|_| Some(jump.log) == copied.target) {
+                _ if sites.plans[0].share_groups.contains_key(&**id) => MissingOffset::ShareGroup,
                 Some(flow) => sites.why_no_offset(flow, id, &copied.partition, jump.event.at),
                 None => MissingOffset::OwnTopic,
             };
@@ -73,13 +77,14 @@ impl FlowCauses<'_> {
 
     /// Records the copies that precede the copy in an older record's offset sync: a lost one, or a repeated one.
     fn of_translations(&mut self, flow: &Flow, history: &FlowPartition) {
-        let logs = &self.sites.logs;
+        let sites = self.sites;
         let lost = Vec::from_iter(history.copies.iter().filter(|copy| {
-            logs[copy.log].is_deleted || !logs[copy.log].has_kept(copy.record.downstream, copy.record.value)
+            sites.log(copy.log).is_deleted
+                || !sites.log(copy.log).has_kept(copy.record.downstream, copy.record.value)
         }));
         for run in lost.chunk_by(|copy, next| copy.record.downstream < next.record.downstream) {
             let (first, last) = (run[0], run[run.len() - 1].record.downstream);
-            let at = logs[first.log].truncated_at(last, first.at).unwrap_or(first.at);
+            let at = sites.log(first.log).truncated_at(last, first.at).unwrap_or(first.at);
             self.add(self.target_lost(flow), None, |_, record| {
                 (first.record.upstream <= record.offset && *record.copies.last()? <= last).then_some(at)
             });

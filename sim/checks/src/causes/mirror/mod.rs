@@ -9,7 +9,7 @@ use broker::time::{Duration, Instant};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::OffsetReset;
 use plan::history::Acks;
-use state::sites::{CopiedPartition, Flow, FlowPartition, Pass, Record, SiteModel};
+use state::sites::{CopiedPartition, Flow, FlowPartition, Record, SiteModel, StateAtLoss};
 use state::{ContributingEvent, EndOfRun, Model};
 
 use crate::anomaly::{Reader, Subject};
@@ -86,8 +86,9 @@ impl FlowCauses<'_> {
         let (sites, copied, config) = (self.sites, self.copied, flow.config());
         for (index, pass) in history.passes.iter().enumerate().skip(1) {
             let mut logs = sites.logs_of(copied.cluster, &copied.partition);
-            let shrunk =
-                logs.find(|log| log.losses.iter().chain(&log.deleted_at).any(|at| *at <= pass.began.at));
+            let shrunk = logs.find(|log| {
+                log.history.losses.iter().chain(&log.history.deleted_at).any(|at| *at <= pass.began.at)
+            });
             if let Some(offset) = pass.reset_to
                 && (shrunk.is_some() || sites.has_injected_error(pass.host, pass.began.at))
             {
@@ -139,43 +140,47 @@ impl FlowCauses<'_> {
     /// Records what the source has deleted before the task that went past it could read it. A replaced task may still
     /// copy it late.
     fn of_deletions(&mut self, flow: &Flow, history: &FlowPartition) {
-        let (logs, position) = (&self.sites.logs, self.copied.position());
+        let (sites, position) = (self.sites, self.copied.position());
         let reset = history.passes.iter().rfind(|pass| pass.reset_to.is_some());
         self.add(MirrorCause::SourceDeleted, reset.map(|pass| &pass.began), |n, record| {
-            let removed = logs[record.log].removed_at(record.offset)?;
+            let removed = sites.log(record.log).removed_at(record.offset)?;
             let Some(read) = record.first_read else { return Some(removed) };
-            let (own, later) = history.passes[history.reads[read].pass..].split_first()?;
-            let is_covered = match record.copied_at {
-                Some(copied) => {
-                    !flow.config().is_exactly_once
-                        && record.read_again_by.is_none()
-                        && later.iter().any(|pass| pass.host != own.host && pass.began.at < copied)
-                }
-                // A task has not dropped a record that it had read, unless it stored a position beyond it.
-                None => {
-                    let is_pending =
-                        |next: &Pass| next.stored < Some(record.offset) || logs[record.log].is_deleted;
-                    record.copies.is_empty() && (n >= position || later.first().is_some_and(is_pending))
-                }
-            };
-            is_covered.then_some(removed)
+            // A task has not dropped a record that it had read, unless it stored a position beyond it.
+            let next = history.passes.get(history.reads[read].pass + 1);
+            let is_pending = next
+                .is_some_and(|next| next.stored < Some(record.offset) || sites.log(record.log).is_deleted);
+            (record.copies.is_empty() && (n >= position || is_pending)).then_some(removed)
+        });
+        if flow.config().is_exactly_once {
+            return;
+        }
+        self.add(MirrorCause::CopiedByReplacedTask, reset.map(|pass| &pass.began), |_, record| {
+            let (own, later) = history.passes[history.reads[record.first_read?].pass..].split_first()?;
+            let is_replaced =
+                later.iter().any(|pass| pass.host != own.host && Some(pass.began.at) < record.copied_at);
+            sites
+                .log(record.log)
+                .removed_at(record.offset)
+                .filter(|_| is_replaced && record.read_again_by.is_none())
         });
     }
 
     /// Records the offsets of the source that have had two records, or whose transaction has had two markers.
     fn of_reused_offsets(&mut self) {
-        let (logs, records) = (&self.sites.logs, &self.copied.records);
-        let old = records.iter().filter(|record| logs[record.log].is_deleted && record.first_read.is_some());
+        let (sites, records) = (self.sites, &self.copied.records);
+        let old =
+            records.iter().filter(|record| sites.log(record.log).is_deleted && record.first_read.is_some());
         let (old_end, last_log) = (old.map(|record| record.offset + 1).max(), records[records.len() - 1].log);
-        let recreated = logs[records[0].log].deleted_at.filter(|_| records[0].log != last_log);
+        let recreated = sites.log(records[0].log).history.deleted_at.filter(|_| records[0].log != last_log);
         self.add(MirrorCause::SourceRewritten { is_recreated: true }, None, |_, record| {
             recreated.filter(|_| {
-                Some(record.offset) < old_end && (logs[record.log].is_deleted || record.first_read.is_none())
+                Some(record.offset) < old_end
+                    && (sites.log(record.log).is_deleted || record.first_read.is_none())
             })
         });
         self.add(MirrorCause::SourceRewritten { is_recreated: false }, None, |_, record| {
-            let (log, offset) = (&logs[record.log], record.offset);
-            let loss = *log.losses.first()?;
+            let (log, offset) = (sites.log(record.log), record.offset);
+            let loss = *log.history.losses.first()?;
             if log.is_aborted(offset) && log.has_lost_marker(offset) {
                 Some(loss)
             } else {
@@ -194,14 +199,13 @@ impl FlowCauses<'_> {
     /// Returns when the target has lost committed positions of the flow or, in exactly-once mode, its transactions.
     fn state_losses(&self, flow: &Flow) -> Vec<Instant> {
         let positions = flow.config().positions_topic(self.sites.name(flow.planned.from)).name;
-        let logs = self.sites.logs.iter().filter(|log| {
+        let logs = self.sites.logs(flow.planned.to).filter(|log| {
             let topic = &*log.id.partition.topic;
             let has_transactions =
                 topic == TRANSACTION_STATE_TOPIC || flow.topics.values().any(|copy| **copy == *topic);
-            log.cluster == flow.planned.to
-                && (topic == positions || flow.config().is_exactly_once && has_transactions)
+            topic == positions || flow.config().is_exactly_once && has_transactions
         });
-        logs.flat_map(|log| &log.losses).copied().collect()
+        logs.flat_map(|log| &log.history.losses).copied().collect()
     }
 
     /// Returns the cause for what the target has lost.
@@ -266,30 +270,33 @@ impl FlowCauses<'_> {
 
     /// Returns whether the partition was created after the start of the flow, and has never had a task.
     fn is_undiscovered(&self, flow: &Flow, history: &FlowPartition) -> bool {
-        let created = self.sites.logs[self.copied.records[0].log].created;
+        let created = self.sites.log(self.copied.records[0].log).history.created;
         history.passes.is_empty() && created.is_some_and(|(at, _)| !flow.interruptions.is_before_start(at))
     }
 
     /// Returns what the flow was waiting for when its source was lost, if that was more than its ordinary lag.
     fn wait_at(&self, flow: &Flow, history: &FlowPartition, time: Instant) -> Option<FlowWait> {
+        let StateAtLoss { has_task, has_leader, is_below_min_isr } =
+            *flow.at_loss.get(&self.copied.partition)?;
         if self.sites.is_lost(flow.planned.to) {
             return Some(FlowWait::LostTarget);
         } else if self.is_undiscovered(flow, history) {
             return Some(FlowWait::Discovery {
                 refresh_seconds: flow.config().refresh_topics_interval.as_secs(),
             });
-        } else if flow.without_task_since(history, time).is_some() {
+        } else if !has_task {
             return Some(FlowWait::Task);
         }
         let unwritten =
             self.copied.records.iter().rev().take_while(|record| record.copied_at.is_none_or(|at| at > time));
-        let reads = unwritten.filter_map(|record| Some(history.reads[record.first_read?]));
+        let reads = unwritten.clone().filter_map(|record| Some(history.reads[record.first_read?]));
         let waiting = reads.filter(|read| history.passes[read.pass].stopped_at.is_none_or(|at| at >= time));
         // A task that waits for the target's metadata reads nothing further.
-        let target = &self.sites.logs[self.copied.target?];
-        let since = waiting.map(|read| read.at).chain(target.leaderless_since(time)).min()?;
-        let (is_below_min_isr, has_few_replicas) =
-            (target.was_below_min_isr(time), flow.config().replication_factor < 3);
+        let unread = unwritten
+            .filter(|_| !has_leader && self.copied.target.is_some())
+            .filter_map(|record| record.acked_at);
+        let since = waiting.map(|read| read.at).chain(unread).min()?;
+        let has_few_replicas = flow.config().replication_factor < 3;
         (since + STALLED_WRITE <= time).then_some(FlowWait::Write { is_below_min_isr, has_few_replicas })
     }
 
@@ -311,7 +318,7 @@ impl FlowCauses<'_> {
         let reason =
             match [from, to, 0].into_iter().find_map(|cluster| sites.clusters[cluster].impairment.as_deref())
             {
-                _ if flow.running.is_empty() => "none of its nodes is running",
+                _ if sites.has_no_node(flow) => "none of its nodes is running",
                 Some(reason) => reason,
                 _ if lacks_topics => "too few brokers are left to create its topics",
                 _ => return,
@@ -327,24 +334,30 @@ pub struct Mirrors;
 
 impl Detector for Mirrors {
     fn blocks(&self, _: &Taints, model: &Model) -> Vec<Blocking> {
-        let mut all = Vec::new();
-        for group in model.config().groups.keys().filter(|group| model.is_on_other_cluster(group)) {
-            let (cause, scope) =
-                (Cause::Mirror(MirrorCause::GroupMoved), Subject::Group(group.as_str().into()).whole());
-            all.push(Blocking::permanent(Taint::new(
-                cause,
-                scope,
-                model.moved_groups.get(group).map_or(0, |moved| moved.event),
-            )));
-        }
-        // The copies that a group reads only after a failback.
-        for (group, spec) in model.config().groups.iter().filter(|_| !model.config().moved_clients.is_empty())
+        let (config, mut all) = (model.config(), Vec::new());
+        for group in
+            config.groups.keys().map(String::as_str).chain(config.share_groups.keys().map(|id| &**id))
         {
-            for (log, _) in model.logs().filter(|(_, log)| {
-                spec.failback_topics.iter().any(|topic| **topic == *log.id.partition.topic)
-            }) {
-                let scope = Subject::Reads(log, Reader::Group(group.as_str().into())).whole();
-                all.push(Blocking::permanent(Taint::new(Cause::Mirror(MirrorCause::GroupMoved), scope, 0)));
+            let (is_away, since) = (
+                model.is_on_other_cluster(group),
+                model.moved_groups.get(group).map_or(0, |moved| moved.event),
+            );
+            let mut block = |subject: Subject| {
+                all.push(Blocking::permanent(Taint::new(
+                    Cause::Mirror(MirrorCause::GroupMoved),
+                    subject.whole(),
+                    since,
+                )))
+            };
+            if is_away && config.groups.contains_key(group) {
+                block(Subject::Group(group.into()));
+            }
+            for (index, log) in model.logs() {
+                if is_away && config.share_groups.contains_key(group)
+                    || model.awaits_failback(group, &log.id.partition.topic)
+                {
+                    block(Subject::Reads(index, Reader::Group(group.into())));
+                }
             }
         }
         all

@@ -99,8 +99,12 @@ impl TopicCopy<'_> {
                 );
             }
         }
-        let (_, replicas) =
-            self.sites.logs_of(self.flow.planned.to, &TopicPartition::new(self.name, 0)).next()?.created?;
+        let (_, replicas) = self
+            .sites
+            .logs_of(self.flow.planned.to, &TopicPartition::new(self.name, 0))
+            .next()?
+            .history
+            .created?;
         let factor = usize::try_from(config.replication_factor).ok().filter(|factor| *factor != replicas)?;
         self.violation(
             created,

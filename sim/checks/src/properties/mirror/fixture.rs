@@ -5,16 +5,20 @@ use std::sync::{Arc, LazyLock};
 
 use broker::ids::{LogId, Offset, TopicId, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{AppendRole, ConfigResource, MetadataEvent, Observation};
+use broker::trace::{
+    AppendRole, BatchSummary, ConfigResource, Election, LeaderView, MetadataEvent, Observation,
+    PartitionSnapshot,
+};
 use plan::history::{Acks, CopiedRecord, HistoryEvent, MirrorEvent, PositionReason, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, Plan, Seed};
 use scenarios::Language;
 use scenarios::model::Failover;
+use state::sites::RecordDigest;
 use state::{CheckerConfig, ContributingEvent, EndOfRun, FinalCluster, FinalLog, FinalRecord, SiteModel};
 
 use crate::Finding;
-use crate::fixture::{TraceBuilder, batch};
+use crate::fixture::{TraceBuilder, batch, nodes};
 use crate::properties::group::fixture::group_config;
 
 const SCENARIO: &str = "format = 1\nname = 'x'\ncluster = [{ name = 'a' }, { name = 'b' }]
@@ -39,6 +43,8 @@ pub struct Trace {
     last: TraceEvent,
     /// The source offset of each record of the copy.
     copies: Vec<Offset>,
+    /// The final content of offset 0 on the source and on the target.
+    pub digests: Option<[RecordDigest; 2]>,
 }
 
 impl Trace {
@@ -58,15 +64,16 @@ impl Trace {
                 .insert(name.trim().to_owned(), value.trim_matches([' ', '\'']).to_owned());
         }
         let plan = Plan::build(&parsed, Seed(1)).unwrap();
-        let model = SiteModel::new(&plan, plan.sites.as_ref().unwrap(), Some(Default::default()));
-        let record = MetadataEvent::TopicCreated { topic: "t".to_owned(), topic_id: log(0).topic_id };
-        let data = EventData::Node(Observation::MetadataCommitted { offset: 0, record });
-        let mut trace = Trace {
-            model,
-            last: TraceEvent { event: 0, at: Instant::ZERO, host: None, data },
-            copies: Vec::new(),
+        let config_of = |own: &Plan| CheckerConfig {
+            hosts: own.hosts.iter().map(|host| host.kind.clone()).collect(),
+            ..crate::fixture::config()
         };
-        trace.model.observe_metadata(0, &trace.last);
+        let model =
+            SiteModel::new(&plan, plan.sites.as_ref().unwrap(), plan.clusters().map(config_of).collect());
+        let data = EventData::World(WorldEvent::PhaseStarted { name: "run".to_owned() });
+        let last = TraceEvent { event: 0, at: Instant::ZERO, host: None, data };
+        let mut trace = Trace { model, last, copies: Vec::new(), digests: None };
+        trace.metadata(0, MetadataEvent::TopicCreated { topic: "t".to_owned(), topic_id: log(0).topic_id });
         trace.append(0, 0..10);
         let values = (0..10).map(value).collect();
         let acked = HistoryEvent::Acked {
@@ -100,15 +107,40 @@ impl Trace {
 
     fn append(&mut self, cluster: usize, offsets: Range<Offset>) -> &mut Trace {
         let batch = batch(offsets.start, offsets.end - offsets.start, 0, 0);
-        self.event(
-            cluster,
-            HostId(0),
-            EventData::Node(Observation::Appended { log: log(cluster), role: AppendRole::Leader(0), batch }),
-        )
+        self.node(cluster, Observation::Appended { log: log(cluster), role: AppendRole::Leader(0), batch })
     }
 
     pub fn node(&mut self, cluster: usize, observation: Observation) -> &mut Trace {
-        self.event(cluster, HostId(0), EventData::Node(observation))
+        self.event(cluster, self.model.plans[cluster].brokers()[0], EventData::Node(observation))
+    }
+
+    fn metadata(&mut self, cluster: usize, record: MetadataEvent) -> &mut Trace {
+        self.node(cluster, Observation::MetadataCommitted { offset: self.last.event as Offset, record })
+    }
+
+    /// Makes the first broker of the source the leader of a log.
+    pub fn lead(&mut self, log: LogId, leader_epoch: i32, epoch_start: Offset) -> &mut Trace {
+        let usual = TraceBuilder::started(group_config()).registration();
+        let state =
+            PartitionSnapshot { leader_epoch, replicas: nodes(&[0]), isr: nodes(&[0]), min_isr: 1, ..usual };
+        self.event(0, HostId(0), EventData::World(WorldEvent::Started { incarnation: 0 }))
+            .metadata(
+                0,
+                MetadataEvent::PartitionChanged { log: log.clone(), election: Election::Unclean, state },
+            )
+            .node(0, Observation::BecameLeader { log, leader_epoch, partition_epoch: 0, epoch_start })
+    }
+
+    /// Appends a batch to a log of the source, and commits it.
+    pub fn commit_batch(&mut self, log: LogId, batch: BatchSummary) -> &mut Trace {
+        let (leader_epoch, to) = (batch.leader_epoch, batch.last_offset + 1);
+        let leader =
+            Some(LeaderView { leader_epoch, isr: nodes(&[0]), maximal_isr: nodes(&[0]), min_isr: 1 });
+        self.node(
+            0,
+            Observation::Appended { log: log.clone(), role: AppendRole::Leader(leader_epoch), batch },
+        )
+        .node(0, Observation::HighWatermark { log, from: 0, to, log_start: 0, log_end: to, leader })
     }
 
     pub fn wait(&mut self, seconds: u64) -> &mut Trace {
@@ -178,9 +210,7 @@ impl Trace {
         let resource = ConfigResource::Topic(log(cluster).partition.topic.to_string());
         let record =
             MetadataEvent::ConfigChanged { resource, name: name.to_owned(), value: Some(value.to_owned()) };
-        self.node(cluster, Observation::MetadataCommitted { offset: 1, record });
-        self.model.observe_metadata(cluster, &self.last);
-        self
+        self.metadata(cluster, record)
     }
 
     pub fn delete_below(&mut self, to: Offset) -> &mut Trace {
@@ -199,9 +229,7 @@ impl Trace {
 
     pub fn delete_copy(&mut self) -> &mut Trace {
         let record = MetadataEvent::TopicDeleted { topic: "a.t".to_owned(), topic_id: log(1).topic_id };
-        self.event(1, HostId(0), EventData::Node(Observation::MetadataCommitted { offset: 1, record }));
-        self.model.observe_metadata(1, &self.last);
-        self
+        self.metadata(1, record)
     }
 
     /// Moves the group to `b`, where it gets this position in the copy and then receives these offsets.
@@ -216,7 +244,7 @@ impl Trace {
             ContributingEvent::event(&self.last, "failover".to_owned()),
         );
         self.model.start_groups(1, self.last.at);
-        let member = self.model.sites.all[1].standby_members[0].host;
+        let member = self.model.plans[1].members[0].host;
         let records = received.map(|offset| (offset, value(self.copies[offset as usize]))).collect();
         self.event(
             1,
@@ -240,7 +268,17 @@ impl Trace {
             logs: [(log(1).partition, FinalLog::from_iter(held))].into_iter().collect(),
             ..FinalCluster::default()
         };
-        self.model.finish(vec![FinalCluster::default(), target], Some(self.last.at));
+        let mut clusters = vec![FinalCluster::default(), target];
+        if let Some(digests) = self.digests {
+            clusters[0].logs.insert(
+                source(),
+                FinalLog::from_iter([FinalRecord { offset: 0, value: value(0), key: None }]),
+            );
+            for (cluster, digest) in digests.into_iter().enumerate() {
+                clusters[cluster].digests.insert(log(cluster).partition, vec![digest]);
+            }
+        }
+        self.model.finish(clusters, Some(self.last.at));
         let first = TraceBuilder::started(CheckerConfig { has_mirrors: true, ..group_config() });
         let end = EndOfRun { sites: Some(Arc::new(self.model.clone())), ..first.end() };
         first.verdict_at(&end, check)

@@ -180,14 +180,14 @@ impl GroupOffsets<'_> {
         let config = self.partition.flow.config();
         config.emits_checkpoints
             && config.mirrors_group(self.id)
-            && !self.partition.sites.streams_groups.contains(&**self.id)
+            && !self.partition.sites.is_streams_group(self.partition.flow, self.id)
     }
 
     fn wrong_checkpoint(&self) -> Option<Anomaly> {
         let Mirrored { sites, flow, history, .. } = self.partition;
         let log = sites.log_of_topic(flow, &flow.config().checkpoints_topic(sites.name(flow.planned.from)));
         self.checkpoints.iter().find_map(|&OffsetPair { upstream, downstream, at, .. }| {
-            let is_written = log.is_some_and(|log| log.committed.next_after(at).is_some())
+            let is_written = log.is_some_and(|log| log.history.committed.next_after(at).is_some())
                 || flow.interruptions.affect(at)
                 || flow.interruptions.deadline(at, flow.config().checkpoint_interval).is_none();
             let reason = if !self.is_listed() {
@@ -222,7 +222,7 @@ impl GroupOffsets<'_> {
         let syncs = config.syncs_topic(sites.name(flow.planned.from), sites.name(flow.planned.to));
         let plan = &sites.plans[flow.planned.from];
         if !self.is_listed()
-            || sites.log_of_topic(flow, &syncs).is_some_and(|log| log.is_compacted)
+            || sites.log_of_topic(flow, &syncs).is_some_and(|log| log.compacted.end > 0)
             || plan.first_broker_config().offsets_retention.as_micros() <= plan.time_limit_us.into()
         {
             return None;

@@ -22,7 +22,7 @@ pub(super) fn stall(sites: &SiteModel, flow: &Flow, copied: &CopiedPartition) ->
         let uninterrupted = |at: Instant| at + flow.interruptions.margin >= deadline;
         let next = copies.get(copies.partition_point(|copy| !uninterrupted(copy.at))).map(|copy| copy.at);
         let lost = record.lost_copies.first().map(|held| held.start);
-        let ends = [next, record.copied_at, lost, sites.logs[record.log].removed_at(record.offset)];
+        let ends = [next, record.copied_at, lost, sites.log(record.log).removed_at(record.offset)];
         if ends.into_iter().flatten().any(|at| at <= deadline) {
             return None;
         }
@@ -41,11 +41,12 @@ pub(super) fn missing_heartbeat(sites: &SiteModel, flow: &Flow) -> Option<Anomal
     let topics = config.created_topics(sites.name(flow.planned.from), sites.name(flow.planned.to));
     topics.iter().filter(|topic| config.is_heartbeats_topic(&topic.name)).find_map(|topic| {
         let log = sites.log_of_topic(flow, topic);
-        let mut last = if topic.is_on_source { Instant::ZERO } else { log?.committed.passed_at(0)? };
+        let mut last =
+            if topic.is_on_source { Instant::ZERO } else { log?.history.committed.passed_at(0)? };
         loop {
             let deadline = flow.interruptions.deadline(last, config.heartbeat_record_interval)?;
             let Some(next) =
-                log.and_then(|log| log.committed.next_after(last)).filter(|next| *next <= deadline)
+                log.and_then(|log| log.history.committed.next_after(last)).filter(|next| *next <= deadline)
             else {
                 let (last, by) = (seconds(last.0), seconds(deadline.0));
                 let what =
@@ -61,7 +62,7 @@ impl Mirrored<'_> {
     /// Returns when the flow had, or had to have, a task for the partition.
     fn found_by(self) -> Option<Instant> {
         let Mirrored { sites, flow, copied, history } = self;
-        let (created, _) = sites.logs_of(copied.cluster, &copied.partition).last()?.created?;
+        let (created, _) = sites.logs_of(copied.cluster, &copied.partition).last()?.history.created?;
         let refreshed = match flow.config() {
             _ if flow.interruptions.is_before_start(created) => Some(created),
             config if config.refreshes_topics => {
@@ -75,7 +76,7 @@ impl Mirrored<'_> {
 
     /// Returns since when the flow could have read a record; `None` if it may skip the record, or gets no acknowledgements.
     fn readable_since(self, record: &Record) -> Option<Instant> {
-        let (config, log) = (self.flow.config(), &self.sites.logs[record.log]);
+        let (config, log) = (self.flow.config(), self.sites.log(record.log));
         let may_skip = config.consumer.skipping_reset_policy().is_some()
             && record.offset < self.history.reset_end
             || record.log != self.copied.records[0].log;
@@ -83,7 +84,8 @@ impl Mirrored<'_> {
         {
             return None;
         }
-        if config.consumer.is_read_committed { &log.stable } else { &log.committed }.passed_at(record.offset)
+        if config.consumer.is_read_committed { &log.history.stable } else { &log.history.committed }
+            .passed_at(record.offset)
     }
 
     /// Returns the first position that was stored before the target had acknowledged every record up to it.

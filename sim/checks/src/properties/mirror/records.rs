@@ -59,7 +59,7 @@ fn report_missing(sites: &SiteModel, index: usize, accounted: &mut BTreeSet<Valu
     let missing = copied.select(|n, record| {
         if n >= end
             || !record.is_durable
-            || flow.is_none() && sites.logs[record.log].is_removed(record.offset)
+            || flow.is_none() && sites.log(record.log).removed_at(record.offset).is_some()
         {
             return None;
         }
@@ -141,7 +141,7 @@ impl Mirrored<'_> {
         // Under its original name, a copy may have other writers.
         let offset =
             *self.copied.unknown_copies.first().filter(|_| !self.flow.config().is_identity_policy)?;
-        let at = self.sites.logs[self.copied.target?].committed.passed_at(offset).unwrap_or_default();
+        let at = self.sites.log(self.copied.target?).history.committed.passed_at(offset).unwrap_or_default();
         Some(self.violation(
             at,
             format!("never read the record at offset {offset} of the copy of {}", self.copied.partition),
@@ -151,9 +151,9 @@ impl Mirrored<'_> {
     /// Returns the first copy that is not where the flow takes it to be, although no leader has lost that offset.
     fn misplaced_copy(self) -> Option<Anomaly> {
         let copy = self.history.copies.iter().find(|copy| {
-            let (log, offset) = (&self.sites.logs[copy.log], copy.record.downstream);
+            let (log, offset) = (self.sites.log(copy.log), copy.record.downstream);
             !log.has_kept(offset, copy.record.value)
-                && !log.is_reused(offset)
+                && log.reused_at(offset).is_none()
                 && !self.flow.interruptions.affect(copy.at)
         })?;
         let (CopiedRecord { upstream, downstream, .. }, partition) = (copy.record, &self.copied.partition);
@@ -168,13 +168,13 @@ impl Mirrored<'_> {
     /// Returns the first copy that differs from its original in the final logs.
     fn changed_copy(self) -> Option<Anomaly> {
         let Mirrored { sites, flow, copied, .. } = self;
-        let target = &sites.logs[copied.target?];
+        let target = sites.log(copied.target?);
         let is_restamped = sites
             .past_topic_configs(flow.planned.to, &target.id.partition.topic)
             .iter()
             .any(|config| config.log_append_time);
         copied.records.iter().find_map(|record| {
-            let (log, offset) = (&sites.logs[record.log], record.offset);
+            let (log, offset) = (sites.log(record.log), record.offset);
             let original = log.digest_at(offset).filter(|_| log.value_at(offset) == Some(record.value()))?;
             // A record that its producer has written twice can have two timestamps.
             let keeps_timestamp =

@@ -1,7 +1,9 @@
 //! Each check across clusters, with a trace that holds and traces that violate it.
 
-use broker::trace::{AppendRole, BatchSummary, LeaderView, Observation, TransactionState};
+use broker::ids::{LogId, TopicId, TopicPartition};
+use broker::trace::{BatchSummary, Observation, TransactionState, TruncationReason};
 use plan::history::{MirrorEvent, PositionReason};
+use state::sites::RecordDigest;
 
 use super::fixture::{Trace, log, source};
 use crate::CheckResult::{Held, PermittedLoss, Violated};
@@ -35,24 +37,21 @@ fn a_task_may_be_fenced_only_after_its_transaction_has_timed_out() {
 /// A transaction has the offsets 10 and 11 and a marker. A new leader lacks the marker, or only a later record.
 #[test]
 fn an_aborted_record_may_be_copied_only_if_its_marker_was_lost() {
-    let lead = |leader_epoch, epoch_start| Observation::BecameLeader {
-        log: log(0),
-        leader_epoch,
-        partition_epoch: 0,
-        epoch_start,
-    };
     let result = |kept| {
         let mut trace = Trace::with("consumer.isolation.level = 'read_committed'");
-        trace.node(0, lead(0, 0));
+        trace.lead(log(0), 0, 0);
         for (base, records, is_control) in [(10, 2, false), (12, 1, true), (13, 1, false)] {
             let batch = BatchSummary { producer_id: 1, is_control, ..batch(base, records, 0, 0) };
-            trace.node(0, Observation::Appended { log: log(0), role: AppendRole::Leader(0), batch });
+            trace.commit_batch(log(0), batch);
         }
-        let leader =
-            Some(LeaderView { leader_epoch: 0, isr: Vec::new(), maximal_isr: Vec::new(), min_isr: 1 });
-        let committed =
-            Observation::HighWatermark { log: log(0), from: 0, to: 14, log_start: 0, log_end: 14, leader };
-        trace.node(0, committed).copy(0..12).node(0, lead(1, kept));
+        let truncated = Observation::Truncated {
+            log: log(0),
+            from: 14,
+            to: kept,
+            reason: TruncationReason::DivergingEpoch,
+        };
+        let marker = BatchSummary { producer_id: 1, is_control: true, ..batch(kept, 1, 1, 0) };
+        trace.copy(0..12).node(0, truncated).lead(log(0), 1, kept).commit_batch(log(0), marker);
         trace
             .node(
                 0,
@@ -259,4 +258,46 @@ fn a_copy_follows_the_configs_that_are_not_excluded() {
     };
     assert_eq!(result("retention.ms", "2"), Held);
     assert_eq!([result("retention.ms", "3"), result("min.insync.replicas", "2")], [Violated; 2]);
+}
+
+#[test]
+fn a_copy_has_the_content_of_its_original() {
+    let original = RecordDigest { offset: 0, timestamp: 5, hashes: [1, 2, 3] };
+    let finding = |timestamp, hashes, timestamp_type| {
+        let mut trace = Trace::new();
+        trace.digests = Some([original, RecordDigest { timestamp, hashes, ..original }]);
+        trace.configure(1, "message.timestamp.type", timestamp_type).copy(0..10).finding("mirror-copies-once")
+    };
+    assert_eq!(finding(5, [1, 2, 3], "CreateTime").result, Held);
+    assert_eq!(finding(6, [1, 2, 3], "LogAppendTime").result, Held);
+    for (part, timestamp, hashes) in [
+        ("key", 5, [0, 2, 3]),
+        ("value", 5, [1, 0, 3]),
+        ("headers", 5, [1, 2, 0]),
+        ("timestamp", 6, [1, 2, 3]),
+    ] {
+        let summary = &finding(timestamp, hashes, "CreateTime").violations[0].summary;
+        assert!(summary.contains(&format!("changed the {part} of offset 0")), "{summary}");
+    }
+}
+
+#[test]
+fn heartbeats_begin_and_do_not_stop() {
+    let finding = |count| {
+        let heartbeats =
+            LogId { partition: TopicPartition::new("heartbeats", 0), topic_id: TopicId::from_u128(8) };
+        let mut trace = Trace::with("emit.heartbeats.enabled = true");
+        trace.copy(0..10).lead(heartbeats.clone(), 0, 0);
+        for second in 0..90 {
+            if second < count {
+                trace.commit_batch(heartbeats.clone(), batch(second, 1, 0, 0));
+            }
+            trace.wait(1);
+        }
+        trace.finding("mirror-copies-all")
+    };
+    assert_eq!(finding(90).result, Held);
+    for count in [0, 60] {
+        assert!(finding(count).violations[0].summary.contains("wrote nothing to heartbeats"));
+    }
 }

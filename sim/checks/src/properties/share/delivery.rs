@@ -116,7 +116,10 @@ impl DeliversAll {
         let partition = model.shares().partitions.get(key).unwrap_or(&none);
         let is_read_committed = model.config().share_groups[group].is_read_committed();
         let passed = log.committed.end().min(partition.max_start.max(log.start));
-        let to = if end.is_drained { log.committed.end() } else { passed };
+        // `failover-reads-all` covers what a moved group had not passed.
+        let passed = if model.is_on_other_cluster(group) { passed.min(partition.max_start) } else { passed };
+        let to =
+            if end.is_drained && !model.is_on_other_cluster(group) { log.committed.end() } else { passed };
         let Some(start) = model.first_share_start(key) else { return };
         let from = log.forks.iter().map(|fork| fork.offsets.start).fold(start, Offset::min);
         findings.count_comparison((to - from).max(0) as u64);
@@ -201,7 +204,9 @@ impl Check for DeliversAll {
                 findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");
             }
             for (log, _) in model.all_logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
-                self.check(&(group.clone(), log), end, model, findings);
+                if !model.awaits_failback(group, &model.log(log).id.partition.topic) {
+                    self.check(&(group.clone(), log), end, model, findings);
+                }
             }
         }
     }

@@ -77,7 +77,7 @@ pub fn committed_records<'a>(
 }
 
 /// Why a store is not compared with its changelog outside of [`known_offsets`].
-const UNKNOWN_CHANGELOG: &str = "the changelog was compacted or deleted, or has not settled";
+const UNKNOWN_CHANGELOG: &str = "the changelog was compacted, deleted or mirrored, or has not settled";
 
 /// Returns the offsets of a changelog for which the end of the run shows what a store must have had there. The final
 /// contents reach up to the first open transaction.
@@ -85,6 +85,7 @@ fn known_offsets(changelog: &TopicPartition, log: &LogModel, end: &EndOfRun, mod
     let is_known = end.is_drained
         && end.contents.contains_key(changelog)
         && model.deleted_logs(changelog).next().is_none()
+        && !model.config().is_copy(&changelog.topic)
         && log.start == 0;
     let readable = model.first_unstable_offset(log).map_or(Offset::MAX, |offset| offset + 1);
     if is_known { log.compacted.end..readable } else { 0..0 }

@@ -132,6 +132,9 @@ impl<'a> WrongResult<'a> {
     /// Returns why it is not known what the result should be, or what it is.
     fn why_not_comparable(&self) -> Option<&'static str> {
         let (Difference { only_grows, lineage, .. }, application) = (self.difference, self.application);
+        if application.model.has_mirrored_state(application.name) {
+            return Some("the application continued with state that MirrorMaker had copied");
+        }
         if self.pending > 0 && !lineage.counts_records && !only_grows {
             return Some("the application did not finish a change of their tables or windows");
         }

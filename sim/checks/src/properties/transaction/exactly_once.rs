@@ -7,6 +7,7 @@ use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
+use state::ledger::Reader;
 use state::ranges::RangeSet;
 use state::{ACKED_BY_DELETED_TOPIC, EndOfRun, GroupSpec, LogModel, Model, Step};
 
@@ -258,8 +259,19 @@ impl ExactlyOnce {
         for (index, log) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
             findings.evaluations += 1;
             let (source, partition) = (self.source(group, index), &log.id.partition);
-            let first =
-                if spec.skipping_reset_policy.is_some() { model.first_expected(group, partition) } else { 0 };
+            let first = if spec.skipping_reset_policy.is_some() || model.arrivals.contains_key(group) {
+                model.first_expected(group, partition)
+            } else {
+                0
+            };
+            // `failover-reads-all` covers the records that the group has passed on another cluster.
+            for (_, read) in
+                model.ledger().reads_of(&Reader::Group(group.into())).filter(|(own, _)| *own == index)
+            {
+                for range in read.elsewhere.ranges() {
+                    self.sources[source].copied.insert_range(range.start, range.end);
+                }
+            }
             for (from, to) in self.sources[source].copied.gaps(first, log.committed.end()) {
                 let Some(first) = log.first_readable(from, to, spec.is_read_committed) else { continue };
                 let summary =
@@ -337,7 +349,12 @@ impl Check for ExactlyOnce {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        for (group, spec) in model.config().groups.iter().filter(|(_, spec)| spec.output_topic.is_some()) {
+        for (group, spec) in model
+            .config()
+            .groups
+            .iter()
+            .filter(|(id, spec)| spec.output_topic.is_some() && !model.awaits_failover(id))
+        {
             match reader_of(spec, model) {
                 Some(reader) if end.is_drained => {
                     self.check_pending(group, reader, model, findings);

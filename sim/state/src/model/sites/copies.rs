@@ -8,15 +8,15 @@ use broker::time::Instant;
 use plan::history::Value;
 
 use super::flow::FlowPartition;
-use super::{Flow, SiteModel};
+use super::{Flow, LogKey, SiteModel};
 
 /// One record of a source partition, and what a flow has done with it.
 #[derive(Debug, Clone, Default)]
 pub struct Record {
     /// The record's id, as a number.
     id: u64,
-    /// The index of the source log.
-    pub log: usize,
+    /// The source log.
+    pub log: LogKey,
     pub offset: Offset,
     /// The further offsets at which the flow has read it, because its producer wrote it again.
     pub other_offsets: Vec<Offset>,
@@ -66,8 +66,8 @@ pub struct CopiedPartition {
     pub partition: TopicPartition,
     /// The index of the flow; `None` for the records as their producers wrote them, without any copies.
     pub flow: Option<usize>,
-    /// The index of the log with the copies, if it exists.
-    pub target: Option<usize>,
+    /// The log with the copies, if it exists.
+    pub target: Option<LogKey>,
     /// The records, in the order of the source.
     pub records: Vec<Record>,
     /// The offsets of the target whose records the flow has never read.
@@ -108,7 +108,7 @@ type Records = BTreeMap<Value, Record>;
 impl SiteModel {
     /// Returns whether a record's site was lost after the copies of the record had expired.
     pub fn had_expired_at_loss(&self, record: &Record) -> bool {
-        self.lost.get(&self.logs[record.log].cluster).is_some_and(|loss| record.has_expired_by(loss.at))
+        self.lost.get(&record.log.cluster).is_some_and(|loss| record.has_expired_by(loss.at))
     }
 
     /// Returns the records that any of the selected flows has copied, except those whose copies had expired when
@@ -147,11 +147,12 @@ impl SiteModel {
 
     /// Returns whether a record's transaction was aborted, or was open when its site was lost.
     pub fn is_never_committed(&self, record: &Record) -> bool {
-        let (log, offset) = (&self.logs[record.log], record.offset);
-        let is_transactional =
-            || log.producer_at(offset).is_some_and(|id| self.transactions.contains_key(&(log.cluster, id)));
+        let (log, offset) = (self.log(record.log), record.offset);
+        let is_transactional = || {
+            log.producer_at(offset).is_some_and(|id| self.transactions.contains_key(&(log.key.cluster, id)))
+        };
         (log.is_aborted(offset)
-            || self.is_lost(log.cluster) && is_transactional() && !log.is_committed(offset))
+            || self.is_lost(log.key.cluster) && is_transactional() && !log.is_committed(offset))
             && log.has_kept(offset, record.value())
     }
 
@@ -176,9 +177,11 @@ impl SiteModel {
             }
             if let Some(target) = target.filter(|_| self.shorter_retention(flow, &partition.topic).is_some())
             {
-                for record in records.values_mut().filter(|one| !self.logs[one.log].is_removed(one.offset)) {
+                for record in
+                    records.values_mut().filter(|one| self.log(one.log).removed_at(one.offset).is_none())
+                {
                     record.expired_at =
-                        record.copies.last().and_then(|last| self.logs[target].removed_at(*last));
+                        record.copies.last().and_then(|last| self.log(target).removed_at(*last));
                 }
             }
         }
@@ -187,7 +190,7 @@ impl SiteModel {
         let mut compacted_since = None;
         for one in &mut records {
             one.waiting_since = compacted_since.or(one.acked_at);
-            let is_compacted = one.copies.is_empty() && self.logs[one.log].is_compacted_at(one.offset);
+            let is_compacted = one.copies.is_empty() && self.log(one.log).is_compacted_at(one.offset);
             compacted_since = one.waiting_since.filter(|_| is_compacted);
         }
         let label = (cluster > 0).then(|| self.name(cluster).to_owned());
@@ -204,27 +207,25 @@ impl SiteModel {
 
     /// Assigns a record with `acks=0` to its deleted log, if the fetch response arrived after the topic was re-created.
     fn correct_log(&self, record: &mut Record) {
-        let (read_from, value) = (&self.logs[record.log], record.value());
-        let sent_to = self.logs.iter().position(|log| {
-            log.is_deleted && log.cluster == read_from.cluster && log.sent_without_acks.contains_key(&value)
-        });
+        let (read_from, value) = (self.log(record.log), record.value());
+        let mut logs = self.logs(record.log.cluster);
+        let sent_to = logs
+            .find(|log| log.is_deleted && log.history.sent_without_acks.contains_key(&value))
+            .map(|log| log.key);
         record.log =
             sent_to.filter(|_| read_from.value_at(record.offset) != Some(value)).unwrap_or(record.log);
     }
 
     fn acked_records(&self, cluster: usize, partition: &TopicPartition, with_copies: bool) -> Records {
-        let logs = self
-            .logs
-            .iter()
-            .enumerate()
-            .filter(|(_, log)| log.cluster == cluster && log.id.partition == *partition);
-        let acks = logs.flat_map(|(index, log)| log.acks.iter().map(move |ack| (index, log, ack)));
-        let records = acks.filter(|(.., ack)| with_copies || !ack.is_copy).map(|(index, log, ack)| {
+        let acks = self
+            .logs_of(cluster, partition)
+            .flat_map(|log| log.history.acks.iter().map(move |ack| (log, ack)));
+        let records = acks.filter(|(.., ack)| with_copies || !ack.is_copy).map(|(log, ack)| {
             let is_durable = log.has_kept(ack.offset, ack.value)
                 && !log.is_compacted_at(ack.offset)
                 && (!ack.is_transactional || log.is_committed(ack.offset));
             let (id, offset, acked_at) = (ack.value.0, ack.offset, Some(ack.at));
-            (ack.value, Record { id, log: index, offset, acked_at, is_durable, ..Record::default() })
+            (ack.value, Record { id, log: log.key, offset, acked_at, is_durable, ..Record::default() })
         });
         records.collect()
     }
@@ -236,12 +237,12 @@ impl SiteModel {
         records: &mut Records,
         flow: &Flow,
         history: &FlowPartition,
-        target: Option<usize>,
+        target: Option<LogKey>,
     ) -> Vec<Offset> {
         let is_visible =
-            |log: usize, offset| !flow.config().is_exactly_once || self.logs[log].is_committed(offset);
+            |log: LogKey, offset| !flow.config().is_exactly_once || self.log(log).is_committed(offset);
         for copy in &history.copies {
-            let (log, offset) = (&self.logs[copy.log], copy.record.downstream);
+            let (log, offset) = (self.log(copy.log), copy.record.downstream);
             let Some(record) = records.get_mut(&copy.record.value) else { continue };
             record.last_handled_at = record.last_handled_at.max(copy.at);
             if log.is_deleted || !log.has_kept(offset, copy.record.value) {
@@ -253,7 +254,7 @@ impl SiteModel {
         }
         let mut unknown = Vec::new();
         let Some(target) = target else { return unknown };
-        for held in self.logs[target].contents.iter().flat_map(|log| log.iter()) {
+        for held in self.log(target).history.contents.iter().flat_map(|log| log.iter()) {
             match records.get_mut(&held.value).filter(|record| record.first_read.is_some()) {
                 Some(record) if is_visible(target, held.offset) => record.copies.push(held.offset),
                 Some(_) => {}

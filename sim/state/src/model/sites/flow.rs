@@ -3,14 +3,15 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::TransactionState;
 use plan::history::{CopiedRecord, MirrorEvent, PositionReason, Value};
-use plan::trace::{TraceEvent, WorldEvent};
+use plan::trace::TraceEvent;
 use plan::{HostId, MirrorConfig, PlannedMirror};
 
+use super::LogKey;
 use super::interruptions::{Interruption, Interruptions, Recovery};
 use crate::ContributingEvent;
 
@@ -44,8 +45,8 @@ impl Pass {
 pub struct Read {
     pub offset: Offset,
     pub value: Value,
-    /// The index of the source log.
-    pub log: usize,
+    /// The source log.
+    pub log: LogKey,
     /// The index of the pass.
     pub pass: usize,
     pub at: Instant,
@@ -55,8 +56,8 @@ pub struct Read {
 #[derive(Debug, Clone, Copy)]
 pub struct AckedCopy {
     pub record: CopiedRecord,
-    /// The index of the target log.
-    pub log: usize,
+    /// The target log.
+    pub log: LogKey,
     /// The index of the pass with which its task started.
     pub pass: usize,
     pub at: Instant,
@@ -67,7 +68,7 @@ pub struct AckedCopy {
 pub struct OffsetPair {
     pub upstream: Offset,
     pub downstream: Offset,
-    pub event: u64,
+
     pub at: Instant,
 }
 
@@ -109,6 +110,17 @@ impl FlowPartition {
     }
 }
 
+/// What could keep a flow from copying a partition when its source was lost.
+#[derive(Debug, Clone, Copy)]
+pub struct StateAtLoss {
+    /// Whether a running node had its task, or could get the first one.
+    pub has_task: bool,
+    /// Whether the copy had a running leader.
+    pub has_leader: bool,
+    /// Whether that leader had fewer than `min.insync.replicas` in its ISR.
+    pub is_below_min_isr: bool,
+}
+
 /// One flow.
 #[derive(Debug, Clone)]
 pub struct Flow {
@@ -122,10 +134,8 @@ pub struct Flow {
     pub requests: Vec<TraceEvent>,
     /// The periods in which it need not make progress.
     pub interruptions: Interruptions,
-    /// The nodes that are running.
-    pub running: VecSet<HostId>,
-    /// The nodes that are down or paused, and since when. It stops changing when the source's site is lost.
-    pub(super) inactive: VecMap<HostId, Instant>,
+    /// The state of each source partition when its site was lost.
+    pub at_loss: VecMap<TopicPartition, StateAtLoss>,
     /// When the open transaction of each source task began.
     pub(super) transactions: VecMap<u32, Instant>,
 }
@@ -142,25 +152,6 @@ impl Flow {
             topic: self.topics.get(&partition.topic)?.clone(),
             partition: partition.partition,
         })
-    }
-
-    /// Returns since when no active node had run a task for a partition, if that was so at the loss of the source.
-    pub fn without_task_since(&self, history: &FlowPartition, lost_at: Instant) -> Option<Instant> {
-        let end_of_node = |host: &HostId| self.inactive.get(host).copied().unwrap_or(lost_at);
-        let ends = history.passes.iter().filter(|pass| pass.began.at <= lost_at).map(|pass| {
-            pass.host.iter().map(end_of_node).fold(pass.stopped_at.unwrap_or(lost_at), Instant::min)
-        });
-        let last = ends.max().or_else(|| self.planned.nodes.iter().map(end_of_node).max());
-        last.filter(|last| *last < lost_at)
-    }
-
-    /// Processes a change of a node's process before the loss of the source.
-    pub(super) fn on_process_event(&mut self, node: HostId, event: &WorldEvent, at: Instant) {
-        match event {
-            WorldEvent::Started { .. } | WorldEvent::Resumed => _ = self.inactive.remove(&node),
-            WorldEvent::Stopped { .. } | WorldEvent::Paused => _ = self.inactive.entry(node).or_insert(at),
-            _ => {}
-        }
     }
 
     pub(super) fn partition(&mut self, partition: &TopicPartition) -> &mut FlowPartition {
@@ -200,7 +191,7 @@ impl Flow {
         let pair = |upstream: &Offset, downstream: &Offset| OffsetPair {
             upstream: *upstream,
             downstream: *downstream,
-            event: event.event,
+
             at: event.at,
         };
         if let MirrorEvent::Positioned {

@@ -1,4 +1,4 @@
-//! The consumer groups that a failover can move.
+//! The consumer groups, transforms, stream applications and share groups that a failover can move.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,15 +9,16 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use plan::history::Value;
+use plan::{GroupProtocol, Plan};
 use scenarios::model::Target;
 
-use super::{CopiedPartition, Flow, Record, SiteModel};
-use crate::ContributingEvent;
+use super::{CopiedPartition, Flow, LogKey, Record, SiteModel};
+use crate::{CheckerConfig, ContributingEvent, LogModel};
 
 /// The records of one poll and one partition.
 #[derive(Debug, Clone)]
 pub struct Delivery {
-    pub log: usize,
+    pub log: LogKey,
     pub records: Vec<(Offset, Value)>,
     pub at: Instant,
 }
@@ -25,7 +26,7 @@ pub struct Delivery {
 /// A position that a group has got from `auto.offset.reset`, an operator or a deleted topic.
 #[derive(Debug, Clone)]
 pub struct Jump {
-    pub log: usize,
+    pub log: LogKey,
     pub offset: Offset,
     pub event: ContributingEvent,
 }
@@ -35,8 +36,8 @@ pub struct Jump {
 pub struct GroupCommit {
     /// `None` if the offset was deleted.
     pub offset: Option<Offset>,
-    /// The index of the partition's log at that time.
-    pub log: usize,
+    /// The partition's log at that time.
+    pub log: LogKey,
     /// Whether it came neither from a member nor from an operator.
     pub is_by_mirror: bool,
     pub at: Instant,
@@ -45,16 +46,23 @@ pub struct GroupCommit {
 /// One group of the first cluster, wherever its members run.
 #[derive(Debug, Clone, Default)]
 pub struct MovableGroup {
+    /// The topics that it subscribes to, and those from which it restores its stores.
     pub topics: VecSet<String>,
+    /// Those of `topics` that are changelogs or global tables.
+    pub state_topics: VecSet<String>,
+    /// Whether it is a stream application, which reads no copy that has another name than its topic.
+    is_stream: bool,
+    /// Whether it commits its offsets in transactions.
+    is_transactional: bool,
     /// The setting, as in `auto.offset.reset=latest`, unless its value is `earliest`.
     pub reset_policy: Option<String>,
     pub deliveries: Vec<Delivery>,
     /// By log of the first cluster, the position before the first failover. That cluster's checks cover what is below it.
-    pub passed: VecMap<usize, Offset>,
+    pub passed: VecMap<LogKey, Offset>,
     /// By log, its first position after the last failover, with its time. Its new cluster's checks cover what follows.
-    pub first_positions: VecMap<usize, (Offset, Instant)>,
+    pub first_positions: VecMap<LogKey, (Offset, Instant)>,
     /// By log, the high watermark that its current members have reached.
-    pub caught_up: VecMap<usize, Offset>,
+    pub caught_up: VecMap<LogKey, Offset>,
     /// The resets by `auto.offset.reset` since the first failover.
     pub resets: Vec<Jump>,
     /// The positions, since the first failover, at offsets that it had committed in a deleted topic of the same name.
@@ -63,8 +71,8 @@ pub struct MovableGroup {
     pub requested_resets: Vec<Jump>,
     /// The delivered records that an operator has told the group to read again.
     pub replays: BTreeSet<Value>,
-    /// The error with which one of its current members has exited.
-    pub exit: Option<String>,
+    /// Whether one of its current members has exited with an error.
+    pub(super) has_exited: bool,
     /// The times at which it first received a record after a failover, or found that it had none to read.
     pub resumptions: Vec<Instant>,
     /// Whether that has yet to happen after the last failover.
@@ -72,6 +80,41 @@ pub struct MovableGroup {
 }
 
 impl MovableGroup {
+    /// Returns the groups of the first cluster.
+    pub(super) fn all(plan: &Plan, config: &CheckerConfig) -> VecMap<Arc<str>, MovableGroup> {
+        let mut groups: VecMap<Arc<str>, MovableGroup> = VecMap::new();
+        for (id, host, topics) in plan.all_members() {
+            if plan.standby.contains(&host) || plan.moved_clients.contains(&host) {
+                continue;
+            }
+            let group = groups.entry(id.as_str().into()).or_default();
+            group.topics.extend(topics.iter().cloned());
+            if let Some(member) = plan.members.iter().find(|member| member.host == host) {
+                let policy = member.config.typed().consumer.skipping_reset_policy();
+                group.reset_policy = group.reset_policy.take().or(policy.map(|policy| policy.to_string()));
+                group.is_transactional = member.transactional_id().is_some();
+            } else if let policy = plan.share_groups[id].reset_policy()
+                && policy != "earliest"
+            {
+                group.reset_policy = Some(format!("share.auto.offset.reset={policy}"));
+            }
+            if let Some(spec) = config.streams.get(id) {
+                let names = spec.topology.topics.iter().map(|topic| topic.name.to_string());
+                group
+                    .state_topics
+                    .extend(names.filter(|name| spec.is_changelog(name) || spec.is_global(name)));
+                group.topics.extend(group.state_topics.iter().cloned());
+                group.is_stream = true;
+            }
+        }
+        groups
+    }
+
+    /// Returns whether it reads a log that has one of its topics, or a copy of one.
+    pub fn reads(&self, log: &LogModel) -> bool {
+        !self.is_stream || self.topics.contains(&*log.id.partition.topic)
+    }
+
     pub(super) fn resume(&mut self, now: Instant) {
         self.resumptions.extend(std::mem::take(&mut self.is_resuming).then_some(now));
     }
@@ -103,6 +146,8 @@ pub enum MissingOffset {
     Excluded,
     /// The group has the streams protocol.
     StreamsGroup,
+    /// It is a share group.
+    ShareGroup,
     /// The flow has sent no offset sync for the partition.
     NoSync,
     /// The flow has written no checkpoint for the group. The values are the seconds between two listings of the groups,
@@ -117,6 +162,7 @@ impl fmt::Display for MissingOffset {
         match self {
             MissingOffset::OwnTopic => f.write_str("it had never read this topic on its new cluster"),
             MissingOffset::SyncDisabled => f.write_str("sync.group.offsets.enabled=false"),
+            MissingOffset::ShareGroup => f.write_str("MirrorMaker does not copy the state of share groups"),
             MissingOffset::Excluded => f.write_str("the flow excludes the group"),
             MissingOffset::NoSync => f.write_str("MirrorMaker had sent no offset sync for the partition"),
             MissingOffset::StreamsGroup => {
@@ -135,6 +181,38 @@ impl fmt::Display for MissingOffset {
 }
 
 impl SiteModel {
+    /// Forgets what transactional groups have received beyond their offsets, because a failover ends their members.
+    pub(super) fn discard_open_transactions(&mut self) {
+        let mut groups = std::mem::take(&mut self.groups);
+        for (id, group) in groups.iter_mut().filter(|(_, group)| group.is_transactional) {
+            for Delivery { log, records, .. } in &mut group.deliveries {
+                let commits = self.commits_of(log.cluster, id, &self.log(*log).id.partition).iter();
+                let end =
+                    commits.filter(|commit| commit.log == *log).filter_map(|commit| commit.offset).max();
+                records.retain(|(offset, _)| Some(*offset) < end);
+            }
+        }
+        self.groups = groups;
+    }
+
+    /// Returns whether a group has `group.protocol=streams` on the source of a flow, which then does not list it.
+    pub fn is_streams_group(&self, flow: &Flow, group: &str) -> bool {
+        let mut members = self.plans[flow.planned.from].members.iter().filter(|member| member.group == group);
+        members.any(|member| member.config.typed().consumer.protocol == GroupProtocol::Streams)
+    }
+
+    /// Returns the committed offset of a group at a time.
+    pub fn offset_at(
+        &self,
+        cluster: usize,
+        group: &Arc<str>,
+        partition: &TopicPartition,
+        time: Instant,
+    ) -> Option<Offset> {
+        let last = self.commits_of(cluster, group, partition).iter().rfind(|commit| commit.at <= time)?;
+        last.offset.filter(|_| self.log(last.log).history.deleted_at.is_none_or(|at| at > time))
+    }
+
     /// Returns the changes of a group's offset, oldest first.
     pub fn commits_of(&self, cluster: usize, group: &Arc<str>, partition: &TopicPartition) -> &[GroupCommit] {
         self.commits.get(&(cluster, group.clone(), partition.clone())).map_or(&[], Vec::as_slice)
@@ -146,8 +224,7 @@ impl SiteModel {
         let sessions = plan.consumer_configs().map(|(_, config)| config.session_timeout);
         let session = sessions.fold(plan.first_broker_config().group_consumer_session_timeout, Duration::max);
         let members = plan.static_members(&Target::Members(group.to_owned()));
-        let mut runs =
-            members.iter().filter_map(|host| self.client_runs.get(&(flow.planned.to, *host))).flatten();
+        let mut runs = members.iter().filter_map(|host| self.client_runs.get(host)).flatten();
         // The session of a member that stops while it joins begins when that of another has ended.
         runs.any(|run| {
             run.start <= period.end
@@ -166,15 +243,13 @@ impl SiteModel {
         let config = flow.config();
         let first = flow.partitions.get(partition).and_then(|own| own.checkpoints.get(group)?.first());
         let first_sync = flow.partitions.get(partition).and_then(|own| own.syncs.first());
-        match () {
-            () if self.streams_groups.contains(group) => MissingOffset::StreamsGroup,
-            () if !config.syncs_group_offsets => MissingOffset::SyncDisabled,
-            () if !config.mirrors_group(group) => MissingOffset::Excluded,
-            () if first_sync.is_none_or(|sync| sync.at > at) => MissingOffset::NoSync,
-            () if first.is_some_and(|first| first.at < at) => {
-                MissingOffset::NotCommitted(config.group_sync_interval.as_secs())
-            }
-            () => MissingOffset::NoCheckpoint(
+        match first {
+            _ if self.is_streams_group(flow, group) => MissingOffset::StreamsGroup,
+            _ if !config.syncs_group_offsets => MissingOffset::SyncDisabled,
+            _ if !config.mirrors_group(group) => MissingOffset::Excluded,
+            _ if first_sync.is_none_or(|sync| sync.at > at) => MissingOffset::NoSync,
+            Some(first) if first.at < at => MissingOffset::NotCommitted(config.group_sync_interval.as_secs()),
+            _ => MissingOffset::NoCheckpoint(
                 config.refresh_groups_interval.as_secs(),
                 config.checkpoint_interval.as_secs(),
             ),
@@ -205,10 +280,11 @@ impl SiteModel {
     pub fn is_ahead_of(&self, id: &Arc<str>, input: &CopiedPartition, record: &Record) -> bool {
         let copy = input.target.zip(record.copies.last().copied());
         let (log, offset) = copy.unwrap_or((record.log, record.offset));
-        let committed = self.commits_of(self.logs[log].cluster, id, &self.logs[log].id.partition).last();
+        let committed = self.commits_of(log.cluster, id, &self.log(log).id.partition).last();
         let first = self.groups[id].first_positions.get(&log).map(|(first, _)| *first);
-        Some(self.logs[log].cluster) == self.groups_at
-            && !self.logs[log].is_deleted
+        Some(log.cluster) == self.groups_at
+            && !self.log(log).is_deleted
+            && self.groups[id].reads(&self.log(log))
             && first.or(committed.and_then(|commit| commit.offset)) <= Some(offset)
     }
 
@@ -218,7 +294,7 @@ impl SiteModel {
         let exists = match (input.flow, input.target) {
             (None, _) => !self.lost.contains_key(&input.cluster),
             (_, target) => target
-                .is_some_and(|log| record.copies.iter().any(|copy| !self.logs[log].is_compacted_at(*copy))),
+                .is_some_and(|log| record.copies.iter().any(|copy| !self.log(log).is_compacted_at(*copy))),
         };
         (exists && !self.had_expired_at_loss(record) || record.survives_elsewhere)
             && record.is_durable

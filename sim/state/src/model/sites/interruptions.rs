@@ -4,12 +4,14 @@ use std::ops::Range;
 
 use broker::group::OFFSETS_TOPIC;
 use broker::time::{Duration, Instant};
+use broker::trace::Observation;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use plan::trace::{CrashMode, StopKind, TraceEvent, WorldEvent};
+use plan::trace::{CrashMode, EventData, HostState, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, Plan, PlannedMirror};
 use scenarios::model::{FaultAction, FaultType, Operation, SiteAction};
 
 use super::{Flow, SiteLog, SiteModel};
+use crate::{CheckerConfig, Step};
 
 /// The time that every bound allows for requests and backoffs. Source: ours.
 const MARGIN: Duration = Duration::from_secs(5);
@@ -64,8 +66,7 @@ pub struct Interruptions {
 }
 
 impl Interruptions {
-    /// `round_trip` is `None` if the network can delay a message without bound.
-    pub(super) fn new(mirror: &PlannedMirror, plans: &[Plan], round_trip: Option<Duration>) -> Interruptions {
+    pub(super) fn new(mirror: &PlannedMirror, plans: &[Plan], network: &CheckerConfig) -> Interruptions {
         let (config, has_peers) = (mirror.config.typed(), u32::from(mirror.nodes.len() > 1));
         let (producer, consumer) = (&config.producer, &config.consumer);
         let (source, target) = (&plans[mirror.from], &plans[mirror.to]);
@@ -75,12 +76,12 @@ impl Interruptions {
         let sessions =
             config.session_timeout.max(source.broker_session_timeout()).max(target.broker_session_timeout());
         let reconnect = producer.reconnect_backoff_max.max(consumer.reconnect_backoff_max);
-        let start = if round_trip.is_some() { Recovery::Prompt } else { Recovery::Never };
+        let start = if network.has_reliable_network() { Recovery::Prompt } else { Recovery::Never };
         Interruptions {
             all: vec![(Interruption::NoNode, start, Instant::ZERO..Instant::NEVER)],
             margin: MARGIN
                 + waits
-                + round_trip.unwrap_or_default() * ROUND_TRIPS
+                + network.round_trip * ROUND_TRIPS
                 + config.heartbeat_interval * 4 * has_peers,
             rejoin: MARGIN
                 + sessions
@@ -167,7 +168,7 @@ fn recovery_from(kind: FaultType, action: Option<&FaultAction>) -> Option<Recove
         return match operation {
             Operation::Quota { .. } => Some(Recovery::Never),
             Operation::Alter { config, .. } if config.contains_key("min.insync.replicas") => {
-                Some(Recovery::Never)
+                Some(Recovery::Prompt)
             }
             Operation::Alter { .. }
             | Operation::AddPartitions { .. }
@@ -187,19 +188,21 @@ fn recovery_from(kind: FaultType, action: Option<&FaultAction>) -> Option<Recove
 }
 
 impl SiteModel {
-    /// Processes an event of the world, after the flows' nodes are updated.
-    pub(super) fn track_interruptions(&mut self, cluster: usize, event: &TraceEvent, data: &WorldEvent) {
-        match (data, event.host) {
-            (WorldEvent::FaultFired { id, n, kind, targets, .. }, _) => {
+    /// Processes an event that the model of its cluster has seen.
+    pub(super) fn track_interruptions(&mut self, cluster: usize, event: &TraceEvent, step: &Step) {
+        match (&event.data, event.host) {
+            (EventData::World(WorldEvent::FaultFired { id, n, kind, targets, .. }), _) => {
                 self.on_fault(cluster, (id, *n, *kind), targets, event.at)
             }
-            (WorldEvent::FaultHealed { id, n }, _) => {
+            (EventData::World(WorldEvent::FaultHealed { id, n }), _) => {
                 for flow in &mut self.flows {
                     flow.interruptions.end(&Interruption::Fault(id.clone(), *n), event.at);
                 }
             }
-            (_, Some(host)) => self.on_process_change(cluster, host, data, event.at),
-            _ => {}
+            (EventData::World(data), Some(host)) => self.on_process_change(cluster, host, data, event.at),
+            (EventData::Node(Observation::LoadStarted { .. } | Observation::LoadEnded { .. }), _) => {}
+            _ if step.is_new_metadata || step.fork.is_some() || step.started_serving.is_some() => {}
+            _ => return,
         }
         self.track_availability(event.at);
     }
@@ -211,22 +214,18 @@ impl SiteModel {
         targets: &[HostId],
         now: Instant,
     ) {
-        let (plan, ids) = (&self.plans[cluster], self.sites.all[cluster].ids);
+        let plan = &self.plans[cluster];
         let fault = plan.faults.iter().find(|fault| fault.id == id && fault.action.fault_type() == kind);
         let action = fault.map(|fault| &fault.action);
         let Some(recovery) = recovery_from(kind, action) else { return };
-        let has_server =
-            targets.is_empty() || targets.iter().any(|host| plan.hosts[host.0 as usize].kind.is_server());
+        let has_server = targets.is_empty() || targets.iter().any(|host| plan.is_server(*host));
         for Flow { planned, interruptions, .. } in &mut self.flows {
             let is_own = |cluster| [planned.from, planned.to].contains(&cluster);
             let is_reached = match action {
                 Some(FaultAction::Site(SiteAction::Partition(names))) => {
                     names.iter().all(|name| is_own(self.sites.index_of(name)))
                 }
-                _ => {
-                    has_server && is_own(cluster)
-                        || targets.iter().any(|host| planned.nodes.contains(&ids.to_world(*host)))
-                }
+                _ => has_server && is_own(cluster) || targets.iter().any(|host| planned.nodes.contains(host)),
             };
             if !is_reached {
                 continue;
@@ -244,13 +243,11 @@ impl SiteModel {
     }
 
     fn on_process_change(&mut self, cluster: usize, host: HostId, data: &WorldEvent, now: Instant) {
-        let (plan, own_id) = (&self.plans[cluster], self.sites.all[cluster].ids.to_cluster(host));
-        let is_server = plan.hosts[own_id.0 as usize].kind.is_server();
+        let is_server = self.models[cluster].is_server(host);
         let recovery = match data {
             WorldEvent::Started { incarnation: 0 } | WorldEvent::Resumed => None,
             WorldEvent::Stopped { kind: StopKind::End } => return,
-            // Logs and coordinators take as long to load as the declared data requires.
-            WorldEvent::Stopped { .. } if is_server && !plan.data.is_default() => Some(Recovery::Never),
+
             WorldEvent::Stopped { kind: StopKind::Crash(mode) } if *mode != CrashMode::Process => {
                 Some(Recovery::Timeouts)
             }
@@ -259,12 +256,9 @@ impl SiteModel {
             WorldEvent::DroppedConnectionUsed { .. } => Some(Recovery::Timeouts),
             _ => return,
         };
-        match data {
-            WorldEvent::Stopped { .. } if is_server => _ = self.stopped_servers.insert((cluster, own_id)),
-            WorldEvent::Started { .. } => _ = self.stopped_servers.remove(&(cluster, own_id)),
-            _ => {}
-        }
-        for Flow { planned, interruptions, running, .. } in &mut self.flows {
+        for index in 0..self.flows.len() {
+            let has_no_node = self.has_no_node(&self.flows[index]);
+            let Flow { planned, interruptions, .. } = &mut self.flows[index];
             if planned.nodes.contains(&host) || is_server && [planned.from, planned.to].contains(&cluster) {
                 interruptions.end(&Interruption::Process(host), now);
                 let end = if *data == WorldEvent::Paused { Instant::NEVER } else { now };
@@ -272,7 +266,7 @@ impl SiteModel {
                     .all
                     .extend(recovery.map(|recovery| (Interruption::Process(host), recovery, now..end)));
             }
-            match running.is_empty() {
+            match has_no_node {
                 true => interruptions.begin(Interruption::NoNode, Recovery::Prompt, now),
                 false => interruptions.end(&Interruption::NoNode, now),
             }
@@ -294,23 +288,24 @@ impl SiteModel {
     /// Returns whether both clusters of a flow have a quorum, and can commit to the partitions that it uses.
     fn can_serve(&self, flow: &Flow) -> bool {
         let (from, to) = (flow.planned.from, flow.planned.to);
-        let has_quorum = |cluster: usize| {
-            let members = self.plans[cluster].quorum_members();
-            let stopped = members.iter().filter(|host| self.stopped_servers.contains(&(cluster, **host)));
-            !self.is_lost(cluster) && stopped.count() * 2 < members.len()
+        let is_stopped = |cluster: usize, host: HostId| {
+            let state = self.models[cluster].cluster();
+            state.is_server(host) && state.has_booted(host) && state.state(host) == HostState::Down
+        };
+        let is_working = |cluster: usize| {
+            let (plan, members) = (&self.plans[cluster], self.plans[cluster].quorum_members());
+            let stopped = members.iter().filter(|host| is_stopped(cluster, **host));
+            !self.is_lost(cluster)
+                && stopped.count() * 2 < members.len()
+                && (plan.data.is_default() || !self.models[cluster].has_loading_coordinator())
         };
         let own = flow.config().created_topics(self.name(from), self.name(to));
         let mut needed = Vec::from_iter(own.iter().map(|topic| self.log_of_topic(flow, topic)));
-        for (partition, log) in &self.newest[from] {
-            if flow.topics.contains_key(&partition.topic) {
-                needed.extend([
-                    Some(&self.logs[*log]),
-                    self.target_log(flow, partition).map(|log| &self.logs[log]),
-                ]);
-            }
+        for log in self.newest_logs(from).filter(|log| flow.topics.contains_key(&log.id.partition.topic)) {
+            needed.extend([Some(log), self.target_log(flow, &log.id.partition).map(|log| self.log(log))]);
         }
         let coordinators = |cluster, topic: &'static str| {
-            self.logs.iter().filter(move |log| log.cluster == cluster && *log.id.partition.topic == *topic)
+            self.logs(cluster).filter(move |log| *log.id.partition.topic == *topic)
         };
         needed.extend(coordinators(from, OFFSETS_TOPIC).map(Some));
         for topic in [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC] {
@@ -319,21 +314,25 @@ impl SiteModel {
             }
         }
         // A creation that has failed is only repeated at the next refresh.
-        let can_create = self.stopped_servers.iter().all(|(cluster, _)| ![from, to].contains(cluster))
-            && flow.interruptions.open().all(|interruption| *interruption == Interruption::NoNode);
-        has_quorum(from)
-            && has_quorum(to)
+        let can_create =
+            self.plans[0].hosts().all(|(host, _)| !is_stopped(from, host) && !is_stopped(to, host))
+                && flow.interruptions.open().all(|interruption| *interruption == Interruption::NoNode);
+        is_working(from)
+            && is_working(to)
             && needed.iter().all(|log| log.map_or(can_create, |log| self.can_commit(log)))
     }
 
     /// After a loss of committed records, positions can be beyond the end of a log and transactions can hang.
-    fn can_commit(&self, log: &SiteLog) -> bool {
-        let Some(state) = &log.state else { return true };
-        let mut isr = state.isr.iter().filter_map(|node| self.plans[log.cluster].node(*node));
-        !log.is_deleted
-            && log.losses.is_empty()
-            && state.leader.is_some()
-            && state.isr.len() as i32 >= state.min_isr
-            && isr.all(|host| !self.stopped_servers.contains(&(log.cluster, host)))
+    fn can_commit(&self, log: SiteLog<'_>) -> bool {
+        let (Some(state), model) = (&log.partition, &self.models[log.key.cluster]) else { return true };
+        // The registration has the `min.insync.replicas` of its own time.
+        let in_sync = state.isr.len() as i32;
+        let has_min_isr = in_sync >= state.min_isr
+            && (state.isr.len() == state.replicas.len()
+                || self
+                    .past_topic_configs(log.key.cluster, &log.id.partition.topic)
+                    .iter()
+                    .all(|config| in_sync >= config.min_insync_replicas));
+        !log.is_deleted && log.forks.is_empty() && has_min_isr && model.is_writable(&log)
     }
 }

@@ -1,9 +1,9 @@
-//! The model of a run with several clusters: what each has acknowledged, what MirrorMaker has copied, and what the
-//! groups have read before and after a failover. Clusters are given by index, and hosts by the world's ids.
+//! What connects the clusters of a run: what MirrorMaker has copied, and what the groups have read before and after a
+//! failover. Hosts, faults and logs are those of each cluster's [`Model`]. Clusters are given by index.
 //!
 //! | file | contents |
 //! |---|---|
-//! | `log.rs` | one partition of one cluster |
+//! | `log.rs` | when the records of a log were committed, lost and deleted |
 //! | `flow.rs` | the history of one MirrorMaker flow |
 //! | `interruptions.rs` | when a flow need not make progress |
 //! | `groups.rs` | the groups that a failover can move |
@@ -27,24 +27,24 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::config::TopicConfig;
 use broker::ids::{Offset, ProducerId, TopicPartition};
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use broker::trace::TransactionState;
 use plan::config::MirrorTopic;
-use plan::{GroupProtocol, HostId, Plan, ShorterRetention, Sites};
+use plan::trace::HostState;
+use plan::{HostId, Plan, ShorterRetention, Sites};
 use scenarios::model::{AlterTarget, ConfigMap, Failover, Operation};
 
+use crate::{CheckerConfig, Model};
+
 pub use copies::{CopiedPartition, Record};
-pub use flow::{AckedCopy, Flow, FlowPartition, OffsetPair, Pass, Read};
+pub use flow::{AckedCopy, Flow, FlowPartition, OffsetPair, Pass, Read, StateAtLoss};
 pub use groups::{GroupCommit, Jump, MissingOffset, MovableGroup};
-pub use log::{Ack, RecordDigest, SiteLog};
+pub use log::{Ack, LogHistory, LogKey, RecordDigest, SiteLog};
 
 use self::interruptions::Interruptions;
 use self::producers::MovableProducer;
 use super::ContributingEvent;
 use crate::FinalLogs;
-
-/// The committed offsets of groups, by cluster, group and partition. Each has the time since which it is unchanged.
-pub type GroupOffsets = VecMap<(usize, Arc<str>, TopicPartition), (Offset, Instant)>;
 
 /// One failover.
 #[derive(Debug, Clone)]
@@ -56,8 +56,8 @@ pub struct SiteFailover {
     pub interrupted_at: Instant,
     /// When the producers were started on their new cluster.
     pub producers_started: Option<Instant>,
-    /// When the groups were started on their new cluster, and the offsets at that time.
-    pub groups_started: Option<(Instant, GroupOffsets)>,
+    /// When the groups were started on their new cluster.
+    pub groups_started: Option<Instant>,
 }
 
 /// The state of one cluster at the end of a run.
@@ -74,31 +74,28 @@ pub struct FinalCluster {
 }
 
 /// The model of all clusters of a run. It receives their events, and the first cluster's checker receives it at the end.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct SiteModel {
     pub sites: Sites,
-    pub logs: Vec<SiteLog>,
-    /// By cluster, the index of the newest log of each partition.
-    newest: Vec<VecMap<TopicPartition, usize>>,
+    /// The hosts, faults and logs of each cluster. Unlike a checker's instance, these continue after any loss.
+    models: Vec<Model>,
+    histories: VecMap<LogKey, LogHistory>,
     pub flows: Vec<Flow>,
     pub groups: VecMap<Arc<str>, MovableGroup>,
     /// The group of each of their members, standby members included.
     members: VecMap<HostId, Arc<str>>,
-    /// The groups with `group.protocol=streams`, which MirrorMaker does not list.
-    pub streams_groups: VecSet<String>,
+
     transactional: VecSet<HostId>,
     /// The state of each transactional producer id, by cluster.
     transactions: VecMap<(usize, ProducerId), TransactionState>,
     pub producers: VecMap<HostId, MovableProducer>,
-    /// By cluster, the number of its groups that no failover moves.
-    fixed_groups: Vec<usize>,
-    pub offsets: GroupOffsets,
+
     /// By cluster, group and partition, the changes of the committed offset, oldest first.
     pub commits: VecMap<(usize, Arc<str>, TopicPartition), Vec<GroupCommit>>,
     /// The offsets to which an operator has reset a group.
     requested_offsets: VecSet<(Arc<str>, TopicPartition, Offset)>,
-    /// By cluster and its id of a client, the periods in which the client has run.
-    client_runs: VecMap<(usize, HostId), Vec<Range<Instant>>>,
+    /// The periods in which each client has run.
+    client_runs: VecMap<HostId, Vec<Range<Instant>>>,
     /// By cluster and topic, the overrides that the topic was created with, and those that it has now.
     pub configs: VecMap<(usize, String), TopicConfigs>,
     /// The plan of each cluster.
@@ -109,12 +106,11 @@ pub struct SiteModel {
     pub groups_at: Option<usize>,
     /// When each client first received an injected error.
     injected_errors: VecMap<HostId, Instant>,
-    /// The servers that are down, by cluster and its host id.
-    stopped_servers: VecSet<(usize, HostId)>,
+
     /// The time and the number of each event at which an anomaly or a cause can begin.
     events: Vec<(Instant, u64)>,
     /// When a flow last made progress.
-    progress_at: Instant,
+    pub progress_at: Instant,
     /// The following are set at the end of the run.
     pub clusters: Vec<FinalCluster>,
     pub copied: Vec<CopiedPartition>,
@@ -146,9 +142,8 @@ impl TopicConfigs {
 }
 
 impl SiteModel {
-    /// Creates the model for the plan of the first cluster and its sites. `round_trip` is the longest usual one of the
-    /// network; `None` if it is too slow or lossy for time bounds.
-    pub fn new(plan: &Plan, sites: &Sites, round_trip: Option<Duration>) -> SiteModel {
+    /// Creates the model for the plan of the first cluster, its sites, and the configuration of each cluster.
+    pub fn new(plan: &Plan, sites: &Sites, configs: Vec<CheckerConfig>) -> SiteModel {
         let plans = Vec::from_iter(plan.clusters().cloned());
         let flows = sites.mirrors.iter().map(|mirror| Flow {
             name: sites.flow_name(mirror),
@@ -156,72 +151,29 @@ impl SiteModel {
             topics: VecMap::new(),
             partitions: VecMap::new(),
             requests: Vec::new(),
-            interruptions: Interruptions::new(mirror, &plans, round_trip),
-            running: VecSet::new(),
-            inactive: VecMap::new(),
+            interruptions: Interruptions::new(mirror, &plans, &configs[0]),
+            at_loss: VecMap::new(),
             transactions: VecMap::new(),
         });
-        let mut groups: VecMap<Arc<str>, MovableGroup> = VecMap::new();
-        for member in plan.movable_members().filter(|member| !plan.standby.contains(&member.host)) {
-            let (group, config) =
-                (groups.entry(member.group.as_str().into()).or_default(), &member.config.typed().consumer);
-            group.topics.extend(member.topics.iter().cloned());
-            group.reset_policy =
-                group.reset_policy.take().or(config.skipping_reset_policy().map(|policy| policy.to_string()));
-        }
-        let members = plan.movable_members().chain(sites.all.iter().flat_map(|site| &site.standby_members));
-        let producers =
-            plan.producers.iter().chain(sites.all.iter().flat_map(|site| &site.standby_producers));
-        let streams = plan
-            .clusters()
-            .flat_map(|cluster| &cluster.members)
-            .filter(|one| one.config.typed().consumer.protocol == GroupProtocol::Streams);
-        let mut fixed_groups = Vec::from_iter(plan.clusters().map(|cluster| {
-            let own = cluster.members.iter().filter(|member| !cluster.moved_clients.contains(&member.host));
-            let applications = cluster.applications.iter().map(|application| &application.group);
-            VecSet::from_iter(
-                own.map(|member| &member.group).chain(cluster.share_groups.keys()).chain(applications),
-            )
-            .len()
-        }));
-        fixed_groups[0] -= groups.len();
-        SiteModel {
+        let mut model = SiteModel {
             sites: sites.clone(),
-            logs: Vec::new(),
-            newest: vec![VecMap::new(); sites.all.len()],
             flows: flows.collect(),
-            groups,
-            members: members.map(|member| (member.host, member.group.as_str().into())).collect(),
-            streams_groups: streams.map(|member| member.group.clone()).collect(),
-            transactional: VecSet::new(),
-            transactions: VecMap::new(),
-            producers: producers
-                .filter(|one| one.records.is_none())
-                .map(|one| (one.host, Default::default()))
-                .collect(),
-            fixed_groups,
-            offsets: VecMap::new(),
-            commits: VecMap::new(),
-            configs: VecMap::new(),
-            plans,
-            lost: VecMap::new(),
-            failovers: Vec::new(),
-            groups_at: None,
-            stopped_servers: VecSet::new(),
-            events: Vec::new(),
-            injected_errors: VecMap::new(),
-            client_runs: VecMap::new(),
-            requested_offsets: VecSet::new(),
-            progress_at: Instant::ZERO,
-            clusters: Vec::new(),
-            copied: Vec::new(),
-            completed_at: None,
+            groups: MovableGroup::all(plan, &configs[0]),
+            ..SiteModel::default()
+        };
+        for (own, config) in plans.iter().zip(configs) {
+            model.models.push(Model::new(CheckerConfig { recent_records: None, ..config }));
+            let can_move = |host| !plan.is_foreign(host) || own.moved_clients.contains(&host);
+            for (group, host, _) in own.all_members().filter(|(_, host, _)| can_move(*host)) {
+                model.members.insert(host, group.as_str().into());
+            }
+            for producer in
+                own.producers.iter().filter(|producer| producer.records.is_none() && can_move(producer.host))
+            {
+                model.producers.insert(producer.host, MovableProducer::default());
+            }
         }
-    }
-
-    /// Returns the clusters and flows of the plan.
-    pub fn sites(&self) -> &Sites {
-        &self.sites
+        SiteModel { plans, ..model }
     }
 
     /// Returns whether the site of a cluster is gone.
@@ -232,19 +184,60 @@ impl SiteModel {
     /// Returns the number of groups that were on a site when it was lost, and have not moved since.
     pub fn lost_readers(&self) -> usize {
         let movable = if self.is_lost(self.groups_at.unwrap_or(0)) { self.groups.len() } else { 0 };
-        self.lost.keys().map(|cluster| self.fixed_groups[*cluster]).sum::<usize>() + movable
+        let mut fixed = VecSet::new();
+        for cluster in self.lost.keys() {
+            let plan = &self.plans[*cluster];
+            let own = plan.all_members().filter(|(_, host, _)| !self.members.contains_key(host));
+            fixed.extend(own.map(|(group, ..)| (cluster, group)));
+            fixed.extend(plan.applications.iter().map(|application| (cluster, &application.group)));
+        }
+        fixed.len() + movable
     }
 
     /// Notes the loss of a site by this fault.
     pub fn lose_site(&mut self, cluster: usize, fault: ContributingEvent) {
+        for index in 0..self.flows.len() {
+            let flow = &self.flows[index];
+            if flow.planned.from == cluster && !self.is_lost(cluster) {
+                let partitions = self.newest_logs(cluster).map(|log| &log.model.id.partition);
+                let states =
+                    partitions.map(|partition| (partition.clone(), self.state_of(flow, partition))).collect();
+                self.flows[index].at_loss = states;
+            }
+        }
         let at = self.lost.entry(cluster).or_insert(fault).at;
         self.track_availability(at);
         for (&(own, producer), state) in &self.transactions {
             if (own, *state) == (cluster, TransactionState::PrepareCommit) {
-                let logs = self.logs.iter_mut().filter(|log| log.cluster == cluster);
-                logs.for_each(|log| log.commit_without_marker(producer));
+                for (_, log) in self.histories.iter_mut().filter(|(key, _)| key.cluster == cluster) {
+                    log.committing.push(producer);
+                }
             }
         }
+    }
+
+    fn state_of(&self, flow: &Flow, partition: &TopicPartition) -> StateAtLoss {
+        let is_active = |node: &HostId| self.models[0].is_running(*node);
+        let copy = self.target_log(flow, partition).map(|log| self.log(log).model);
+        let (target, state) = (&self.models[flow.planned.to], copy.and_then(|log| log.partition.as_ref()));
+        StateAtLoss {
+            has_task: match flow.partitions.get(partition) {
+                Some(own) => {
+                    own.passes.iter().any(|pass| pass.is_running() && pass.host.iter().any(is_active))
+                }
+                None => flow.planned.nodes.iter().any(is_active),
+            },
+            has_leader: copy
+                .and_then(|log| target.leader_of(log))
+                .is_some_and(|host| target.is_running(host)),
+            is_below_min_isr: state
+                .is_some_and(|state| state.leader.is_some() && (state.isr.len() as i32) < state.min_isr),
+        }
+    }
+
+    /// Returns whether every node of a flow is down.
+    pub fn has_no_node(&self, flow: &Flow) -> bool {
+        flow.planned.nodes.iter().all(|node| self.models[0].cluster().state(*node) == HostState::Down)
     }
 
     /// Notes the start of a failover from a cluster.
@@ -269,29 +262,30 @@ impl SiteModel {
 
     /// Notes that the current failover starts the groups on this cluster.
     pub fn start_groups(&mut self, cluster: usize, now: Instant) {
-        self.failovers
-            .last_mut()
-            .into_iter()
-            .for_each(|last| last.groups_started = Some((now, self.offsets.clone())));
+        if let Some(last) = self.failovers.last_mut() {
+            last.groups_started = Some(now);
+        }
+        self.discard_open_transactions();
         self.groups_at = Some(cluster);
         for group in self.groups.values_mut() {
             group.caught_up.clear();
             group.first_positions.clear();
-            (group.exit, group.is_resuming) = (None, true);
+            (group.has_exited, group.is_resuming) = (false, true);
         }
     }
 
     /// Completes the model with the final state of each cluster. `completed_at` is the time of the end, unless the run
     /// was stopped before it had settled.
     pub fn finish(&mut self, mut clusters: Vec<FinalCluster>, completed_at: Option<Instant>) {
-        for log in self.logs.iter_mut().filter(|log| !log.is_deleted) {
-            log.digests = clusters[log.cluster].digests.remove(&log.id.partition).unwrap_or_default();
-            log.finish(clusters[log.cluster].logs.remove(&log.id.partition));
+        for (key, log) in self.histories.iter_mut().filter(|(_, log)| log.deleted_at.is_none()) {
+            let partition = &self.models[key.cluster].log(key.index).id.partition;
+            log.digests = clusters[key.cluster].digests.remove(partition).unwrap_or_default();
+            log.finish(clusters[key.cluster].logs.remove(partition));
         }
         (self.clusters, self.completed_at) = (clusters, completed_at);
         let mut copied = Vec::new();
-        for (cluster, partitions) in self.newest.iter().enumerate() {
-            for partition in partitions.keys() {
+        for cluster in 0..self.models.len() {
+            for partition in self.models[cluster].newest.keys() {
                 let flows = self.flows_of(cluster, partition).map(Some);
                 let original = (!self.lost.is_empty() || !self.failovers.is_empty()).then_some(None);
                 copied.extend(flows.chain(original).map(|flow| self.join(cluster, partition, flow)));
@@ -369,9 +363,9 @@ impl SiteModel {
     }
 
     /// Returns the log of one of a flow's own topics, if it exists.
-    pub fn log_of_topic(&self, flow: &Flow, topic: &MirrorTopic) -> Option<&SiteLog> {
+    pub fn log_of_topic(&self, flow: &Flow, topic: &MirrorTopic) -> Option<SiteLog<'_>> {
         let cluster = if topic.is_on_source { flow.planned.from } else { flow.planned.to };
-        Some(&self.logs[self.log_of(cluster, &TopicPartition::new(topic.name.as_str(), 0))?])
+        Some(self.log(self.log_of(cluster, &TopicPartition::new(topic.name.as_str(), 0))?))
     }
 
     /// Returns the logs that a partition has had, oldest first.
@@ -379,15 +373,30 @@ impl SiteModel {
         &'a self,
         cluster: usize,
         partition: &'a TopicPartition,
-    ) -> impl Iterator<Item = &'a SiteLog> {
-        self.logs.iter().filter(move |log| log.cluster == cluster && log.id.partition == *partition)
+    ) -> impl Iterator<Item = SiteLog<'a>> {
+        self.logs(cluster).filter(move |log| log.id.partition == *partition)
     }
 
-    fn log_of(&self, cluster: usize, partition: &TopicPartition) -> Option<usize> {
-        self.newest[cluster].get(partition).copied()
+    /// Returns a log with its history.
+    pub fn log(&self, key: LogKey) -> SiteLog<'_> {
+        SiteLog { key, model: self.models[key.cluster].log(key.index), history: &self.histories[&key] }
     }
 
-    pub fn target_log(&self, flow: &Flow, partition: &TopicPartition) -> Option<usize> {
+    /// Returns the logs of a cluster's topics, deleted ones included.
+    pub fn logs(&self, cluster: usize) -> impl Iterator<Item = SiteLog<'_>> {
+        self.histories.keys().filter(move |key| key.cluster == cluster).map(|key| self.log(*key))
+    }
+
+    fn newest_logs(&self, cluster: usize) -> impl Iterator<Item = SiteLog<'_>> {
+        self.logs(cluster).filter(move |log| self.log_of(cluster, &log.id.partition) == Some(log.key))
+    }
+
+    fn log_of(&self, cluster: usize, partition: &TopicPartition) -> Option<LogKey> {
+        Some(LogKey { cluster, index: self.models[cluster].log_of(partition)? })
+            .filter(|key| self.histories.contains_key(key))
+    }
+
+    pub fn target_log(&self, flow: &Flow, partition: &TopicPartition) -> Option<LogKey> {
         self.log_of(flow.planned.to, &flow.copy_of(partition)?)
     }
 }

@@ -4,35 +4,50 @@ use std::sync::Arc;
 
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LogId, Offset, TopicPartition};
+use broker::share::ShareEvent;
 use broker::time::Instant;
 use broker::trace::{MetadataEvent, Observation};
-use plan::history::{Acks, HistoryEvent, MirrorEvent, PositionReason};
+use plan::history::{Acks, HistoryEvent, MirrorEvent, PositionReason, ShareMemberEvent};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, MirrorConfig};
 
-use super::flow::{AckedCopy, Flow, Read};
+use super::flow::{AckedCopy, Read};
 use super::groups::{Delivery, GroupCommit, Jump};
-use super::{Ack, SiteLog, SiteModel, TopicConfigs};
-use crate::ContributingEvent;
+use super::{Ack, LogKey, SiteModel, TopicConfigs};
+use crate::{ContributingEvent, Step};
 
 impl SiteModel {
     /// Processes an event of a cluster, or of a client that uses it.
     pub fn observe(&mut self, cluster: usize, event: &TraceEvent) {
         self.advance_time(event);
+        let mut step = Step::default();
+        if !matches!(event.data, EventData::Client(_)) {
+            self.models[cluster].observe(event, &mut step);
+        }
         match (&event.data, event.host) {
-            (
-                EventData::Node(Observation::OffsetCommitAccepted {
-                    group, partition, offset, member, ..
-                }),
-                _,
-            ) => {
-                let known = self
-                    .offsets
-                    .entry((cluster, group.clone(), partition.clone()))
-                    .or_insert((*offset, event.at));
-                if known.0 != *offset {
-                    *known = (*offset, event.at);
-                }
+            (EventData::Node(observation), _) => self.on_node_event(cluster, event, observation, &step),
+            (EventData::Client(HistoryEvent::Mirror(data)), Some(host)) => {
+                self.on_mirror_event(host, event, data)
+            }
+            (EventData::Client(data), Some(host)) => self.on_client_event(cluster, host, event, data),
+            (EventData::World(data), Some(host)) => self.on_process_event(host, event, data),
+            (_, None) => {}
+        }
+        self.track_interruptions(cluster, event, &step);
+    }
+
+    fn on_node_event(&mut self, cluster: usize, event: &TraceEvent, observation: &Observation, step: &Step) {
+        if let Some(index) = step.log
+            && let log = self.models[cluster].log(index)
+            && !log.id.is_metadata()
+        {
+            self.histories.entry(LogKey { cluster, index }).or_default().observe(event, step, log);
+        }
+        match observation {
+            Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
+                self.on_metadata(cluster, event, record)
+            }
+            Observation::OffsetCommitAccepted { group, partition, offset, member, .. } => {
                 let Some(log) = self.log_of(cluster, partition) else { return };
                 let commits = self.commits.entry((cluster, group.clone(), partition.clone())).or_default();
                 if commits.last().is_none_or(|last| (last.offset, last.log) != (Some(*offset), log)) {
@@ -40,53 +55,76 @@ impl SiteModel {
                         && !self.requested_offsets.contains(&(group.clone(), partition.clone(), *offset));
                     commits.push(GroupCommit { offset: Some(*offset), log, is_by_mirror, at: event.at });
                 }
-                if cluster == 0 && self.groups_at.is_none() {
-                    self.groups
-                        .get_mut(group)
-                        .into_iter()
-                        .for_each(|group| _ = group.passed.insert(log, *offset));
+                if cluster == 0
+                    && self.groups_at.is_none()
+                    && let Some(group) = self.groups.get_mut(group)
+                {
+                    group.passed.insert(log, *offset);
                 }
             }
-            (EventData::Node(Observation::OffsetForgotten { group, partition }), _) => {
-                self.offsets.remove(&(cluster, group.clone(), partition.clone()));
-                self.forget_commits(event.at, |key| (key.0, &key.1, &key.2) == (cluster, group, partition));
+            Observation::OffsetForgotten { group, partition } => {
+                self.forget_commits(event.at, |key| (key.0, &key.1, &key.2) == (cluster, group, partition))
             }
-            (EventData::Node(Observation::GroupDeleted { group }), _) => {
+            Observation::GroupDeleted { group } => {
                 self.forget_commits(event.at, |key| (key.0, &key.1) == (cluster, group))
             }
-            (
-                EventData::Node(Observation::TransactionChanged {
-                    transactional_id, producer_id, state, ..
-                }),
-                _,
-            ) => {
-                self.transactions.insert((cluster, *producer_id), *state);
-                let Some((source, task)) = MirrorConfig::task_of(transactional_id) else {
-                    return;
-                };
-                let is_own = |flow: &&mut Flow| {
-                    flow.planned.to == cluster && self.sites.all[flow.planned.from].name == source
-                };
-                if let Some(flow) = self.flows.iter_mut().find(is_own) {
-                    flow.on_transaction(task, *state, event.at);
-                }
+            Observation::Share(share) if cluster == self.groups_at.unwrap_or(0) => {
+                _ = self.on_share_event(cluster, event, share)
             }
-            (EventData::Node(observation), host) => {
-                if let Some(id) = SiteLog::subject(observation) {
-                    let log = self.log_with_id(cluster, id);
-                    self.logs[log].observe(host, observation, event.at);
-                    if self.logs[log].losses.last() == Some(&event.at) {
-                        self.track_availability(event.at);
+            Observation::TransactionChanged { transactional_id, producer_id, state, .. } => {
+                self.transactions.insert((cluster, *producer_id), *state);
+                let Some((source, task)) = MirrorConfig::task_of(transactional_id) else { return };
+                for flow in &mut self.flows {
+                    if flow.planned.to == cluster && self.sites.all[flow.planned.from].name == source {
+                        flow.on_transaction(task, *state, event.at);
                     }
                 }
             }
-            (EventData::Client(HistoryEvent::Mirror(data)), Some(host)) => {
-                self.on_mirror_event(host, event, data)
+            _ => {}
+        }
+    }
+
+    /// Follows the start offset of a share-partition, which the checks of its cluster verify.
+    fn on_share_event(&mut self, cluster: usize, event: &TraceEvent, share: &ShareEvent) -> Option<()> {
+        let (id, model, partition) = (&share.group, &self.models[cluster], &share.log.partition);
+        let log = LogKey { cluster, index: model.index_of(&share.log)? };
+        let key = (id.clone(), log.index);
+        let start = model.first_share_start(&key)?;
+        if self.groups_at.is_none() || start == 0 {
+            self.groups.get_mut(id)?.passed.insert(log, model.shares().partitions.get(&key)?.max_start);
+        } else if !self.groups.get(id)?.first_positions.contains_key(&log) {
+            let jump = self.jump(
+                cluster,
+                (partition, start),
+                event,
+                &format!("share.auto.offset.reset moves group {id}"),
+            )?;
+            let group = self.groups.get_mut(id)?;
+            group.first_positions.insert(log, (start, event.at));
+            group.resets.push(jump);
+        }
+        if self.groups[id].is_resuming && self.has_group_caught_up(cluster, id) {
+            self.groups.get_mut(id)?.resume(event.at);
+        }
+        Some(())
+    }
+
+    fn on_process_event(&mut self, host: HostId, event: &TraceEvent, data: &WorldEvent) {
+        match data {
+            WorldEvent::ErrorInjected { .. } => _ = self.injected_errors.entry(host).or_insert(event.at),
+            WorldEvent::Started { .. } => {
+                self.client_runs.entry(host).or_default().push(event.at..Instant::NEVER)
             }
-            (EventData::Client(data), Some(host)) => self.on_client_event(cluster, host, event, data),
-            (EventData::World(data), _) => {
-                self.on_world_event(cluster, event, data);
-                self.track_interruptions(cluster, event, data);
+            WorldEvent::Stopped { kind } if *kind != StopKind::End => {
+                if let Some(run) = self.client_runs.entry(host).or_default().last_mut() {
+                    run.end = run.end.min(event.at);
+                }
+                for flow in &mut self.flows {
+                    flow.stop(event, None, None);
+                }
+                if let Some(group) = self.members.get(&host).and_then(|id| self.groups.get_mut(id)) {
+                    group.has_exited |= kind.is_error_exit();
+                }
             }
             _ => {}
         }
@@ -116,8 +154,7 @@ impl SiteModel {
     }
 
     /// Processes the first report of a committed metadata record.
-    pub fn observe_metadata(&mut self, cluster: usize, event: &TraceEvent) {
-        let EventData::Node(Observation::MetadataCommitted { record, .. }) = &event.data else { return };
+    fn on_metadata(&mut self, cluster: usize, event: &TraceEvent, record: &MetadataEvent) {
         match record {
             MetadataEvent::TopicCreated { topic, .. } => {
                 self.configs.entry((cluster, topic.clone())).or_default().created_at = event.at;
@@ -126,16 +163,14 @@ impl SiteModel {
                     flow.topics.extend(copy.map(|copy| (topic.as_str().into(), copy.into())));
                 }
             }
-            MetadataEvent::PartitionChanged { log, state, .. } => {
-                let log = self.log_with_id(cluster, log);
-                self.logs[log].on_partition_changed(state, event.at);
-            }
-            MetadataEvent::TopicDeleted { topic, topic_id } => {
+
+            MetadataEvent::TopicDeleted { topic, .. } => {
                 self.configs.remove(&(cluster, topic.clone()));
-                self.offsets.retain(|(own, _, partition), _| *own != cluster || *partition.topic != **topic);
-                let own =
-                    self.logs.iter_mut().filter(|log| (log.cluster, log.id.topic_id) == (cluster, *topic_id));
-                own.for_each(|log| log.on_deleted(event.at));
+                for (key, log) in self.histories.iter_mut() {
+                    if self.models[key.cluster].log(key.index).is_deleted {
+                        log.deleted_at.get_or_insert(event.at);
+                    }
+                }
             }
             MetadataEvent::ConfigChanged { resource, name, value } => {
                 let Some(topic) = resource.topic() else { return };
@@ -147,62 +182,6 @@ impl SiteModel {
                     configs.deleted.extend(configs.current.remove_entry(name));
                 }
                 configs.history.push((event.at, configs.current.clone()));
-            }
-            _ => return,
-        }
-        self.track_availability(event.at);
-    }
-
-    fn log_with_id(&mut self, cluster: usize, id: &LogId) -> usize {
-        let newest =
-            self.log_of(cluster, &id.partition).filter(|log| self.logs[*log].id.topic_id == id.topic_id);
-        let known =
-            newest.or_else(|| self.logs.iter().position(|log| log.cluster == cluster && log.id == *id));
-        known.unwrap_or_else(|| {
-            self.newest[cluster].insert(id.partition.clone(), self.logs.len());
-            self.logs.push(SiteLog::new(cluster, id.clone()));
-            self.logs.len() - 1
-        })
-    }
-
-    fn on_world_event(&mut self, cluster: usize, event: &TraceEvent, data: &WorldEvent) {
-        if matches!(data, WorldEvent::Stopped { .. }) {
-            let own = self.logs.iter_mut().filter(|log| log.cluster == cluster);
-            own.for_each(|log| log.on_host_stopped(event.host, event.at));
-        }
-        if let Some(host) = event.host {
-            let runs =
-                self.client_runs.entry((cluster, self.sites.all[cluster].ids.to_cluster(host))).or_default();
-            match (data, runs.last_mut()) {
-                (WorldEvent::ErrorInjected { .. }, _) => {
-                    _ = self.injected_errors.entry(host).or_insert(event.at)
-                }
-                (WorldEvent::Started { .. }, _) => runs.push(event.at..Instant::NEVER),
-                (WorldEvent::Stopped { .. }, Some(run)) => run.end = run.end.min(event.at),
-                _ => {}
-            }
-        }
-        let mut flow =
-            event.host.and_then(|host| self.flows.iter_mut().find(|flow| flow.planned.nodes.contains(&host)));
-        if let (Some(flow), Some(node)) = (&mut flow, event.host)
-            && !self.lost.contains_key(&flow.planned.from)
-        {
-            flow.on_process_event(node, data, event.at);
-        }
-        match (data, flow) {
-            (WorldEvent::Stopped { kind: StopKind::End }, _) => {}
-            (WorldEvent::Started { .. }, Some(flow)) => flow.running.extend(event.host),
-            (WorldEvent::Stopped { .. }, Some(flow)) => {
-                flow.stop(event, None, None);
-                flow.running.retain(|host| Some(*host) != event.host);
-            }
-            (WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } }, None)
-                if kind.is_error_exit() =>
-            {
-                if let Some(group) = event.host.and_then(|host| self.groups.get_mut(self.members.get(&host)?))
-                {
-                    group.exit = Some(reason.to_string());
-                }
             }
             _ => {}
         }
@@ -234,7 +213,7 @@ impl SiteModel {
                     own.passes.iter().rposition(|pass| pass.host == event.host && pass.reset_to.is_none());
                 let Some(pass) = started else { return };
                 own.copies.extend(records.iter().map(|&record| AckedCopy { record, log, pass, at }));
-                if self.flows_of(self.logs[log].cluster, &self.logs[log].id.partition).next().is_some() {
+                if self.flows_of(log.cluster, &self.log(log).id.partition).next().is_some() {
                     let acks = records.iter().map(|one| Ack {
                         offset: one.downstream,
                         value: one.value,
@@ -242,7 +221,7 @@ impl SiteModel {
                         is_transactional,
                         is_copy: true,
                     });
-                    self.logs[log].acks.extend(acks);
+                    self.histories.entry(log).or_default().acks.extend(acks);
                 }
                 self.progress_at = at;
             }
@@ -258,7 +237,11 @@ impl SiteModel {
             HistoryEvent::TransactionBegun => _ = self.transactional.insert(host),
             HistoryEvent::Acked { partition, acks: Acks::None, values, .. } => {
                 let Some(log) = self.log_of(cluster, partition) else { return };
-                self.logs[log].sent_without_acks.extend(values.iter().map(|value| (*value, event.at)));
+                self.histories
+                    .entry(log)
+                    .or_default()
+                    .sent_without_acks
+                    .extend(values.iter().map(|value| (*value, event.at)));
             }
             HistoryEvent::Acked { partition, base_offset: Some(base), values, .. } => {
                 let Some(log) = self.log_of(cluster, partition) else { return };
@@ -270,7 +253,7 @@ impl SiteModel {
                     is_transactional,
                     is_copy: false,
                 });
-                self.logs[log].acks.extend(acks);
+                self.histories.entry(log).or_default().acks.extend(acks);
             }
             HistoryEvent::ResetRequested { group, offsets, .. } => {
                 for (partition, offset) in offsets {
@@ -287,6 +270,7 @@ impl SiteModel {
                 }
             }
             HistoryEvent::Polled { partition, .. }
+            | HistoryEvent::Share(ShareMemberEvent::Polled { log: LogId { partition, .. }, .. })
             | HistoryEvent::CaughtUp { partition, .. }
             | HistoryEvent::Positioned { partition, .. } => {
                 self.on_member_event(cluster, (host, partition), event, data);
@@ -304,13 +288,10 @@ impl SiteModel {
         partition: &TopicPartition,
         offset: Offset,
     ) -> bool {
-        let logs = || self.logs.iter().enumerate().filter(|(_, log)| log.cluster == cluster);
-        let has_lost_offsets =
-            logs().any(|(_, log)| !log.losses.is_empty() && *log.id.partition.topic == *OFFSETS_TOPIC);
-        let mut deleted = logs().filter(|(_, log)| log.is_deleted && log.id.partition == *partition);
-        deleted.any(|(index, _)| {
+        let has_lost_offsets = self.models[cluster].logs_of(OFFSETS_TOPIC).any(|log| !log.forks.is_empty());
+        self.logs_of(cluster, partition).filter(|log| log.is_deleted).any(|log| {
             let commits =
-                self.commits_of(cluster, group, partition).iter().filter(|commit| commit.log == index);
+                self.commits_of(cluster, group, partition).iter().filter(|commit| commit.log == log.key);
             let mut offsets = commits.rev().filter_map(|commit| commit.offset);
             if has_lost_offsets { offsets.any(|own| own == offset) } else { offsets.next() == Some(offset) }
         })
@@ -328,7 +309,8 @@ impl SiteModel {
             self.groups.get_mut(id)?.first_positions.entry(log).or_insert((*offset, event.at));
         }
         match data {
-            HistoryEvent::Polled { records, .. } => {
+            HistoryEvent::Polled { records, .. }
+            | HistoryEvent::Share(ShareMemberEvent::Polled { records, .. }) => {
                 self.groups.get_mut(id)?.deliveries.push(Delivery {
                     log,
                     records: records.clone(),

@@ -1,44 +1,43 @@
 //! Whether the flows and the moved groups have caught up. A planned failover and the end of a run wait for that.
 
+use broker::collections::VecSet;
 use broker::time::Instant;
 
-use super::SiteLog;
-use super::{Flow, SiteModel};
+use super::{Flow, SiteLog, SiteModel};
 
 /// How many of a partition's last acknowledgements and copies are examined. Those of several writers interleave.
 const RECENT: usize = 1_000;
 
 impl SiteModel {
-    /// Returns when a flow last copied a record.
-    pub fn progress_at(&self) -> Instant {
-        self.progress_at
-    }
-
     /// Returns whether the flows that `is_selected` by their source and target have copied all that they can.
     pub fn have_flows_caught_up(&self, is_selected: impl Fn(usize, usize) -> bool) -> bool {
         let mut flows = self.flows.iter().filter(|flow| is_selected(flow.planned.from, flow.planned.to));
         flows.all(|flow| {
-            let mut logs = self.newest[flow.planned.from].values().map(|log| &self.logs[*log]);
+            let mut logs = self.newest_logs(flow.planned.from);
             self.is_lost(flow.planned.to) || logs.all(|log| self.has_copied(flow, log))
         })
     }
 
-    fn has_copied(&self, flow: &Flow, log: &SiteLog) -> bool {
+    fn has_copied(&self, flow: &Flow, log: SiteLog<'_>) -> bool {
         let history = flow.partitions.get(&log.id.partition);
-        let is_wanted =
-            |offset, value| log.has_kept(offset, value) && !log.is_aborted(offset) && !log.is_removed(offset);
-        let recent = log.acks.iter().rev().filter(|ack| is_wanted(ack.offset, ack.value)).take(RECENT);
+        let is_wanted = |offset, value| {
+            log.has_kept(offset, value) && !log.is_aborted(offset) && log.removed_at(offset).is_none()
+        };
+        let recent =
+            log.history.acks.iter().rev().filter(|ack| is_wanted(ack.offset, ack.value)).take(RECENT);
         let newest = recent.max_by_key(|ack| ack.offset);
         // The offsets of records with `acks=0` are unknown, but below this one.
-        let unacknowledged_end = log.non_idempotent_end.min(log.high_watermark);
-        let last = match self.is_lost(log.cluster) {
+        let last_plain = log.batches_from(log.start).rfind(|batch| batch.producer_id < 0);
+        let unacknowledged_end = last_plain.map_or(0, |batch| batch.end().min(log.committed.end()));
+        let last = match self.is_lost(log.key.cluster) {
             _ if !flow.topics.contains_key(&log.id.partition.topic) => None,
             true => history
                 .and_then(|own| own.reads.last().filter(|read| own.passes[read.pass].is_running()))
                 .map(|read| read.value),
             false
-                if !log.sent_without_acks.is_empty()
-                    && !log.is_removed(unacknowledged_end - 1)
+                if !log.history.sent_without_acks.is_empty()
+                    && !log.is_deleted
+                    && log.start < unacknowledged_end
                     && newest.is_none_or(|ack| ack.offset < unacknowledged_end) =>
             {
                 match history.and_then(|own| own.reads.last()) {
@@ -52,7 +51,7 @@ impl SiteModel {
         let mut copies = history.copies.iter().rev().take(RECENT).filter(|copy| copy.record.value == last);
         history.failure().is_some()
             || copies.any(|copy| {
-                !flow.config().is_exactly_once || self.logs[copy.log].is_committed(copy.record.downstream)
+                !flow.config().is_exactly_once || self.log(copy.log).is_committed(copy.record.downstream)
             })
     }
 
@@ -62,42 +61,47 @@ impl SiteModel {
         let Some(flow) = flow.filter(|flow| flow.config().syncs_group_offsets && !self.is_lost(from)) else {
             return true;
         };
-        let own = self
-            .offsets
-            .iter()
-            .filter(|((cluster, group, _), _)| *cluster == from && self.groups.contains_key(group));
-        own.filter(|((_, group, _), _)| flow.config().mirrors_group(group)).all(
-            |((_, group, partition), (offset, _))| {
-                let copies = flow.partitions.get(partition).into_iter().flat_map(|own| &own.copies);
-                let last_read = copies.map(|copy| copy.record).rfind(|copy| copy.upstream < *offset);
-                let translated =
-                    flow.copy_of(partition).and_then(|copy| self.offsets.get(&(to, group.clone(), copy)));
-                last_read.is_none_or(|last| {
-                    translated.is_some_and(|(translated, _)| *translated > last.downstream)
-                })
-            },
-        )
+        self.commits.keys().all(|(cluster, group, partition)| {
+            if *cluster != from
+                || !self.groups.contains_key(group)
+                || !flow.config().mirrors_group(group)
+                || self.is_streams_group(flow, group)
+            {
+                return true;
+            }
+            let offset = self.offset_at(from, group, partition, Instant::NEVER);
+            let copies = flow.partitions.get(partition).into_iter().flat_map(|own| &own.copies);
+            let last_read = copies.map(|copy| copy.record).rfind(|copy| Some(copy.upstream) < offset);
+            let translated =
+                flow.copy_of(partition).and_then(|copy| self.offset_at(to, group, &copy, Instant::NEVER));
+            last_read.is_none_or(|last| translated > Some(last.downstream))
+        })
     }
 
     /// Returns whether the movable groups have read their partitions on a cluster to the end, as far as they can.
     pub fn have_groups_caught_up(&self, cluster: usize) -> bool {
         self.is_lost(cluster)
-            || self
-                .groups
-                .iter()
-                .all(|(id, group)| group.exit.is_some() || self.has_group_caught_up(cluster, id))
+            || self.groups.iter().all(|(id, group)| group.has_exited || self.has_group_caught_up(cluster, id))
     }
 
     pub(super) fn has_group_caught_up(&self, cluster: usize, id: &str) -> bool {
-        let (group, members) = (&self.groups[id], &self.sites.all[cluster].standby_members);
-        let is_read = |topic: &str| match self.groups_at {
-            Some(_) => members.iter().any(|one| one.group == id && one.topics.iter().any(|own| own == topic)),
-            None => group.topics.contains(topic),
-        };
-        let mut logs = self.newest[cluster].iter().filter(|(partition, _)| is_read(&partition.topic));
-        logs.all(|(_, log)| {
-            self.logs[*log].is_deleted
-                || group.caught_up.get(log).copied().unwrap_or(0) >= self.logs[*log].high_watermark
-        })
+        let (plan, model) = (&self.plans[cluster], &self.models[cluster]);
+        let members = plan.all_members().filter(|(group, host, _)| {
+            *group == id
+                && !plan.standby.contains(host)
+                && plan.moved_clients.contains(host) == self.groups_at.is_some()
+        });
+        let topics = VecSet::from_iter(members.flat_map(|(.., topics)| topics).map(String::as_str));
+        self.logs(cluster).filter(|log| !log.is_deleted && topics.contains(&*log.id.partition.topic)).all(
+            |log| {
+                let end = log.committed.end();
+                match model.shares().partitions.get(&(id.into(), log.key.index)) {
+                    Some(share) => {
+                        share.max_start >= end || log.first_readable(share.max_start, end, true).is_none()
+                    }
+                    None => self.groups[id].caught_up.get(&log.key).copied().unwrap_or(0) >= end,
+                }
+            },
+        )
     }
 }
