@@ -99,6 +99,8 @@ impl AnomalyKind {
 pub enum Reader {
     /// Every consumer that is in no group.
     Standalone,
+    /// One consumer that is in no group.
+    Consumer(HostId),
     /// Every reader with `isolation.level=read_committed`.
     ReadCommitted,
     /// The members of this group.

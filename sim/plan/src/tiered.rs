@@ -31,6 +31,11 @@ fn check_zookeeper_mode(scenario: &Scenario) -> Result<(), PlanError> {
     let mut configs = Vec::from_iter(scenario.topics.iter().map(|topic| (&topic.config, topic.span)));
     for fault in &scenario.faults {
         if let FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } = &fault.action {
+            if config.get("remote.storage.enable").is_some_and(|value| value == "false") {
+                let reason =
+                    "turning tiered storage off is not simulated with ZooKeeper: use KRaft".to_owned();
+                return Err(PlanError::TieredStorage { reason, span: Some(fault.span) });
+            }
             configs.push((config, fault.span));
         }
     }

@@ -60,6 +60,11 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "without faults, exactly one broker acts as the ZooKeeper controller",
         "KAFKA-3083, KAFKA-13461",
     ),
+    zk_row::<OfZkController<zk_mode::ControllerActs>>(
+        "controller-acts",
+        "the ZooKeeper controller shrinks ISRs, ends reassignments and elects preferred leaders when that is due, and not before",
+        "KafkaController, KIP-455",
+    ),
     zk_row::<Converges<zk_mode::BrokerViews>>(
         "broker-views-converge",
         "without faults, every broker's roles and metadata are those in ZooKeeper",

@@ -77,24 +77,36 @@ fn has_follower_below(log: &LogModel, offset: Offset, model: &Model) -> bool {
     })
 }
 
-/// Returns whether some reader of a log is not known to have reached an offset.
-fn has_reader_below(index: usize, offset: Offset, model: &Model) -> bool {
+/// Applies a block to each reader of a log that is not known to have reached an offset.
+fn block_readers_below(block: &Blocking, index: usize, offset: Offset, model: &Model) -> Vec<Blocking> {
     let (config, log) = (model.config(), model.log(index));
-    let partition = &log.id.partition;
+    let (partition, topic) = (&log.id.partition, &log.id.partition.topic);
     let position = |host: &HostId| model.client(*host).reads.get(&index)?.position;
     let share_start = |id: &Arc<str>| {
         Some(model.shares().partitions.get(&(id.clone(), index))?.loads.get(&model.leader_of(log)?)?.start)
     };
-    let consumers = config.consumers.iter().filter(|consumer| consumer.reads(partition));
-    let groups = config.groups.values().filter(|group| group.subscribes_to(&partition.topic));
-    let share_groups = config.share_groups.iter().filter(|(_, group)| group.subscribes_to(&partition.topic));
-    let mut positions = (consumers.map(|consumer| position(&consumer.host)))
-        .chain(groups.map(|group| group.members.iter().filter_map(position).min()))
-        .chain(share_groups.map(|(id, _)| share_start(id)));
-    // The consumers that restore stores, and those of MirrorMaker, report no positions here.
-    config.has_streams()
-        || config.settings.has_mirrored_topics
-        || positions.any(|position| position < Some(offset))
+    let mut readers = Vec::new();
+    for consumer in config.consumers.iter().filter(|consumer| consumer.reads(partition)) {
+        readers.push((Reader::Consumer(consumer.host), position(&consumer.host)));
+    }
+    for (id, group) in &config.groups {
+        // A store can be restored from the start at any time.
+        if config.streams.get(id).is_some_and(|stream| stream.is_changelog(topic) || stream.is_global(topic))
+        {
+            readers.push((Reader::Group(id.as_str().into()), None));
+        } else if group.subscribes_to(topic) {
+            readers
+                .push((Reader::Group(id.as_str().into()), group.members.iter().filter_map(position).min()));
+        }
+    }
+    for (id, _) in config.share_groups.iter().filter(|(_, group)| group.subscribes_to(topic)) {
+        readers.push((Reader::Group(id.clone()), share_start(id)));
+    }
+    if config.has_external_clients {
+        readers.push((Reader::Standalone, None));
+    }
+    readers.retain(|(_, position)| *position < Some(offset));
+    readers.into_iter().map(|(reader, _)| block.derive(Subject::Reads(index, reader).whole())).collect()
 }
 
 /// Records why these offsets are in no tier.
@@ -159,7 +171,10 @@ impl Detector for Tiered {
         let mut all = Vec::new();
         for (&index, state) in &self.0 {
             let log = model.log(index);
-            let mut causes = Vec::from_iter(state.slow_reads(index, model));
+            if let Some(block) = state.slow_reads(index, model) {
+                let remote_end = log.replicas.values().map(|replica| replica.local_start).max().unwrap_or(0);
+                all.extend(block_readers_below(&block, index, remote_end, model));
+            }
             let leader = model.leader_of(log).and_then(|host| log.replica(host));
             for gap in model.offsets_in_no_tier(log) {
                 let is_cause = |taint: &&Taint| {
@@ -174,9 +189,7 @@ impl Detector for Tiered {
                         [Subject::Isr(index), Subject::Remote(index)].map(|one| block.derive(one.whole())),
                     );
                 }
-                if has_reader_below(index, gap.end, model) {
-                    causes.push(block);
-                }
+                all.extend(block_readers_below(&block, index, gap.end, model));
             }
             let is_forgotten = |taint: &&Taint| {
                 taint.cause == Cause::SegmentsForgotten(ForgottenSegments)
@@ -189,16 +202,8 @@ impl Detector for Tiered {
                     [Subject::Isr(index), Subject::Remote(index)].map(|one| block.derive(one.whole())),
                 );
                 let is_permanent = state.resets.0 >= log.start && state.resets.1 >= ENDLESS_RESETS;
-                if has_reader_below(index, block.taint.scope.range.end, model) {
-                    causes.push(Blocking { is_permanent, ..block });
-                }
-            }
-            let groups = model.config().groups.keys().map(|name| Reader::Group(name.as_str().into()));
-            let groups = groups.chain(model.config().share_groups.keys().cloned().map(Reader::Group));
-            for reader in groups.chain([Reader::Standalone]) {
-                all.extend(
-                    causes.iter().map(|block| block.derive(Subject::Reads(index, reader.clone()).whole())),
-                );
+                let end = block.taint.scope.range.end;
+                all.extend(block_readers_below(&Blocking { is_permanent, ..block }, index, end, model));
             }
         }
         all
@@ -391,7 +396,7 @@ impl Behaviour for TieringDefect {
             kind: CauseKind::TieringReenabled,
             recorded_when: "Tiered storage was turned off and on, and a replica deletes local records that are not in the store.",
             scope: "Those of them whose upload had begun before it was turned off. While the leader lacks them: the readers \
-                    of the partition if one has not passed them, and followers that need them to start.",
+                    that have not passed them, and followers that need them to start.",
             closes: "Never.",
             explains: "Lost records, offset resets, consumers and followers that stall",
             source: "recipe P43",
@@ -413,11 +418,6 @@ impl Behaviour for TieringDefect {
             explains: "Lost records, offset resets, consumers and followers that stall",
             source: "recipe P45",
         },
-    ];
-
-    const LIMITS: &[&str] = &[
-        "While one reader has not passed offsets that are in neither tier, they explain a stall of any reader of \
-        that partition.",
     ];
 
     fn kind(&self) -> CauseKind {

@@ -15,6 +15,8 @@ pub struct Blocked {
     pub groups: VecSet<String>,
     /// Partitions that a group cannot read.
     pub reads: VecSet<(String, TopicPartition)>,
+    /// Partitions that a consumer without a group cannot read.
+    pub consumer_reads: VecSet<(HostId, TopicPartition)>,
     /// Partitions in which a transaction stays open, each with the `read_uncommitted` consumers, which can read
     /// beyond it.
     pub open_transactions: VecMap<TopicPartition, Vec<HostId>>,
@@ -28,4 +30,11 @@ pub struct Blocked {
     pub stuck: VecSet<TopicPartition>,
     /// Whether too many voters stay out of service for the metadata quorum to have a leader.
     pub is_quorum_lost: bool,
+}
+
+impl Blocked {
+    /// Returns whether a consumer without a group cannot read a partition to its end.
+    pub fn is_unreadable_for(&self, consumer: HostId, partition: &TopicPartition) -> bool {
+        self.unreadable.contains(partition) || self.consumer_reads.contains(&(consumer, partition.clone()))
+    }
 }

@@ -6,6 +6,9 @@ use plan::HostId;
 
 use super::{Model, ShareKey};
 
+/// The value of the header `__dlq.errors.message` after a REJECT. Source: KIP-1191.
+const REJECTED: &str = "Offset rejected by client.";
+
 /// A record in a dead-letter topic, whose headers name a record of a share-partition.
 #[derive(Debug, Clone)]
 pub struct DeadLetter {
@@ -15,6 +18,8 @@ pub struct DeadLetter {
     pub source_offset: Offset,
     /// The delivery count that it names.
     pub delivery_count: i16,
+    /// Whether it names a REJECT as the reason, and not the delivery limit.
+    pub is_rejected: bool,
     /// Its key and its value.
     pub content: [Option<Vec<u8>>; 2],
     /// The index of its own log, its offset there and its leader epoch.
@@ -37,6 +42,7 @@ impl Model {
                 source: (group.into(), self.log_of(&partition)?),
                 source_offset: header(&record, "__dlq.errors.offset")?,
                 delivery_count: header(&record, "__dlq.errors.delivery.count")?,
+                is_rejected: header::<String>(&record, "__dlq.errors.message")? == REJECTED,
                 content: [record.key, record.value].map(|bytes| bytes.map(Vec::from)),
                 position: (log, record.offset, batch.header.leader_epoch),
             })

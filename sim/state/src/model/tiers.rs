@@ -20,7 +20,7 @@ pub struct KnownSegment {
     pub is_stored: bool,
     /// The event at which its upload began; `None` if that was before the run.
     pub began: Option<u64>,
-    /// Whether another upload has had some of its offsets. Kafka may then forget it, and never delete it.
+    /// Whether another upload has had some of its offsets, or its deletion overtook it. Kafka may then forget it, and never delete it.
     pub is_overlapped: bool,
 }
 
@@ -63,12 +63,16 @@ impl RemoteTier {
             }
         }
         let known = self.entry(segment);
-        (known.is_stored, known.is_overlapped) = (true, is_overlapped);
+        // The upload of a stale leader can end after its successor has deleted the objects.
+        (known.is_stored, known.is_overlapped) =
+            (true, is_overlapped || known.state >= SegmentState::DeleteStarted);
     }
 
     /// Applies a state, and returns whether it ends the time in which the segment could be read.
     fn record(&mut self, segment: &Arc<RemoteSegment>, state: SegmentState) -> bool {
-        if state == SegmentState::DeleteFinished || self.deleted.contains(&segment.id) {
+        let has_objects =
+            self.segments.get(&segment.id).is_some_and(|known| known.is_stored && known.began.is_some());
+        if state == SegmentState::DeleteFinished && !has_objects || self.deleted.contains(&segment.id) {
             self.deleted.insert(segment.id);
             self.segments.remove(&segment.id);
             return false;

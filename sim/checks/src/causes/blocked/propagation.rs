@@ -282,6 +282,9 @@ pub fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Model) ->
                 blocked.stuck.extend(model.election_block(model.log(*log)).map(|_| partition(log)));
             }
             Subject::Reads(log, Reader::Standalone) => _ = blocked.unreadable.insert(partition(log)),
+            Subject::Reads(log, Reader::Consumer(host)) => {
+                _ = blocked.consumer_reads.insert((*host, partition(log)))
+            }
             Subject::Isr(log) => _ = blocked.stuck.insert(partition(log)),
             Subject::Client(host) => blocked.clients.extend(model.config().threads_with(*host)),
             Subject::Group(group) => {

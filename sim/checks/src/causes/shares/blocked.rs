@@ -7,7 +7,6 @@ use scenarios::model::{OnFailure, OnPoison};
 use state::{ContributingEvent, Model, ShareKey};
 
 use super::reads;
-use super::stored_state::lost_group;
 use crate::anomaly::Subject;
 use crate::causes::blocked::{BlockReason, permanent};
 use crate::causes::shares::Shares;
@@ -27,7 +26,9 @@ impl Shares {
         let (group, member) = model.config().share_group_of(event.host?)?;
         let scope = Subject::Client(member.host).whole();
         let block = match reason.error()? {
-            "GROUP_ID_NOT_FOUND" => return lost_group(group, model, taints).map(|lost| lost.derive(scope)),
+            "GROUP_ID_NOT_FOUND" => {
+                return self.state.lost_record(group, None, model, taints).map(|lost| lost.derive(scope));
+            }
             "UNSUPPORTED_VERSION" if !model.cluster().is_feature_enabled(SHARE_VERSION) => {
                 BlockReason::FeatureOff(SHARE_VERSION)
             }
@@ -78,7 +79,12 @@ impl Shares {
             Subject::Quorum => true,
             _ => false,
         });
-        let lost = self.state.lost_initialization(key, taints).or(lost_group(&key.0, model, taints));
+        let lost = self.state.lost_initialization(key, taints).or(self.state.lost_record(
+            &key.0,
+            Some(key.1),
+            model,
+            taints,
+        ));
         let missing = logs
             .contains(&None)
             .then(|| permanent::missing_internal_topic(reads(key).whole(), model))

@@ -13,8 +13,8 @@ mod stored_state;
 use broker::share::DeadLetterDrop;
 use broker::trace::Observation;
 use broker::wire::ErrorCode;
-use plan::history::HistoryEvent;
-use plan::trace::EventData;
+use plan::history::{HistoryEvent, ShareMemberEvent};
+use plan::trace::{EventData, WorldEvent};
 use reports::model::CauseKind;
 use state::{EndOfRun, Model, ShareKey};
 
@@ -47,6 +47,13 @@ impl Detector for Shares {
                 self.state.observe((&key, partition), (broker, &share.change), observed, taints);
                 self.discards.observe(&key, &share.change, observed);
             }
+            (EventData::World(WorldEvent::Started { .. }), Some(host)) => {
+                self.state.on_started(host, observed)
+            }
+            (
+                EventData::Client(HistoryEvent::Share(ShareMemberEvent::Assigned { partitions, .. })),
+                Some(member),
+            ) => self.state.on_assigned(member, partitions, model),
             (EventData::Client(HistoryEvent::Share(data)), Some(member)) => {
                 self.discards.observe_member(member, data, model)
             }
@@ -107,7 +114,7 @@ impl Behaviour for ShareCause {
             recorded_when: "The same, in a partition that a share group reads or in which its coordinators store it.",
             scope: "In a partition that it reads: the offsets from the first lost one on that the group had completed or \
                 passed. In `__share_group_state`: the writes from the first lost one on. In `__consumer_offsets`: the \
-                group's members, and the state that it initializes again.",
+                group's members if its first record is lost, and the share-partitions whose initialization is lost.",
             closes: "Never.",
             explains: "New records at reused offsets that are never delivered, deliveries after an acknowledgement, members \
                 that exit, a group that stalls",
@@ -156,11 +163,6 @@ impl Behaviour for ShareCause {
             explains: "Lost records",
             source: "KIP-1191",
         },
-    ];
-
-    const LIMITS: &[&str] = &[
-        "Any loss of committed records in its partition of `__consumer_offsets` explains why a share group is \
-        not found or is initialized again. Within two minutes of a fault, any lock may run out and any share session may close.",
     ];
 
     fn kind(&self) -> CauseKind {

@@ -1,9 +1,10 @@
 //! What follows when the stored state of a share-partition is missing, lost or stale, or refers to other records.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicPartition};
 use broker::share::ShareChange;
 use plan::HostId;
 use plan::trace::describe_share;
@@ -31,7 +32,14 @@ struct Writes {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct StoredState(VecMap<ShareKey, Writes>);
+pub(super) struct StoredState {
+    partitions: VecMap<ShareKey, Writes>,
+    /// The event at which the first member of each group started.
+    started: VecMap<Arc<str>, u64>,
+    /// The high watermark of a group's partition of `__consumer_offsets` when a member first joined (`None`), and when one
+    /// was first assigned each log. The records that create the group, and that mark the log as initialized, are below it.
+    recorded_below: VecMap<(Arc<str>, Option<usize>), Offset>,
+}
 
 fn subject((group, log): &ShareKey) -> Subject {
     Subject::ShareState(*log, group.clone())
@@ -61,7 +69,7 @@ impl StoredState {
             return;
         };
         for (key, partition) in model.shares().partitions.iter() {
-            let writes = self.0.entry(key.clone()).or_default();
+            let writes = self.partitions.entry(key.clone()).or_default();
             if key.1 == log {
                 let reused =
                     branch.derive_as(Consequence::ReusedOffsets, reads(key).over(from..partition.max_start));
@@ -92,13 +100,17 @@ impl StoredState {
         observed @ Observed { event, model, .. }: Observed<'_>,
         taints: &mut Taints,
     ) {
-        let writes = self.0.get_or_insert_with(key, Writes::default);
+        let lost_record = match change {
+            ShareChange::Initialized { .. } => self.lost_record(&key.0, Some(key.1), model, taints).cloned(),
+            _ => None,
+        };
+        let writes = self.partitions.get_or_insert_with(key, Writes::default);
         let committed = || model.share_state_log(key).map_or(0, |log| model.log(log).committed.end());
         match change {
             ShareChange::Initialized { state_epoch, .. } => {
                 // Its record is not appended yet.
                 writes.all.push((event.event, committed()));
-                writes.on_initialized(key, *state_epoch, observed, taints);
+                writes.on_initialized(key, *state_epoch, lost_record, observed, taints);
             }
             ShareChange::Loaded { start_offset, is_reset, .. } => {
                 writes.all.push((event.event, committed() - 1));
@@ -142,26 +154,56 @@ impl StoredState {
         }
     }
 
+    /// Notes the start of a process that may be a member.
+    pub fn on_started(&mut self, host: HostId, Observed { event, model, .. }: Observed<'_>) {
+        if let Some((group, _)) = model.config().share_group_of(host) {
+            self.started.entry(group.clone()).or_insert(event.event);
+        }
+    }
+
+    /// Notes a member's assignment, which its coordinator sends once the records behind it are committed.
+    pub fn on_assigned(&mut self, member: HostId, partitions: &[TopicPartition], model: &Model) {
+        let Some((group, _)) = model.config().share_group_of(member) else { return };
+        let Some(end) = model.offsets_log(group).map(|log| model.log(log).max_high_watermark) else { return };
+        for log in partitions.iter().map(|partition| model.log_of(partition)).chain([None]) {
+            self.recorded_below.entry((group.clone(), log)).or_insert(end);
+        }
+    }
+
+    /// Returns the cause if `__consumer_offsets` has lost the record that creates a group, or that marks `log` as initialized.
+    pub fn lost_record<'a>(
+        &self,
+        group: &Arc<str>,
+        log: Option<usize>,
+        model: &Model,
+        taints: &'a Taints,
+    ) -> Option<&'a Taint> {
+        let started = self.started.get(group).copied().unwrap_or(0);
+        let end = self.recorded_below.get(&(group.clone(), log)).copied().unwrap_or(Offset::MAX);
+        let mut losses = taints.of(&Subject::Branch(model.offsets_log(group)?));
+        losses.rfind(|loss| loss.opened > started && loss.scope.range.start < end)
+    }
+
     /// Returns the cause if the initialization of a share-partition was lost. Kafka does not repeat it, so every load fails.
     pub fn lost_initialization<'a>(&self, key: &ShareKey, taints: &'a Taints) -> Option<&'a Taint> {
-        taints.at(&subject(key), self.0.get(key)?.initialized?.1 as i64)
+        taints.at(&subject(key), self.partitions.get(key)?.initialized?.1 as i64)
     }
 }
 
 impl Writes {
-    /// Records why the state is replaced, if it is: the request was sent twice, or the group coordinator has lost the group.
+    /// Records why the state is replaced, if it is: the request was sent twice, or the group coordinator has lost its record.
     fn on_initialized(
         &mut self,
         key: &ShareKey,
         state_epoch: i32,
+        lost_record: Option<Taint>,
         observed: Observed<'_>,
         taints: &mut Taints,
     ) {
-        let (model, now) = (observed.model, observed.event.event);
+        let now = observed.event.event;
         let Some((earlier_epoch, _)) = self.initialized.replace((state_epoch, now)) else { return };
         let scope = subject(key).over(events(0..now));
-        let lost_group = lost_group(&key.0, model, taints)
-            .map(|lost| lost.derive_as(Consequence::ShareState, scope.clone()));
+        let lost_group = lost_record.map(|lost| lost.derive_as(Consequence::ShareState, scope.clone()));
         let repeated = (earlier_epoch == state_epoch)
             .then(|| Taint::caused_by(Cause::ShareGroup(ShareCause::Reinitialized), scope, step(observed)));
         lost_group.or(repeated).into_iter().for_each(|taint| _ = taints.add(taint));
@@ -197,9 +239,4 @@ impl Writes {
         };
         taint.into_iter().for_each(|taint| _ = taints.add(taint));
     }
-}
-
-/// Returns the cause if the partition of `__consumer_offsets` that stores a group has lost committed records.
-pub(super) fn lost_group<'a>(group: &str, model: &Model, taints: &'a Taints) -> Option<&'a Taint> {
-    taints.of(&Subject::Branch(model.offsets_log(group)?)).next_back()
 }

@@ -17,7 +17,7 @@ use crate::{Check, Findings, Interest, Violation};
 /// replica can lead. While the ISR is smaller than `min.insync.replicas`, its former members and the eligible
 /// leader replicas stay eligible. Source: CTL-5, ELR-1; KIP-966, `PartitionChangeBuilder`.
 ///
-/// A leader that lacks committed records is the first one in the assignment that can be elected, and after an unclean election
+/// A new leader is the first replica in the assignment that can be elected, and after an unclean election
 /// it is alone in the ISR. The controller removes a member of the ISR only if its broker has failed or the leader asks for it.
 ///
 /// The record that fences or registers a broker can follow the partition changes that it causes. A change is
@@ -61,7 +61,7 @@ fn can_lead(node: NodeId, log: &LogModel, model: &Model) -> bool {
         && replica.is_some_and(|replica| !replica.is_offline)
 }
 
-/// Returns the replica that should have been elected in place of a new leader that lacks committed records.
+/// Returns the replica that should have been elected in place of a new leader.
 fn skipped_replica(
     before: &PartitionSnapshot,
     now: &PartitionSnapshot,
@@ -76,10 +76,10 @@ fn skipped_replica(
     };
     let mut earlier = now.replicas.iter().copied().take_while(|node| *node != leader);
     earlier.find(|node| {
-        (now.isr.contains(node) || !is_candidate(before, leader))
+        let is_in_sync = before.isr.contains(node) && now.isr.contains(node);
+        (is_in_sync || !is_candidate(before, leader) && held(*node) > held(leader))
             && !now.removing.contains(node)
             && can_lead(*node, log, model)
-            && held(*node) > held(leader)
     })
 }
 
@@ -113,7 +113,7 @@ impl CandidatesKept {
             && !is_failing(node)
         {
             let text = format!(
-                "the new leader lacks committed records, expected broker {node}, which comes first and has more"
+                "a later replica is elected, expected broker {node}, which comes first and has as many committed records"
             );
             self.pending_violations.push((node, Omission::NotUsed, violation(text)));
         }

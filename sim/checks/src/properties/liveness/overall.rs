@@ -62,9 +62,10 @@ impl Liveness {
                 let mut scopes = Scope::of_unread(index, offsets.clone(), is_read_committed);
                 scopes.retain(|scope| match scope.subject {
                     Subject::Reads(_, Reader::ReadCommitted) | Subject::Log(_) => true,
-                    Subject::Reads(_, Reader::Standalone) => model.config().tiered_storage.is_some(),
+                    Subject::Reads(_, Reader::Standalone) => model.config().has_external_clients,
                     _ => false,
                 });
+                scopes.push(Subject::Reads(index, Reader::Consumer(consumer.host)).over(offsets.clone()));
                 scopes.push(Subject::Client(consumer.host).over(offsets.clone()));
                 let anomaly = stalled(end, started, end.at.saturating_since(started), scopes, &description);
                 // No application depends on the verifier, but an open transaction blocks every reader.

@@ -349,6 +349,8 @@ impl WaitingReader<'_> {
             Some(id) => Scope::of_unread_by(id, log, offsets.clone(), planned.is_read_committed),
             None => {
                 let mut scopes = Scope::of_unread(log, offsets.clone(), planned.is_read_committed);
+                scopes
+                    .push(Subject::Reads(log, crate::anomaly::Reader::Consumer(planned.hosts[0])).at(offset));
                 scopes.push(Subject::Client(planned.hosts[0]).at(offset));
                 scopes
             }

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use broker::collections::{VecMap, sort_by_key};
 use broker::config::TopicConfig;
-use broker::ids::Offset;
+use broker::ids::{Offset, Uuid};
 use broker::tiered::{REMOTE_METADATA_TOPIC, SegmentState, StoreOperation, TieredChange};
 use broker::time::{Duration, Instant};
 use broker::trace::{BatchSummary, Observation};
@@ -33,6 +33,8 @@ pub struct TasksOnTime {
     uploads: VecMap<usize, (Offset, bool)>,
     /// Whether a fault may have lost a request between brokers.
     may_lose_requests: bool,
+    /// The logs whose remote segments must all be deleted, each with the start and the deadline of that, and the segments.
+    purges: VecMap<usize, (Instant, Instant, Vec<Uuid>)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -182,7 +184,7 @@ impl Segments {
     }
 }
 
-/// Returns an offset below which the remote segments breach `retention.ms` or, by themselves, `retention.bytes`.
+/// Returns an offset below which the remote segments breach `retention.ms` or `retention.bytes`.
 fn remotely_expired(config: &TopicConfig, log: &LogModel, leader: &Replica, now_ms: i64) -> Offset {
     let is_valid =
         |known: &KnownSegment| agreeing(&known.segment, &leader.chain).end == known.segment.offsets.end;
@@ -197,6 +199,11 @@ fn remotely_expired(config: &TopicConfig, log: &LogModel, leader: &Replica, now_
     );
     sort_by_key(&mut segments, |known| known.segment.offsets.start);
     let (mut newer, mut end) = (segments.iter().map(|known| size(known)).sum::<i64>(), 0);
+    // The segments of a later leader need not end where the uploaded ones do, and one that overlaps those does not count.
+    if let Some(last) = segments.last().filter(|_| log.newest_epoch == 0) {
+        let local = log.batches(&leader.chain, last.segment.offsets.end..leader.high_watermark);
+        newer += local.map(|batch| i64::from(batch.bytes)).sum::<i64>();
+    }
     for known in segments {
         newer -= size(known);
         let segment = &known.segment;
@@ -274,10 +281,52 @@ impl TasksOnTime {
         Some(if self.may_lose_requests { since + REQUEST_TIMEOUT } else { since })
     }
 
+    /// Notes that a replica's topic was deleted or is no longer tiered. Only the leader then deletes remote segments, once.
+    fn expect_purge(&mut self, (index, host): (usize, HostId), model: &Model) {
+        let (log, now) = (model.log(index), model.now());
+        // The ZooKeeper controller can delay a deletion without a bound, and a failed call ends it.
+        if !model.uses_zookeeper()
+            && model.config().tiered_storage.as_ref().is_some_and(|store| store.errors.0 == 0)
+            && model.leader_of(log) == Some(host)
+            && log.replica(host).is_some_and(|replica| replica.led_until == u64::MAX && !replica.is_offline)
+            && let Some(call) = call_time(host, model)
+        {
+            let readable = log.remote.segments.iter().filter(|(_, known)| known.is_readable());
+            let deadline = now + call * (1 + log.remote.segments.len() as u32) + SLACK;
+            self.purges.insert(index, (now, deadline, readable.map(|(id, _)| *id).collect()));
+        }
+    }
+
+    fn check_purges(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        for (index, (since, deadline, ids)) in std::mem::take(&mut self.purges) {
+            let log = model.log(index);
+            if self.store_works_from(model).is_none_or(|from| since < from.max(log.changed_at) + SLACK) {
+                continue;
+            }
+            if event.at <= deadline + model.nodes_clock_loss() + model.fault_delay() {
+                self.purges.insert(index, (since, deadline, ids));
+            } else if let Some(kept) =
+                ids.iter().filter_map(|id| log.remote.segments.get(id)).find(|known| known.is_stored)
+            {
+                let summary = format!(
+                    "{} is deleted or no longer tiered, expected offsets {:?} to be {} within {} ms",
+                    log.id,
+                    kept.segment.offsets,
+                    Task::RemoteDeletion.expectation(),
+                    (deadline - since).as_millis()
+                );
+                findings.violation(Violation::detected_at(event, model, Some(index), summary));
+            }
+        }
+    }
+
     fn on_tiered(&mut self, key @ (log, host): (usize, HostId), change: &TieredChange, model: &Model) {
         let (end, was_disabled) = self.uploads.entry(log).or_default();
-        *was_disabled |= *change == TieredChange::Disabled;
         let task = match change {
+            TieredChange::Disabled => {
+                *was_disabled = true;
+                return self.expect_purge(key, model);
+            }
             TieredChange::Stored(segment)
                 if segment.offsets.end > *end || !model.log(log).forks.is_empty() =>
             {
@@ -324,11 +373,21 @@ impl Check for TasksOnTime {
         let logs = Interest::PARTITION_APPENDED
             .and(Interest::LOG_OPENED)
             .and(Interest::TRUNCATED)
+            .and(Interest::METADATA)
             .and(Interest::TIERED);
         logs.and(Interest::OTHER_NODE).and(Interest::FAULT).and(Interest::PAUSED).and(Interest::TICK)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+        if step.topic_deletion.is_some() {
+            let deleted = self
+                .replicas
+                .iter()
+                .filter(|((log, _), own)| own.config.is_tiered && model.log(*log).is_deleted);
+            for key in Vec::from_iter(deleted.map(|(key, _)| *key)) {
+                self.expect_purge(key, model);
+            }
+        }
         match (&event.data, step.log.zip(event.host)) {
             (EventData::Node(Observation::Appended { batch, .. }), Some(key)) => {
                 if let Some(segments) = self.replicas.get_mut(&key) {
@@ -363,6 +422,7 @@ impl Check for TasksOnTime {
     }
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        self.check_purges(event, model, findings);
         self.select_replicas(model);
         if self.replicas.is_empty() {
             return;

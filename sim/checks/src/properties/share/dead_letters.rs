@@ -12,7 +12,7 @@ use super::Changed;
 use crate::{Check, Findings, Interest, Violation};
 
 /// A dead letter that a leader takes as written is committed in the group's topic. Each names a record that was rejected or
-/// has reached the limit, with its delivery count, and has its key and value exactly if copying is enabled. Source: KIP-1191.
+/// has reached the limit, with that reason and its delivery count, and has its key and value exactly if copying is enabled. Source: KIP-1191.
 #[derive(Debug, Default)]
 pub struct DeadLetters {
     /// The records that have needed a dead letter, with their delivery counts.
@@ -74,6 +74,14 @@ impl DeadLetters {
             return Some(format!(
                 "has delivery count {count}, expected a record that was given up with that count"
             ));
+        }
+        // The reason is not stored, so a later leader takes a REJECT of the last delivery for the limit.
+        let partition = model.shares().partitions.get(&letter.source)?;
+        if letter.is_rejected && !partition.rejected.contains(offset) {
+            return Some("gives a REJECT as its reason, expected the delivery limit".to_owned());
+        }
+        if !letter.is_rejected && count < partition.max_limit && partition.rejected.contains(offset) {
+            return Some("gives the delivery limit as its reason, expected the REJECT".to_owned());
         }
         // The sender may not know yet that partitions were added.
         let most = model.partition_count(&target.topic) as i32;

@@ -135,6 +135,7 @@ impl Trace {
             ("partition", "0"),
             ("offset", "0"),
             ("group", "jobs"),
+            ("message", "Offset rejected by client."),
             ("delivery.count", delivery_count),
         ];
         let headers = headers.map(|(name, value)| (format!("__dlq.errors.{name}"), value));

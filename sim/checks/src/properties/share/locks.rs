@@ -4,6 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::Offset;
 use broker::share::{ShareChange, Trigger};
 use broker::time::{Duration, Instant};
+use broker::trace::Observation;
 use broker::wire::share::{AcquiredRecords, RecordState, StateBatch};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
@@ -19,14 +20,46 @@ const CLOCK_ROUNDING: Duration = Duration::from_millis(1);
 const TIMER_SLACK: Duration = Duration::from_secs(1);
 
 /// A record has at most one holder: it is acquired only while it is available and no change of it is being stored, only its
-/// holder acknowledges or renews it, and its lock expires neither early nor late. Source: KIP-932, KAFKA-18084.
+/// holder acknowledges or renews it, and its lock expires neither early nor late. A leader that has been a follower reads the
+/// stored state again. Source: KIP-932, KAFKA-18084.
 #[derive(Debug, Default)]
 pub struct OneHolder {
     /// When each broker was last resumed.
     resumed_at: VecMap<HostId, Instant>,
+    /// By log, the brokers that have become followers, each with the number and the time of that event.
+    resigned: VecMap<(usize, HostId), (u64, Instant)>,
 }
 
 impl OneHolder {
+    fn track_brokers(&mut self, event: &TraceEvent, step: &Step) {
+        match (&event.data, event.host, step.log) {
+            (EventData::World(_), Some(host), _) => _ = self.resumed_at.insert(host, event.at),
+            (EventData::Node(Observation::BecameFollower { .. }), Some(host), Some(log)) => {
+                self.resigned.insert((log, host), (event.event, event.at));
+            }
+            // Share-partitions do not notice a role that ends at once.
+            (EventData::Node(Observation::BecameLeader { .. }), Some(host), Some(log)) => {
+                self.resigned.retain(|key, (_, at)| *key != (log, host) || *at < event.at)
+            }
+            _ => {}
+        }
+    }
+
+    fn check_reloaded(&self, changed: &Changed<'_>, findings: &mut Findings) {
+        if matches!(changed.change, ShareChange::Acquired { .. } | ShareChange::Changed { .. })
+            && let Some((resigned, at)) = self.resigned.get(&(changed.key.1, changed.broker))
+            && *at < changed.event.at
+            && changed.partition.loads.get(&changed.broker).is_some_and(|load| load.event < *resigned)
+            && let Some((offsets, _)) = changed.before(ALL).next()
+        {
+            let text = format!(
+                "offset {} changes at a former follower, expected it to read the stored state first",
+                offsets.start
+            );
+            findings.violation(changed.violation(offsets, &text));
+        }
+    }
+
     /// Reports a lock that has outlived its duration, at an event that shows that the leader still has its locks.
     fn check_expired(&self, changed: &Changed<'_>, findings: &mut Findings) {
         let Some(load) = changed.partition.loads.get(&changed.broker) else { return };
@@ -69,14 +102,12 @@ fn early_expiry(changed: &Changed<'_>, record: Option<&InFlight>) -> Option<Stri
 
 impl Check for OneHolder {
     fn interest(&self) -> Interest {
-        Interest::SHARE.and(Interest::PAUSED)
+        Interest::SHARE.and(Interest::PAUSED).and(Interest::BECAME_FOLLOWER).and(Interest::BECAME_LEADER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
-        if let (EventData::World(_), Some(host)) = (&event.data, event.host) {
-            self.resumed_at.insert(host, event.at);
-        }
-        let Some(changed) = Changed::of(event, model) else { return };
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let Some(changed) = Changed::of(event, model) else { return self.track_brokers(event, step) };
+        self.check_reloaded(&changed, findings);
         // The timers of `serve` depend on the load of a real machine.
         if changed.planned().is_some()
             && matches!(changed.change, ShareChange::Acquired { .. } | ShareChange::Changed { .. })

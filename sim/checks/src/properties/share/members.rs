@@ -22,7 +22,7 @@ use crate::{Check, Findings, Interest, Violation};
 const SLACK: Duration = Duration::from_secs(3);
 
 /// A poll returns only records that the member has acquired, and a leader applies the acknowledgement that the application
-/// gave. Without a fault, a session closes only when its member stops, and a lock expires only if the application is busy and
+/// gave. On a working connection, a session closes only when its member stops, and a lock expires only if the application is busy and
 /// does not renew it. So each failed delivery that counts towards the limit has really failed. Source: KIP-932, KIP-1206,
 /// KIP-1222.
 #[derive(Debug, Default)]
@@ -31,12 +31,15 @@ pub struct MembersAgree {
     members: VecMap<Arc<str>, Member>,
     /// The id of the running member on each host.
     ids: VecMap<HostId, Arc<str>>,
+    /// When a write of a leader last failed or was found to be slow. Responses wait for such writes.
+    slow_write_at: Instant,
 }
 
 /// The offsets that one member has had in one log.
 #[derive(Debug, Default)]
 struct Deliveries {
-    acquired: RangeSet,
+    /// The leader and the time of the first acquisition of each.
+    acquired: RangeMap<(HostId, Instant)>,
     /// Those of the current poll that the application has not finished.
     unfinished: RangeMap<()>,
     accepted: RangeSet,
@@ -56,6 +59,10 @@ struct Member {
     is_stopping: bool,
     /// When one of its locks last expired. An acknowledgement of that record fails the others in its request too.
     expired_at: Option<Instant>,
+    /// By leader, the time of the first acquisition that has reached the member since the last fault.
+    reconnected_at: VecMap<HostId, Instant>,
+    /// When it last polled records that were acquired before the end of a fault. A commit of those may hang.
+    stale_poll_at: Instant,
 }
 
 impl Member {
@@ -85,19 +92,43 @@ impl Member {
         self.planned.config.typed().consumer.fetch_max_wait * 2 + model.round_trip() * 20 + SLACK
     }
 
-    /// Returns whether its sessions stay open and get responses in time.
-    fn is_connected(&self, lock: &Lock, model: &Model) -> bool {
+    /// Notes that a poll has returned records which this leader gave out at this time.
+    fn on_received(&mut self, (leader, at): (HostId, Instant), model: &Model) {
+        let Some(healed) = model.fault_free_since(&[self.planned.host]).filter(|healed| *healed < at) else {
+            self.stale_poll_at = model.now();
+            return;
+        };
+        if self.reconnected_at.get(&leader).is_none_or(|known| *known <= healed.max(self.stale_poll_at)) {
+            self.reconnected_at.insert(leader, at);
+        }
+    }
+
+    /// Returns whether its session with the leader has been open and has got responses in time for as long as a lock lasted.
+    fn is_connected(&self, lock: &Lock, changed: &Changed<'_>, slow_write_at: Instant) -> bool {
+        let model = changed.model;
+        let reconnected =
+            self.reconnected_at.get(&changed.broker).zip(model.fault_free_since(&[self.planned.host]));
+        let has_recovered = reconnected
+            .is_some_and(|(at, healed)| healed.max(self.stale_poll_at) < *at && *at <= lock.since)
+            && slow_write_at.max(changed.log().changed_at) < lock.since
+            && model.leader_of(changed.log()) == Some(changed.broker);
         let (host, config) = (self.planned.host, &self.planned.config.typed().consumer);
         config.request_timeout > self.send_time(model)
             && config.max_idle.is_none_or(|idle| idle > model.now() - lock.since)
             && model.host(host).is_some_and(|state| {
                 state.lost_power_at.is_none_or(|at| at + self.send_time(model) < lock.since)
             })
-            && model.do_share_requests_succeed(&[host])
+            && (has_recovered || model.do_share_requests_succeed(&[host]))
     }
 
     /// Describes why one of its locks should not have expired, if that is so.
-    fn needless_expiry(&mut self, changed: &Changed<'_>, offset: Offset, lock: &Lock) -> Option<String> {
+    fn needless_expiry(
+        &mut self,
+        changed: &Changed<'_>,
+        offset: Offset,
+        lock: &Lock,
+        is_connected: bool,
+    ) -> Option<String> {
         let (now, model) = (changed.event.at, changed.model);
         let idle_since = |since: Instant| {
             let current = (self.poll.1 > 0).then_some(self.poll.0..now);
@@ -109,7 +140,7 @@ impl Member {
         let (idle, send_time) = (idle_since(lock.since), self.send_time(model));
         let is_consequence = self.expired_at.is_some_and(|at| idle_since(at) <= idle + send_time);
         self.expired_at = Some(now);
-        if is_consequence || !self.is_connected(lock, model) {
+        if is_consequence || !is_connected {
             return None;
         }
         if let Some(every) = self.planned.work.renew_every.map(|every| Duration::from_micros(every.0)) {
@@ -138,6 +169,7 @@ impl Member {
         trigger: Trigger,
         offsets: Range<Offset>,
         lock: &Lock,
+        is_connected: bool,
     ) -> Option<String> {
         let (own, log) = (self.logs.get(&changed.key.1)?, changed.log());
         let given = match trigger {
@@ -149,12 +181,12 @@ impl Member {
                 return (!log.is_forked_at(record))
                     .then(|| format!("expected the record at offset {record} to be polled"));
             }
-            Trigger::SessionClosed if !self.is_stopping && self.is_connected(lock, changed.model) => {
+            Trigger::SessionClosed if !self.is_stopping && is_connected => {
                 return Some(
                     "expected the session of a running member to stay open without a fault".to_owned(),
                 );
             }
-            Trigger::Expiry => return self.needless_expiry(changed, offsets.start, lock),
+            Trigger::Expiry => return self.needless_expiry(changed, offsets.start, lock, is_connected),
             Trigger::SessionClosed | Trigger::FailedWrite => return None,
         };
         let (other, _) = *given.gaps(offsets.start, offsets.end).first()?;
@@ -162,19 +194,41 @@ impl Member {
     }
 
     fn on_acquired(&mut self, changed: &Changed<'_>, records: &[AcquiredRecords], findings: &mut Findings) {
-        let config = self.planned.config.typed();
+        let (config, log) = (self.planned.config.typed(), changed.log());
         let (limit, mut count) = (i64::from(config.consumer.max_poll_records), 0);
-        for offsets in records.iter().map(|range| range.first_offset..range.last_offset + 1) {
-            self.logs.entry(changed.key.1).or_default().acquired.insert_range(offsets.start, offsets.end);
+        let acquired = &mut self.logs.entry(changed.key.1).or_default().acquired;
+        for range in records {
+            let offsets = range.first_offset..range.last_offset + 1;
+            for (part, known) in acquired.parts(offsets.clone()) {
+                acquired.set(part, known.or(Some((changed.broker, changed.event.at))));
+            }
+            // `batch_optimized` rounds up to the end of a producer batch, or of the batch of an earlier delivery.
+            let counted = if config.modes.is_record_limit {
+                offsets.end - offsets.start
+            } else if range.delivery_count == 1 && log.forks.is_empty() {
+                log.committed.batch_boundary(range.last_offset) + 1 - offsets.start
+            } else {
+                0
+            };
+            let is_exceeded = counted > 0 && count + counted > limit;
             count += offsets.end - offsets.start;
-            if config.modes.is_record_limit && count > limit {
+            if is_exceeded {
                 let text = format!(
-                    "one fetch acquires {count} records, expected at most max.poll.records={limit} with record_limit"
+                    "one fetch acquires {count} records, expected it to stop at max.poll.records={limit}"
                 );
                 findings.violation(changed.violation(offsets, &text));
             }
         }
     }
+}
+
+/// Returns whether a write to a share coordinator has just failed, or has taken more than half of [`SLACK`].
+fn has_slow_write(changed: &Changed<'_>) -> bool {
+    let (model, shares) = (changed.model, changed.model.shares());
+    let pending = shares.partitions.values().flat_map(|partition| partition.pending.iter());
+    let running = pending.filter(|((leader, _), _)| model.is_running(*leader)).map(|(_, write)| write);
+    matches!(changed.change, ShareChange::Written { error: Some(_), .. })
+        || running.chain(&shares.step.stored).any(|write| model.now() - write.at > SLACK / 2)
 }
 
 impl MembersAgree {
@@ -183,6 +237,9 @@ impl MembersAgree {
     }
 
     fn on_change(&mut self, changed: &Changed<'_>, findings: &mut Findings) {
+        if has_slow_write(changed) {
+            self.slow_write_at = changed.event.at;
+        }
         if let ShareChange::Acquired { member, records, .. } = changed.change
             && let Some(member) = self.members.get_mut(member)
         {
@@ -194,7 +251,10 @@ impl MembersAgree {
                 let Some(lock) = record.and_then(|record| record.lock.as_ref()) else { continue };
                 let Some(member) = self.members.get_mut(&lock.member) else { continue };
                 findings.count_comparison(1);
-                if let Some(expected) = member.wrong_trigger(changed, *trigger, offsets.clone(), lock) {
+                let is_connected = member.is_connected(lock, changed, self.slow_write_at);
+                if let Some(expected) =
+                    member.wrong_trigger(changed, *trigger, offsets.clone(), lock, is_connected)
+                {
                     let text = format!(
                         "the delivery of offset {} to {} ends with {trigger}, {expected}",
                         offsets.start, lock.member
@@ -219,7 +279,16 @@ impl MembersAgree {
                 let (logs, poll, busy) = Default::default();
                 self.members.insert(
                     id.clone(),
-                    Member { planned, logs, poll, busy, is_stopping: false, expired_at: None },
+                    Member {
+                        planned,
+                        logs,
+                        poll,
+                        busy,
+                        is_stopping: false,
+                        expired_at: None,
+                        reconnected_at: VecMap::new(),
+                        stale_poll_at: Instant::ZERO,
+                    },
                 );
                 self.ids.insert(host, id.clone());
             }
@@ -231,20 +300,21 @@ impl MembersAgree {
             ShareMemberEvent::Polled { log, records } => {
                 let (member, index) = (self.on(host)?, model.index_of(log)?);
                 member.poll = (event.at, member.poll.1 + records.len());
-                let own = member.logs.entry(index).or_default();
                 for offsets in offset_runs(records) {
-                    if let Some(&(from, to)) = own.acquired.gaps(offsets.start, offsets.end).first()
-                        && !model.log(index).is_deleted
-                    {
-                        let summary = format!(
-                            "{} receives offset {from} of {log}, expected only records that it has acquired",
-                            model.name(host)
-                        );
-                        return Some(
-                            Violation::detected_at(event, model, Some(index), summary).with_offsets(from, to),
-                        );
+                    let own = member.logs.entry(index).or_default();
+                    own.unfinished.set(offsets.clone(), Some(()));
+                    for (Range { start: from, end: to }, acquisition) in own.acquired.parts(offsets) {
+                        if let Some(acquisition) = acquisition {
+                            member.on_received(acquisition, model);
+                        } else if !model.log(index).is_deleted {
+                            let summary = format!(
+                                "{} receives offset {from} of {log}, expected only records that it has acquired",
+                                model.name(host)
+                            );
+                            let violation = Violation::detected_at(event, model, Some(index), summary);
+                            return Some(violation.with_offsets(from, to));
+                        }
                     }
-                    own.unfinished.set(offsets, Some(()));
                 }
             }
             _ => {}

@@ -20,7 +20,7 @@ const RECOVERY: Duration = Duration::from_secs(60);
 const SLACK: Duration = Duration::from_secs(10);
 
 /// A member's session lasts `share.session.timeout.ms` from its last heartbeat. A few heartbeats after that, each subscribed
-/// partition is assigned to a running member. Source: KIP-932.
+/// partition is assigned to a running member, and each running member has a partition. Source: KIP-932.
 #[derive(Debug, Default)]
 pub struct Sessions {
     /// The partitions of each running member.
@@ -29,7 +29,7 @@ pub struct Sessions {
     crashes: VecMap<Arc<str>, Vec<Instant>>,
     /// When a member of each group last started.
     started_at: VecMap<Arc<str>, Instant>,
-    /// By group and log, since when no running member has had the partition.
+    /// By group and log, since when no running member has had the partition, or a subscriber has had none.
     unassigned: VecMap<(Arc<str>, usize), Instant>,
 }
 
@@ -55,6 +55,14 @@ fn is_active(member: &PlannedShareMember, model: &Model) -> bool {
 }
 
 impl Sessions {
+    /// Returns whether a subscriber of a topic has joined its group, and has no partition.
+    fn is_idle(&self, member: &PlannedShareMember, topic: &str, model: &Model) -> bool {
+        self.assignments.get(&member.host).is_some_and(Vec::is_empty)
+            && member.topics.iter().any(|own| own == topic)
+            && is_active(member, model)
+            && model.do_share_requests_succeed(&[member.host])
+    }
+
     /// Describes why no session of a group may expire now, if that is so.
     fn early_expiry(&self, id: &Arc<str>, coordinator: HostId, model: &Model) -> Option<String> {
         let (config, group) = (model.config(), model.config().share_groups.get(id)?);
@@ -162,7 +170,8 @@ impl Check for Sessions {
                 let (key, partition) = ((id.clone(), index), &log.id.partition);
                 let mut assignments =
                     group.members.iter().filter_map(|member| self.assignments.get(&member.host));
-                if assignments.any(|own| own.contains(partition)) {
+                let idle = group.members.iter().find(|member| self.is_idle(member, &partition.topic, model));
+                if idle.is_none() && assignments.any(|own| own.contains(partition)) {
                     self.unassigned.remove(&key);
                     continue;
                 }
@@ -171,8 +180,12 @@ impl Check for Sessions {
                     && deadline < event.at
                 {
                     self.unassigned.remove(&key);
+                    let problem = match idle {
+                        Some(member) => format!("{} has had no partition", model.name(member.host)),
+                        None => format!("no running member has had {partition}"),
+                    };
                     let summary = format!(
-                        "share group {id}: no running member has had {partition} for {} ms, expected an assignment within {} ms",
+                        "share group {id}: {problem} for {} ms, expected an assignment within {} ms",
                         (event.at - since).as_millis(),
                         (deadline - since).as_millis()
                     );

@@ -1,7 +1,9 @@
 use broker::share::{DeadLetterDrop, ShareChange, Trigger, WireError};
+use broker::trace::Observation;
 use broker::wire::ErrorCode;
 use broker::wire::share::RecordState;
 use plan::history::{Outcome, ShareMemberEvent};
+use plan::trace::CrashMode;
 use reports::model::CauseKind;
 
 use super::fixture::*;
@@ -147,6 +149,10 @@ fn a_rejected_record_needs_its_dead_letter() {
     rejected().write_letter("dlq.other", "1", None).violates(CHECK, "is in dlq.other/0");
     rejected().write_letter("dlq.jobs", "2", None).violates(CHECK, "has delivery count 2");
     rejected().write_letter("dlq.jobs", "1", Some(b"secret")).violates(CHECK, "has a key or a value");
+    Trace::new(&[DEAD_LETTERS])
+        .exhaust(0..1, RecordState::Archiving)
+        .write_letter("dlq.jobs", "2", None)
+        .violates(CHECK, "gives a REJECT");
     let without_retries = DeadLetterDrop::Failed(WireError(ErrorCode::LeaderNotAvailable.code()));
     for untrue in [DeadLetterDrop::Truncated, without_retries] {
         rejected().dead_letter(0, Some(untrue)).advance(10).violates(DELIVERS_ALL, "offset 0");
@@ -204,4 +210,50 @@ fn a_delivery_ends_as_the_application_decides() {
         .violates(CHECK, "processed nothing");
     polled(5).member(ShareMemberEvent::Closing).begin("a", Trigger::SessionClosed, available).holds(CHECK);
     polled(5).begin("a", Trigger::SessionClosed, available).violates(CHECK, "to stay open");
+}
+
+#[test]
+fn a_fault_explains_no_expiry_once_the_leader_has_reached_the_member_again() {
+    let expired = |is_received| {
+        let mut trace = Trace::new(&[EARLIEST]);
+        trace.member(ShareMemberEvent::Assigned { member: "a".into(), partitions: vec![partition()] });
+        trace.0.crash(2, CrashMode::Process);
+        trace.acquire("a", 0..5, 1);
+        if is_received {
+            trace.member(ShareMemberEvent::Polled { log: log(), records: (0..).zip(values(0..5)).collect() });
+            trace.process(0..5, Outcome::Accepted);
+        }
+        trace.expire(30_000, state(0..5, RecordState::Available, 1));
+        trace
+    };
+    expired(false).holds("share-members-agree");
+    expired(true).violates("share-members-agree", "processed nothing");
+}
+
+#[test]
+fn a_fetch_exceeds_max_poll_records_only_within_its_last_batch() {
+    let acquired = |offsets| {
+        let mut trace = Trace::new(&[EARLIEST]);
+        trace
+            .0
+            .write(0, &[1, 2], batch(10, 600, 0, 2))
+            .write(0, &[1, 2], batch(610, 1, 0, 3))
+            .commit(0, 0, 10, 611);
+        trace.member(ShareMemberEvent::Assigned { member: "a".into(), partitions: vec![partition()] });
+        trace.complete(offsets);
+        trace
+    };
+    acquired(0..610).holds("share-members-agree");
+    acquired(0..611).violates("share-members-agree", "max.poll.records=500");
+}
+
+#[test]
+fn a_former_follower_reads_the_stored_state_again() {
+    let resigned = || {
+        let mut trace = Trace::new(&[EARLIEST]);
+        trace.0.node(0, Observation::BecameFollower { log: log(), leader_epoch: 1, leader: None });
+        trace
+    };
+    resigned().load(0, 0, &[]).acquire("a", 0..5, 1).holds("share-one-holder");
+    resigned().acquire("a", 0..5, 1).violates("share-one-holder", "at a former follower");
 }

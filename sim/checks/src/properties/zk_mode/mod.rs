@@ -5,10 +5,12 @@
 //! | `fences.rs` | `controller-epochs-fenced`, `control-requests-fenced` |
 //! | `partitions.rs` | `partition-writes-legal`, `high-watermark-follows-shrink` |
 //! | `deletion.rs` | `topic-deletion-confirmed`, `topic-deletion-completes` |
+//! | `duties.rs` | `controller-acts` |
 //! | `convergence.rs` | `controller-elected`, `broker-views-converge` |
 
 mod convergence;
 mod deletion;
+mod duties;
 mod fences;
 mod partitions;
 #[cfg(test)]
@@ -18,6 +20,7 @@ pub(crate) mod tests;
 
 pub use convergence::{BrokerViews, Converges, OneController};
 pub use deletion::{DeletionConfirmed, DeletionsComplete};
+pub use duties::ControllerActs;
 pub use fences::{ControlRequestsFenced, ControllerEpochsFenced};
 pub use partitions::{HighWatermarkFollowsShrink, PartitionWritesLegal};
 

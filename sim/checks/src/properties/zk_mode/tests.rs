@@ -256,3 +256,41 @@ fn every_broker_learns_its_roles_and_the_metadata() {
         );
     }
 }
+
+#[test]
+fn a_broker_that_fails_or_shuts_down_leaves_the_isr() {
+    let stopping = Observation::BrokerState { state: broker::node::SHUTTING_DOWN };
+    let failing = Observation::LogDirFailed { path: "data".into(), reason: String::new(), logs: vec![log()] };
+    for (event, leaves, expected) in
+        [(&stopping, true, Held), (&stopping, false, Violated), (&failing, false, Violated)]
+    {
+        let mut trace = started();
+        trace.wait(10_000).node(2, event.clone());
+        if leaves {
+            trace.elect(Some(0), 1, &[0, 1]);
+        }
+        assert_eq!(trace.outcome_after_idling(20, "controller-acts"), expected, "{event:?}");
+    }
+}
+
+#[test]
+fn leaders_are_rebalanced_as_configured() {
+    for (is_enabled, seconds, expected) in [(true, 290, Held), (true, 320, Violated), (false, 0, Violated)] {
+        let mut config = config();
+        for broker in config.settings.brokers.values_mut() {
+            broker.auto_leader_rebalance = is_enabled;
+        }
+        let mut trace = started_with(config);
+        trace.elect(Some(1), 1, &[0, 1, 2]);
+        assert_eq!(trace.outcome_after_idling(seconds, "controller-acts"), expected, "{seconds}");
+    }
+}
+
+#[test]
+fn the_first_replica_in_the_isr_is_elected() {
+    for (leader, expected) in [(1, Held), (2, Violated)] {
+        let mut trace = started();
+        trace.crash(0, CrashMode::Process).elect(Some(leader), 1, &[1, 2]);
+        assert_eq!(trace.outcome_after_idling(2, "candidates-kept"), expected);
+    }
+}

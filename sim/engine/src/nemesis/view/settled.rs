@@ -126,7 +126,7 @@ impl ClusterView {
             let end = self.readable_end([*reader], partition, blocked);
             end.is_some_and(|end| self.is_read_to(end, self.caught_up_offset(*reader, partition), partition))
                 || !self.is_awaited(*reader, blocked)
-                || blocked.unreadable.contains(partition)
+                || blocked.is_unreadable_for(*reader, partition)
         };
         let is_committed = |partition: &TopicPartition, _| {
             if blocked.unwritable.contains(partition) {
@@ -308,7 +308,7 @@ impl ClusterView {
         for (host, partition) in self.readers.iter().filter(|(host, _)| self.is_awaited(*host, blocked)) {
             let end = self.high_watermark(partition, None).unwrap_or(0);
             let read = self.caught_up_offset(*host, partition);
-            if !self.is_read_to(end, read, partition) && !blocked.unreadable.contains(partition) {
+            if !self.is_read_to(end, read, partition) && !blocked.is_unreadable_for(*host, partition) {
                 lines.push(format!("{}: {partition} is read up to {read} of {end}", self.name(*host)));
             }
         }

@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use broker::ids::{TopicId, Uuid};
+use broker::ids::TopicId;
 use broker::tiered::RemoteSegment;
 use broker::tiered::TieredChange::*;
 
@@ -68,6 +68,10 @@ fn each_task_of_a_tiered_log_has_a_bound() {
     let mut expired = uploaded(TIERED, 100);
     expired.expire(0, 1);
     assert!(is_late(expired, Task::RemoteDeletion));
+    let mut disabled = uploaded(TIERED, 100);
+    disabled.wait(10_000).tiered(0, Disabled);
+    assert!(is_late(disabled, Task::RemoteDeletion));
+    assert!(is_late(uploaded(("retention.bytes", "100"), 100), Task::RemoteRetention));
     for task in Task::ALL {
         assert!(!is_late(uploaded(TIERED, 100), task), "{task:?}");
     }
