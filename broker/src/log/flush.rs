@@ -121,10 +121,11 @@ impl SyncState {
 }
 
 impl PartitionLog {
-    /// Returns whether at least `flush.messages` records are covered by no completed or in-flight flush.
+    /// Returns whether at least `flush.messages` records are neither durable nor awaited. Those that only a
+    /// background flush is syncing count too (`LocalLog.unflushedMessages`).
     pub fn needs_flush(&self) -> bool {
         let requested = self.sync.flushes.iter().map(|flush| flush.up_to).max();
-        let covered = requested.unwrap_or(0).max(self.sync.recovery_point);
+        let covered = requested.unwrap_or(0).min(self.sync.required).max(self.sync.recovery_point);
         self.log_end_offset() - covered >= self.settings.flush_messages
     }
 
@@ -364,10 +365,11 @@ mod tests {
     }
 
     #[test]
-    fn flush_messages_counts_what_no_flush_covers() {
+    fn flush_messages_counts_what_no_awaited_flush_covers() {
         let mut log = Fixture::new(LogSettings { flush_messages: 2, ..Default::default() });
         log.append_epochs(&[0]);
         assert!(!log.log.needs_flush());
+        log.log.flush(&mut log.disk);
         log.append_epochs(&[0]);
         assert!(log.log.needs_flush());
         log.log.maybe_flush(&mut log.disk);

@@ -55,9 +55,6 @@ pub trait Check: Send {
     /// Evaluates time bounds on the waits of readers, after [`Check::tick`]. What has blocked a reader since
     /// [`Anomaly::since`] can explain these anomalies.
     fn check_readers(&mut self, _: &TraceEvent, _: &Readers, _: &Model, _: &mut Findings) {}
-    /// Checks a client event that refers to a deleted topic rather than to the re-created topic of the same
-    /// name.
-    fn observe_deleted_topic(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
     /// Frees memory after the model has stopped tracking old records of a log individually. The check may
     /// compress its state for the records below `Summary::end` into ranges.
     fn summarise(&mut self, _log: usize, _model: &Model) {}
@@ -123,7 +120,7 @@ pub struct Checker {
 impl Checker {
     /// Creates a checker for one run.
     pub fn new(config: CheckerConfig) -> Checker {
-        let is_enabled = |definition: &&CheckDefinition| config.level(definition.name) != Level::Off;
+        let is_enabled = |definition: &&CheckDefinition| config.plan.level(definition.name) != Level::Off;
         let checker = |definition: &'static CheckDefinition| ActiveCheck {
             definition,
             check: (definition.new)(&config),
@@ -184,12 +181,7 @@ impl Checker {
         match self.model.event_view(event) {
             EventView::Unchanged => self.dispatch(event, &step, observer),
             EventView::Replaced(event) => self.dispatch(&event, &step, observer),
-            EventView::DeletedTopic => {
-                for index in &self.subscribers[Interest::number(&event.data)] {
-                    let ActiveCheck { check, findings: found, .. } = &mut self.checks[*index];
-                    check.observe_deleted_topic(event, &self.model, found);
-                }
-            }
+            EventView::DeletedTopic => {}
         }
     }
 
@@ -275,7 +267,7 @@ impl Checker {
     pub fn has_violation(&self) -> bool {
         let config = self.model.config();
         self.checks.iter().any(|checker| {
-            checker.findings.count > 0 && config.level(checker.definition.name) == Level::Error
+            checker.findings.count > 0 && config.plan.level(checker.definition.name) == Level::Error
         })
     }
 
@@ -381,7 +373,7 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
     };
     Finding {
         check: definition.name,
-        level: config.level(definition.name),
+        level: config.plan.level(definition.name),
         result,
         evaluations: found.evaluations,
         examined: found.examined,

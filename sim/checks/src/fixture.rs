@@ -2,9 +2,8 @@
 //! and a consumer on host 5.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
-use broker::config::BrokerConfig;
 use broker::ids::{LogId, NodeId, Offset, TopicId, TopicPartition};
 use broker::io::ExitReason;
 use broker::time::{Duration, Instant};
@@ -14,11 +13,11 @@ use broker::trace::{
 };
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
-use plan::{HostId, HostKind};
-use scenarios::model::{AlterTarget, FaultType};
+use plan::{HostId, HostKind, Plan, PlannedFault, PlannedHost, Seed};
+use scenarios::Language;
+use scenarios::model::{AlterTarget, FaultAction, FaultType, Operation, PartitionIndex, PartitionRef};
 use state::{
-    CheckerConfig, ConsumerSpec, EndOfRun, FinalLogs, FinalRecord, GroupSpec, PlannedSettings, ProducerSpec,
-    RecordsDeletion, SendLimits, TopicSpec,
+    CheckerConfig, ConsumerSpec, EndOfRun, FinalLogs, FinalRecord, GroupSpec, ProducerSpec, SendLimits,
 };
 
 use crate::{CheckResult, CheckResults, Checker, Finding};
@@ -87,31 +86,42 @@ fn default_limits() -> SendLimits {
     }
 }
 
+/// Returns the plan of a small cluster with the topic `orders` and these faults, as TOML tables.
+fn plan_with(faults: &str) -> Plan {
+    let text = format!(
+        "format = 1\nname = 'test'\ntopic = [{{ name = 'orders', partitions = 1, replication_factor = 3 }}]\n\
+         producer = [{{ topic = 'orders' }}]\nfault = [{faults}]"
+    );
+    static LANGUAGE: LazyLock<Language> = LazyLock::new(Language::default);
+    Plan::build(&LANGUAGE.parse("test.toml", &text).expect("the scenario is valid"), Seed(1))
+        .expect("it has a plan")
+}
+
+/// Returns a host with the default configs.
+pub fn planned_host(name: &str, kind: HostKind) -> PlannedHost {
+    PlannedHost { name: name.to_owned(), kind, rack: None, config: Default::default() }
+}
+
 pub fn config() -> CheckerConfig {
-    let node = |id: i32, is_broker: bool| HostKind::Node {
-        node_id: NodeId(id),
-        is_broker,
-        is_controller: !is_broker,
+    let node = |id: i32| {
+        planned_host(
+            &format!("node {id}"),
+            HostKind::Node { node_id: NodeId(id), is_broker: id < 3, is_controller: id >= 3 },
+        )
     };
-    let client = |name: &str| HostKind::Client { name: name.to_owned() };
-    let topic = TopicSpec { unclean_elections: false, min_isr: 2, replication_factor: 3, partitions: 1 };
+    let client = |name: &str| planned_host(name, HostKind::Client { name: name.to_owned() });
+    let hosts = vec![node(0), node(1), node(2), node(3000), client("host 4"), client("host 5")];
     CheckerConfig {
+        plan: Plan {
+            hosts,
+            time_limit_us: 3_600_000_000,
+            checks: BTreeMap::new(),
+            producers: Vec::new(),
+            ..plan_with("")
+        },
         streams: Default::default(),
         share_groups: Default::default(),
         tiered_storage: None,
-        threads: Default::default(),
-        pull_clients: Default::default(),
-        hosts: vec![
-            node(0, true),
-            node(1, true),
-            node(2, true),
-            node(3000, false),
-            client("p-0"),
-            client("c-0"),
-        ],
-        names: Vec::new(),
-        levels: BTreeMap::new(),
-        topics: BTreeMap::from([("orders".to_owned(), topic)]),
         producers: vec![ProducerSpec {
             number: 1,
             host: HostId(PRODUCER),
@@ -137,59 +147,39 @@ pub fn config() -> CheckerConfig {
             blocking_setting: None,
         }],
         groups: BTreeMap::new(),
-        application_inputs: BTreeMap::new(),
-        topic_deletions: BTreeMap::from([(DELETE_TOPIC.to_owned(), "orders".to_owned())]),
-        partition_additions: BTreeMap::new(),
-        deletions_before_auto_creation: Vec::new(),
-        records_deletions: BTreeMap::new(),
-        group_operations: BTreeMap::new(),
-        quotas: BTreeMap::new(),
         has_external_clients: false,
         has_mirrors: false,
-        moved_clients: Vec::new(),
         has_compaction: false,
         has_tombstones: false,
-        settings: PlannedSettings {
-            nodes: vec![BrokerConfig::default()],
-            brokers: (0..3).map(|host| (HostId(host), BrokerConfig::default())).collect(),
-            ..PlannedSettings::default()
-        },
         broker_session_timeout: Duration::from_secs(9),
-        data: Default::default(),
-        recovery_threads: 1,
-        max_clock_skew: Duration::ZERO,
-        max_clock_gain: Duration::ZERO,
-        max_clock_loss: Duration::ZERO,
-        permanent_faults: BTreeMap::new(),
-        minor_faults: Default::default(),
         harmless_delay: Duration::from_micros(150),
-        bridges: Default::default(),
-        clock_faults: Default::default(),
         first_fetch_delays: Default::default(),
         client_ids: Default::default(),
         bootstrap_lists: Default::default(),
-        unclean_by_default: false,
-        unclean_requests: BTreeMap::new(),
-        quorum_fetch_timeout: Duration::from_secs(2),
         quorum_blocking_setting: None,
-        producer_id_expiration: Duration::from_secs(86_400),
-        offsets_retention: Duration::from_secs(60),
-        replica_lag_time: Duration::from_secs(10),
         has_steady_network: true,
         round_trip: Duration::from_millis(100),
         has_lossy_network: false,
-        time_limit: Duration::from_secs(3_600),
         recent_records: None,
         outline: Default::default(),
         bounds: BTreeMap::new(),
     }
     .with_setting("min.insync.replicas", "2")
+    .with_node_setting("offsets.retention.minutes", "1")
+    .with_node_setting("replica.lag.time.max.ms", "10000")
+    .with_operation(DELETE_TOPIC, Operation::RecreateTopic { topic: "orders".to_owned() })
 }
 
 /// Edits of the configuration of a test.
 pub trait ConfigEdits {
     /// Sets a topic-level setting of `orders`.
     fn with_setting(self, name: &str, value: &str) -> CheckerConfig;
+    /// Sets a config in the file of every node.
+    fn with_node_setting(self, name: &str, value: &str) -> CheckerConfig;
+    /// Plans a fault, given the keys of its table in a scenario.
+    fn with_fault(self, id: &str, keys: &str) -> CheckerConfig;
+    /// Plans a request of the operator, in place of any other fault with this id.
+    fn with_operation(self, id: &str, operation: Operation) -> CheckerConfig;
     /// Plans the fault [`CONFIGURE`], which changes one setting.
     fn with_change(self, of: AlterTarget, name: &str, value: &str) -> CheckerConfig;
     /// Plans the fault [`DELETE_RECORDS`], which deletes the records of `orders/0` below an offset.
@@ -204,29 +194,47 @@ pub trait ConfigEdits {
 
 impl ConfigEdits for CheckerConfig {
     fn with_setting(mut self, name: &str, value: &str) -> CheckerConfig {
-        self.settings
-            .topics
-            .entry("orders".to_owned())
-            .or_default()
-            .insert(name.to_owned(), value.to_owned());
+        self.plan.topics[0].config.insert(name.to_owned(), value.to_owned());
         self
     }
 
-    fn with_change(mut self, of: AlterTarget, name: &str, value: &str) -> CheckerConfig {
-        let change = BTreeMap::from([(name.to_owned(), value.to_owned())]);
-        self.settings.changes.insert(CONFIGURE.to_owned(), (of, change));
+    fn with_node_setting(mut self, name: &str, value: &str) -> CheckerConfig {
+        for host in &mut self.plan.hosts {
+            host.config = host.config.with(name, value).expect("the value is valid");
+        }
         self
     }
 
-    fn with_records_deletion(mut self, before: Option<Offset>) -> CheckerConfig {
-        let deletion = RecordsDeletion { topic: "orders".to_owned(), partition: Some(0), before };
-        self.records_deletions.insert(DELETE_RECORDS.to_owned(), deletion);
+    fn with_fault(mut self, id: &str, keys: &str) -> CheckerConfig {
+        let fault = plan_with(&format!("{{ at = '5s', {keys} }}")).faults.remove(0);
+        self.plan.faults.retain(|other| other.id != id);
+        self.plan.faults.insert(0, PlannedFault { id: id.to_owned(), ..fault });
         self
     }
 
-    fn with_unclean_elections(mut self) -> CheckerConfig {
-        self.topics.values_mut().for_each(|topic| topic.unclean_elections = true);
-        CheckerConfig { unclean_by_default: true, ..self }
+    fn with_operation(self, id: &str, operation: Operation) -> CheckerConfig {
+        let mut config = self.with_fault(id, "crash = 'broker(0)'");
+        config.plan.faults[0].action = FaultAction::Operate { operation, refused: None };
+        config
+    }
+
+    fn with_change(self, whose: AlterTarget, name: &str, value: &str) -> CheckerConfig {
+        self.with_operation(
+            CONFIGURE,
+            Operation::Alter { whose, config: [(name.to_owned(), value.to_owned())].into() },
+        )
+    }
+
+    fn with_records_deletion(self, before: Option<Offset>) -> CheckerConfig {
+        let partition = PartitionRef { topic: "orders".to_owned(), partition: PartitionIndex::One(0) };
+        self.with_operation(
+            DELETE_RECORDS,
+            Operation::DeleteRecords { partition, before: before.unwrap_or(-1) },
+        )
+    }
+
+    fn with_unclean_elections(self) -> CheckerConfig {
+        self.with_node_setting("unclean.leader.election.enable", "true")
     }
 
     fn with_producer(mut self, change: impl FnOnce(&mut ProducerSpec)) -> CheckerConfig {
@@ -257,10 +265,10 @@ pub fn transform_config() -> CheckerConfig {
 /// Returns [`config`] with the three brokers as the voters of the metadata quorum. Host 3 is unused.
 pub fn quorum() -> CheckerConfig {
     let mut config = config();
-    for (id, kind) in config.hosts.iter_mut().enumerate().take(3) {
-        *kind = HostKind::Node { node_id: NodeId(id as i32), is_broker: true, is_controller: true };
+    for (id, host) in config.plan.hosts.iter_mut().enumerate().take(3) {
+        host.kind = HostKind::Node { node_id: NodeId(id as i32), is_broker: true, is_controller: true };
     }
-    config.hosts[CONTROLLER as usize] = HostKind::Client { name: "other".to_owned() };
+    config.plan.hosts[CONTROLLER as usize].kind = HostKind::Client { name: "other".to_owned() };
     config
 }
 
@@ -349,8 +357,9 @@ impl TraceBuilder {
 
     /// Returns [`TraceBuilder::started`] with a producer that partitions by key and a planned fault for
     /// [`TraceBuilder::grow`].
-    pub fn keyed(mut config: CheckerConfig) -> TraceBuilder {
-        config.partition_additions.insert("grow".to_owned(), "orders".to_owned());
+    pub fn keyed(config: CheckerConfig) -> TraceBuilder {
+        let config =
+            config.with_operation("grow", Operation::AddPartitions { topic: "orders".to_owned(), count: 2 });
         TraceBuilder::started(config.with_producer(|one| one.partitions_by_key = true))
     }
 
@@ -468,17 +477,26 @@ impl TraceBuilder {
 
     /// Fires the operator fault with this id.
     pub fn fire_admin_fault(&mut self, id: &str) -> &mut TraceBuilder {
-        let (id, kind, description) = (id.to_owned(), FaultType::Admin, format!("request {id}"));
-        self.event(
-            None,
-            EventData::World(WorldEvent::FaultFired {
-                id,
-                n: 1,
-                kind,
-                what: description,
-                targets: Vec::new(),
-            }),
-        )
+        self.fire(id, FaultType::Admin, &[])
+    }
+
+    /// Fires a fault for the next time.
+    pub fn fire(&mut self, id: &str, kind: FaultType, targets: &[u32]) -> &mut TraceBuilder {
+        let n = self.model().firings.0.iter().filter(|firing| firing.id == id).count() as u32 + 1;
+        let (id, what, targets) =
+            (id.to_owned(), format!("request {id}"), targets.iter().copied().map(HostId).collect());
+        self.event(None, EventData::World(WorldEvent::FaultFired { id, n, kind, what, targets }))
+    }
+
+    /// Heals the first firing of a fault.
+    pub fn heal(&mut self, id: &str) -> &mut TraceBuilder {
+        self.event(None, EventData::World(WorldEvent::FaultHealed { id: id.to_owned(), n: 1 }))
+    }
+
+    /// Fires the operator fault with this id, and lets its request succeed.
+    pub fn operate(&mut self, id: &str) -> &mut TraceBuilder {
+        let done = HistoryEvent::Operated { fault: id.to_owned(), n: 1, refused: None, message: None };
+        self.fire_admin_fault(id).event(None, EventData::Client(done))
     }
 
     /// Advances the log start offset of a replica.

@@ -149,8 +149,7 @@ impl From<&Fix> for Suggestion {
 
 /// Returns the change that lets `__transaction_state` accept writes while a broker is down, if it needs one.
 pub fn transaction_log_advice(model: &Model) -> Option<Suggestion> {
-    let (node, topic) =
-        (model.config().settings.nodes.first()?, broker::transaction::TRANSACTION_STATE_TOPIC);
+    let (node, topic) = (model.config().nodes().next()?, broker::transaction::TRANSACTION_STATE_TOPIC);
     match node.transaction_topic_replication_factor {
         count @ ..3 => {
             Some(Suggestion::from(Change::three_replicas(topic)).and(&format!(" instead of {count}")))

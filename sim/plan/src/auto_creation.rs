@@ -1,6 +1,6 @@
 //! Which topics clients create again after an operator has deleted them (`auto.create.topics.enable`).
 
-use scenarios::model::{FaultAction, Operation};
+use scenarios::model::Operation;
 
 use super::{Plan, PlannedConsumer, PlannedMember};
 use crate::config::ConsumerConfig;
@@ -26,13 +26,6 @@ impl Plan {
             |one: &Operation| matches!(one, Operation::AddPartitions { topic: own, .. } if own == topic);
         let is_constant = !self.is_created_on_demand(topic) && !self.operations().any(adds);
         self.topics.iter().find(|one| one.name == topic && is_constant).map(|one| one.partitions as i32)
-    }
-
-    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
-        self.faults.iter().filter_map(|fault| match &fault.action {
-            FaultAction::Operate { operation, .. } => Some(operation),
-            _ => None,
-        })
     }
 
     /// Returns the consumer settings of a member. It allows auto-creation only of topics that are

@@ -3,7 +3,7 @@
 use broker::time::Duration;
 use scenarios::model::FaultAction;
 
-use super::{Plan, PlannedFault, PlannedProducer, PlannedTrigger};
+use super::{Plan, PlannedProducer, PlannedTrigger};
 
 /// Upper bounds on how much clock faults make one clock gain or lose, and two wall clocks differ.
 pub struct ClockErrors {
@@ -15,13 +15,8 @@ pub struct ClockErrors {
 /// Returns how much a clock can gain and lose through all faults together, and how far two wall clocks can
 /// drift apart.
 pub fn clock_errors(plan: &Plan) -> ClockErrors {
-    clock_errors_of(plan, &plan.faults)
-}
-
-/// Returns [`clock_errors`] for some of the faults of a plan.
-pub fn clock_errors_of(plan: &Plan, faults: &[PlannedFault]) -> ClockErrors {
     let (mut gain_us, mut loss_us, mut back_us) = (0_u64, 0_u64, 0_u64);
-    for fault in faults {
+    for fault in &plan.faults {
         let FaultAction::Clock(clock) = &fault.action else { continue };
         let firings = match fault.trigger {
             PlannedTrigger::Every { every_us, count, .. } => {

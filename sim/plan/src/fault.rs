@@ -2,7 +2,7 @@
 
 /// An injection point: a node event that triggers a fault.
 pub use scenarios::model::Point as PlannedPoint;
-use scenarios::model::{Condition, FaultAction, PhaseEnd};
+use scenarios::model::{Condition, FaultAction, Operation, PhaseEnd};
 use serde::{Deserialize, Serialize};
 
 use crate::seed::{ChaCha8Rng, Seed};
@@ -32,6 +32,11 @@ pub struct PlannedFault {
 }
 
 impl PlannedFault {
+    /// Returns what the operator does, if the fault is an administrative action.
+    pub fn operation(&self) -> Option<&Operation> {
+        if let FaultAction::Operate { operation, .. } = &self.action { Some(operation) } else { None }
+    }
+
     /// Returns the random stream for the fault's `n`-th injection attempt, starting at 1.
     pub fn rng(&self, seed: Seed, n: u32) -> ChaCha8Rng {
         seed.stream(&format!("{}/{n}", self.stream))
@@ -39,6 +44,21 @@ impl PlannedFault {
 }
 
 impl super::Plan {
+    /// Returns the fault with this id.
+    pub fn fault(&self, id: &str) -> Option<&PlannedFault> {
+        self.faults.iter().find(|fault| fault.id == id)
+    }
+
+    /// Returns the administrative action of the fault with this id.
+    pub fn operation(&self, id: &str) -> Option<&Operation> {
+        self.fault(id)?.operation()
+    }
+
+    /// Returns all administrative actions.
+    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
+        self.faults.iter().filter_map(PlannedFault::operation)
+    }
+
     /// Returns the conditions that faults and phases wait for.
     pub fn conditions(&self) -> impl Iterator<Item = &Condition> {
         let of_faults = self.faults.iter().filter_map(|fault| match &fault.trigger {

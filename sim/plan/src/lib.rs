@@ -86,7 +86,7 @@ mod zookeeper;
 pub use crate::config::{GroupProtocol, KeyHash, MirrorConfig, OffsetReset, ShorterRetention};
 pub use crate::seed::Seed;
 pub use application::{PlannedTransactions, ProducerExit};
-pub use clocks::{ClockErrors, clock_errors, clock_errors_of, max_timestamp_age};
+pub use clocks::{ClockErrors, clock_errors, max_timestamp_age};
 pub use error::PlanError;
 pub use external_clients::{NoSpareHost, ServedHosts};
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use broker::collections::sort;
-use broker::config::BrokerConfig;
+use broker::config::{BrokerConfig, TopicConfig};
 use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;
 use scenarios::model::{
@@ -413,6 +413,16 @@ impl Plan {
     /// Returns the display name of a host.
     pub fn host_name(&self, host: HostId) -> &str {
         self.hosts.get(host.0 as usize).map_or("?", |host| host.name.as_str())
+    }
+
+    /// Returns the topic with this name.
+    pub fn topic(&self, name: &str) -> Option<&PlannedTopic> {
+        self.topics.iter().find(|topic| topic.name == name)
+    }
+
+    /// Returns a topic's configs over the defaults of the first controller.
+    pub fn topic_config(&self, topic: &PlannedTopic) -> TopicConfig {
+        TopicConfig::resolve(self.first_controller_config(), &topic.config).unwrap_or_default()
     }
 
     /// Returns every client that writes, with its producer number.

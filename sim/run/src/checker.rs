@@ -4,12 +4,7 @@ use std::collections::BTreeMap;
 
 use broker::collections::{VecMap, btree_map};
 use broker::config::{BrokerConfig, TopicConfig};
-use broker::group::OFFSETS_TOPIC;
-use broker::metadata::SHARE_VERSION;
-use broker::share::SHARE_STATE_TOPIC;
-use broker::tiered::{REMOTE_METADATA_TOPIC, metadata_topic_configs};
 use broker::time::Duration;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use checks::{CheckResults, Checker};
 use diagnosis::{Diagnoser, Diagnosis};
 use engine::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
@@ -19,16 +14,10 @@ use engine::workload::{
 };
 use plan::history::Value;
 use plan::trace::{Blocked, TraceEvent};
-use plan::{HostId, Plan, PlannedTopic, clock_errors, clock_errors_of};
+use plan::{HostId, Plan};
 use reports::model::WITHIN_LIMITS;
-use scenarios::model::{
-    Bound, ConfigMap, FaultAction, Links, OnFailure, Operation, PartitionIndex, PartitionShape, Ppm,
-    Processing, ResetTo,
-};
-use state::{
-    CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, Impairment, PlannedSettings, PoisonSpec,
-    RecordsDeletion, StreamSpec, TopicSpec,
-};
+use scenarios::model::{Bound, ConfigMap, FaultAction, OnFailure, Operation, Ppm, Processing};
+use state::{CheckerConfig, ConsumerSpec, EndOfRun, GroupSpec, PoisonSpec, StreamSpec};
 
 use super::checking::{FinalState, RunChecker};
 use super::factory::transaction_version;
@@ -127,14 +116,10 @@ pub(super) fn checker_config(plan: &Plan) -> CheckerConfig {
             blocking_setting: consumer_misconfiguration(plan, consumer.host, config),
         }
     });
-    let controller = plan.first_controller_config();
-    let (clocks, has_external_clients) = (clock_errors(plan), !plan.external_hosts.is_empty());
+    let has_external_clients = !plan.external_hosts.is_empty();
     CheckerConfig {
-        hosts: plan.hosts.iter().map(|host| host.kind.clone()).collect(),
-        names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
-        levels: plan.checks.clone(),
+        plan: plan.clone(),
         outline: state::PlanOutline::of(plan),
-        topics: btree_map(plan.topics.iter().map(|topic| (topic.name.clone(), topic_spec(plan, topic)))),
         producers: producers(plan),
         consumers: consumers.collect(),
         groups: groups(plan),
@@ -147,74 +132,23 @@ pub(super) fn checker_config(plan: &Plan) -> CheckerConfig {
                 .filter(|_| plan.served.is_none())
                 .map(|(id, group)| (id.as_str().into(), group.clone())),
         ),
-        threads: plan.threads.clone(),
-        pull_clients: btree_map(plan.pull_clients.iter().map(|one| (one.host, one.application.clone()))),
-        application_inputs: btree_map(
-            plan.applications.iter().map(|one| (one.name.clone(), one.reads.clone())),
-        ),
-        topic_deletions: operations(plan, |operation| operation.deleted_topic().map(str::to_owned)),
-        deletions_before_auto_creation: operations(plan, |operation| {
-            matches!(operation, Operation::DeleteTopic { topic } if plan.is_recreated_by_clients(topic))
-                .then_some(())
-        })
-        .into_keys()
-        .collect(),
-        partition_additions: operations(plan, |operation| operation.expanded_topic().map(str::to_owned)),
-        records_deletions: operations(plan, deleted_records),
-        group_operations: operations(plan, group_operation),
-        quotas: operations(plan, quota),
         has_external_clients,
         has_mirrors: plan.sites.is_some(),
-        moved_clients: plan.moved_clients.clone(),
-        settings: settings(plan),
-        max_clock_skew: clocks.max_skew,
-        max_clock_gain: clocks.gain,
-        max_clock_loss: clocks.loss,
-        permanent_faults: permanent_faults(plan),
-        clock_faults: clock_faults(plan),
         first_fetch_delays: btree_map(plan.first_fetch_delays()),
         client_ids: btree_map(plan.client_ids()),
         bootstrap_lists: btree_map(plan.partial_bootstrap_lists()),
         has_compaction: has_external_clients || plan.has_other_clusters() || has_compaction(plan),
         has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
             || plan.members.iter().any(|member| member.stream.is_some()),
-        unclean_by_default: TopicConfig::resolve(controller, &ConfigMap::new())
-            .is_ok_and(|config| config.unclean_leader_election),
-        unclean_requests: operations(plan, |operation| operation.unclean_election_topic().map(str::to_owned)),
-        quorum_fetch_timeout: controller.quorum_fetch_timeout,
         quorum_blocking_setting: quorum_misconfiguration(plan),
-        replica_lag_time: plan.first_broker_config().replica_lag_time_max,
         has_steady_network: network_limits::is_network_steady(plan),
         round_trip: plan.max_latency() * 2,
-        minor_faults: btree_map(
-            plan.faults.iter().filter_map(|fault| Some((fault.id.clone(), plan.max_delay_of(fault)?))),
-        ),
         harmless_delay: plan.harmless_delay(),
-        bridges: plan
-            .faults
-            .iter()
-            .filter(|fault| is_bridge(&fault.action))
-            .map(|fault| fault.id.clone())
-            .collect(),
         has_lossy_network: network_limits::is_lossy(plan),
-        producer_id_expiration: plan.first_broker_config().producer_id_expiration,
         broker_session_timeout: plan.broker_session_timeout(),
-        data: plan.data.clone(),
-        recovery_threads: recovery_threads(plan),
-        offsets_retention: plan.first_broker_config().offsets_retention,
-        time_limit: Duration::from_micros(plan.time_limit_us),
         recent_records: (!has_external_clients).then_some(RECENT_RECORDS),
         bounds: bounds(plan),
     }
-}
-
-/// Returns the smallest number of log recovery threads of any broker, over all its log directories.
-fn recovery_threads(plan: &Plan) -> u64 {
-    let threads = plan.brokers().into_iter().map(|host| {
-        let config = plan.hosts[host.0 as usize].config.typed();
-        config.effective_log_dirs().len() as u64 * u64::from(config.recovery_threads.unsigned_abs())
-    });
-    threads.min().unwrap_or(1).max(1)
 }
 
 /// Returns whether any topic is compacted, from the start or after a config change. The coordinators'
@@ -368,136 +302,4 @@ fn bounds(plan: &Plan) -> BTreeMap<String, BTreeMap<String, u64>> {
         all.entry(WITHIN_LIMITS.to_owned()).or_default().insert(name.to_owned(), number(&limit));
     }
     all
-}
-
-/// Maps the id of each admin fault to the value that `about` extracts from its operation, if any.
-fn operations<T>(plan: &Plan, about: impl Fn(&Operation) -> Option<T>) -> BTreeMap<String, T> {
-    let faults = plan.faults.iter().filter_map(|fault| match &fault.action {
-        FaultAction::Operate { operation, .. } => Some((fault.id.clone(), about(operation)?)),
-        _ => None,
-    });
-    btree_map(faults)
-}
-
-/// Returns the client (`None` for the default quota) and the rates that a quota operation sets.
-fn quota(operation: &Operation) -> Option<(Option<String>, BTreeMap<String, u64>)> {
-    let Operation::Quota { client, rates } = operation else { return None };
-    Some((client.clone(), rates.clone()))
-}
-
-/// Returns the group that an operation changes, and where its offsets move unless it is deleted.
-fn group_operation(operation: &Operation) -> Option<(String, Option<ResetTo>)> {
-    let to = if let Operation::ResetOffsets { to, .. } = operation { Some(*to) } else { None };
-    Some((operation.group()?.to_owned(), to))
-}
-
-/// Returns the records that a DeleteRecords operation deletes.
-fn deleted_records(operation: &Operation) -> Option<RecordsDeletion> {
-    let Operation::DeleteRecords { partition, before } = operation else { return None };
-    let number = match partition.partition {
-        PartitionIndex::One(number) => i32::try_from(number).ok(),
-        PartitionIndex::All => None,
-    };
-    let (topic, before) = (partition.topic.clone(), (*before >= 0).then_some(*before));
-    Some(RecordsDeletion { topic, partition: number, before })
-}
-
-/// Returns a topic's effective settings: its own configs over the defaults of the first controller.
-pub fn topic_spec(plan: &Plan, topic: &PlannedTopic) -> TopicSpec {
-    let config = TopicConfig::resolve(plan.first_controller_config(), &topic.config).unwrap_or_default();
-    TopicSpec {
-        unclean_elections: config.unclean_leader_election,
-        min_isr: config.min_insync_replicas,
-        replication_factor: topic.replication_factor,
-        partitions: topic.partitions,
-    }
-}
-
-/// Returns what each clock fault can do to its targets, by fault id.
-fn clock_faults(plan: &Plan) -> BTreeMap<String, ClockFault> {
-    btree_map(plan.faults.iter().filter_map(|fault| {
-        let scenarios::model::FaultAction::Clock(clock) = &fault.action else { return None };
-        let errors = clock_errors_of(plan, std::slice::from_ref(fault));
-        let is_gradual = clock.speed().is_some_and(|speed| speed.0 != 1_000);
-        Some((fault.id.clone(), ClockFault { gain: errors.gain, loss: errors.loss, is_gradual }))
-    }))
-}
-
-fn is_bridge(action: &FaultAction) -> bool {
-    matches!(action, FaultAction::Partition { shape: PartitionShape::Bridge { .. }, .. })
-}
-
-fn permanent_faults(plan: &Plan) -> BTreeMap<String, Impairment> {
-    let effect = |action: &FaultAction| match action {
-        FaultAction::Partition {
-            shape: PartitionShape::Isolate { from: None, .. },
-            one_way: None,
-            links: Links::All,
-            ..
-        } => Impairment::Isolated,
-
-        _ => Impairment::Degraded,
-    };
-    let permanent = plan.faults.iter().filter(|fault| fault.is_permanent);
-    permanent.map(|fault| (fault.id.clone(), effect(&fault.action))).collect()
-}
-
-/// Returns the settings from which the checker derives each topic's guarantees.
-fn settings(plan: &Plan) -> PlannedSettings {
-    let mut files: Vec<_> = plan
-        .hosts()
-        .filter(|(host, _)| plan.node_id(*host).is_some())
-        .map(|(_, host)| &host.config)
-        .collect();
-    files.dedup();
-    let nodes: Vec<BrokerConfig> = files.into_iter().map(|file| file.typed().clone()).collect();
-    let compacted = || ConfigMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
-    let mut transactions = compacted();
-    transactions.insert("unclean.leader.election.enable".to_owned(), "false".to_owned());
-    let internal =
-        [(OFFSETS_TOPIC.to_owned(), compacted()), (TRANSACTION_STATE_TOPIC.to_owned(), transactions)];
-    let shares = [("cleanup.policy", "delete"), ("retention.ms", "-1")];
-    let shares = btree_map(shares.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    let shares = plan.features.contains_key(SHARE_VERSION).then(|| (SHARE_STATE_TOPIC.to_owned(), shares));
-    let remote = plan.has_tiered_storage().then(|| {
-        let configs =
-            metadata_topic_configs(plan.first_broker_config()).map(|(name, value)| (name.to_owned(), value));
-        (REMOTE_METADATA_TOPIC.to_owned(), btree_map(configs))
-    });
-    let planned = plan.topics.iter().map(|topic| (topic.name.clone(), topic.config.clone()));
-    let changes = operations(plan, |operation| match operation {
-        Operation::Alter { whose, config } => Some((whose.clone(), config.clone())),
-        _ => None,
-    });
-    let throttled_reassignments = operations(plan, |operation| match operation {
-        Operation::Reassign { partition, throttle, .. } => Some((partition.topic.clone(), (*throttle)?)),
-        _ => None,
-    });
-    let brokers =
-        plan.brokers().into_iter().map(|host| (host, plan.hosts[host.0 as usize].config.typed().clone()));
-    PlannedSettings {
-        nodes,
-        brokers: brokers.collect(),
-        topics: btree_map(internal.into_iter().chain(shares).chain(remote).chain(planned)),
-        copies: plan.copies.clone(),
-        transactional_copies: plan.transactional_copies.clone(),
-        has_mirrored_topics: plan.has_other_clusters(),
-        initial_min_isr: initial_min_isr(plan),
-        changes,
-        throttled_reassignments,
-    }
-}
-
-/// Returns [`PlannedSettings::initial_min_isr`].
-fn initial_min_isr(plan: &Plan) -> BTreeMap<String, Vec<i32>> {
-    let of_brokers = |value: fn(&BrokerConfig) -> i32| {
-        let configs = plan.brokers().into_iter().map(|host| plan.hosts[host.0 as usize].config.typed());
-        let mut values = Vec::from_iter(configs.map(value));
-        values.dedup();
-        values
-    };
-    btree_map([
-        (TRANSACTION_STATE_TOPIC.to_owned(), of_brokers(|config| config.transaction_topic_min_isr)),
-        (SHARE_STATE_TOPIC.to_owned(), of_brokers(|config| config.share_topic_min_isr)),
-    ])
 }

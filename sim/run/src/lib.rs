@@ -65,7 +65,6 @@ mod zookeeper;
 pub use branch_point::BranchPoint;
 pub use campaign::{Campaign, campaign, median};
 pub use checker::KafkaChecker;
-pub use checker::topic_spec;
 pub use checking::{FinalState, NoChecker, RunChecker};
 pub use factory::{KafkaPrograms, ProgramFactory, RunError};
 pub use idle_limits::idle_spec;

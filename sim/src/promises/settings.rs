@@ -15,7 +15,6 @@ use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::plan::{
     Misconfiguration, Plan, PlannedMember, PlannedTopic, ReplicationKeys, SlowPoll, max_timestamp_age,
 };
-use crate::run::topic_spec;
 use crate::workload::{group_misconfiguration, slow_poll};
 
 /// The settings of a client that writes to a topic.
@@ -120,10 +119,10 @@ pub(super) struct Log {
 impl Log {
     /// Returns the settings of a scenario topic with one of its writers.
     pub fn of_topic(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Log {
-        let settings = topic_spec(plan, topic);
+        let settings = plan.topic_config(topic);
         let config = TopicConfig::resolve(plan.first_broker_config(), &topic.config).unwrap_or_default();
         let level = plan.features.get(ELIGIBLE_LEADER_REPLICAS).copied();
-        let configured_min_isr = u32::try_from(settings.min_isr).unwrap_or(1);
+        let configured_min_isr = u32::try_from(settings.min_insync_replicas).unwrap_or(1);
         Log {
             records: "records",
             internal_topic: None,
@@ -136,7 +135,7 @@ impl Log {
             removed: Removed::replicas(plan, topic),
             most_in_rack: racks::most_replicas_in_one_rack(plan, topic) as u32,
             replication_keys: ReplicationKeys::of(&topic.name),
-            is_unclean: settings.unclean_elections,
+            is_unclean: settings.unclean_leader_election,
             is_synced: config.flush_messages <= 1,
             ignores_fsync: plan
                 .faults

@@ -11,7 +11,6 @@ use scenarios::model::{AlterTarget, ConfigMap, FaultAction, Operation};
 
 use super::rules::{Rule, Setting, Settings, with_remedy};
 use crate::plan::{Plan, PlannedTopic};
-use crate::run::topic_spec;
 
 /// The failure modes that are reported only for tiered topics.
 pub(super) const FAILURE_MODES: [FailureMode; 2] = [ObjectStoreOutage, MoveToObjectStore];
@@ -43,7 +42,7 @@ impl Tiered {
         let configs = || changes.clone().chain([&topic.config]).filter_map(parse);
         (plan.has_tiered_storage() && configs().any(|config| config.is_tiered)).then(|| Tiered {
             defects: plan.defect_set(),
-            has_unclean_elections: topic_spec(plan, topic).unclean_elections,
+            has_unclean_elections: plan.topic_config(topic).unclean_leader_election,
             may_be_turned_off: configs().any(|config| config.deletes_on_disable),
             latency: Duration::from_micros(plan.tiered_storage.typical_latency().0),
             fetch_max_wait: plan.first_broker_config().remote_fetch_max_wait,

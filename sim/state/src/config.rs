@@ -4,71 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker::config::BrokerConfig;
-use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::ids::{Offset, TopicPartition};
 use broker::metadata::STREAMS_VERSION;
 use broker::time::Duration;
 use plan::history::{Acks, UNCOUNTED_ERRORS, Value, error_name};
 use plan::trace::TraceEvent;
 use plan::{
-    HostId, HostKind, KeyHash, MetadataQuorum, Misconfiguration, PlannedShareGroup, PlannedTransactions,
+    HostId, HostKind, KeyHash, MetadataQuorum, Misconfiguration, Plan, PlannedShareGroup, PlannedTransactions,
 };
-use scenarios::model::{AlterTarget, ConfigMap, Level, OnFailure};
-
-/// The settings of a topic that determine its guarantees.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TopicSpec {
-    /// `unclean.leader.election.enable`.
-    pub unclean_elections: bool,
-    /// `min.insync.replicas`.
-    pub min_isr: i32,
-    /// Replicas per partition.
-    pub replication_factor: u32,
-    /// Number of partitions.
-    pub partitions: u32,
-}
-
-/// The broker and topic settings of a plan, from which the checker derives each topic's guarantees.
-#[derive(Debug, Clone, PartialEq, Default)]
-pub struct PlannedSettings {
-    /// The distinct configurations of brokers and controllers.
-    pub nodes: Vec<BrokerConfig>,
-    /// The configuration file of each broker.
-    pub brokers: BTreeMap<HostId, BrokerConfig>,
-    /// The topic-level overrides of each topic, internal topics included.
-    pub topics: BTreeMap<String, ConfigMap>,
-    /// The values of `min.insync.replicas` with which a coordinator's topic may be created: any broker may create it,
-    /// with its own value. Source: `AutoTopicCreationManager`.
-    pub initial_min_isr: BTreeMap<String, Vec<i32>>,
-    /// Whether MirrorMaker creates further topics. Their configs are taken from the committed metadata.
-    pub has_mirrored_topics: bool,
-    /// The topics to which MirrorMaker copies the records of applications.
-    pub copies: Vec<String>,
-    /// Those that it writes in transactions.
-    pub transactional_copies: Vec<String>,
-    /// The faults that change a configuration, by fault id.
-    pub changes: BTreeMap<String, (AlterTarget, ConfigMap)>,
-    /// The reassignments with a throttle, by fault id: the topic, and the rate in bytes per second.
-    pub throttled_reassignments: BTreeMap<String, (String, u64)>,
-}
-
-impl PlannedSettings {
-    /// Returns whether a topic or an operator sets a config whose name ends with this suffix.
-    fn overrides(&self, suffix: &str) -> bool {
-        let configs = self.topics.values().chain(self.changes.values().map(|(_, change)| change));
-        configs.flat_map(ConfigMap::keys).any(|name| name.ends_with(suffix))
-    }
-}
-
-/// Upper bounds on how far one clock fault, over all its injections, shifts the clock of a host.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ClockFault {
-    /// The most by which the fault can advance the clock.
-    pub gain: Duration,
-    /// The most by which the fault can delay a timer.
-    pub loss: Duration,
-    /// Whether the fault changes the clock's speed. Otherwise it is a single jump.
-    pub is_gradual: bool,
-}
+use scenarios::model::{ConfigMap, OnFailure, Operation};
 
 /// The settings and record properties that can make a send fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -137,17 +81,6 @@ pub enum NotIdempotent {
     NoRetries,
     /// `max.in.flight.requests.per.connection` is above 5.
     InFlight(u32),
-}
-
-/// A DeleteRecords request by an operator (KIP-107).
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RecordsDeletion {
-    /// The topic.
-    pub topic: String,
-    /// The partition, or `None` for all partitions.
-    pub partition: Option<i32>,
-    /// The first offset to keep, or `None` to delete up to the high watermark.
-    pub before: Option<Offset>,
 }
 
 /// The settings of a producer that determine its guarantees.
@@ -350,21 +283,11 @@ impl GroupSpec {
     }
 }
 
-/// The static configuration of a run that the checker needs in addition to the trace.
-#[derive(Debug, Clone, PartialEq, Default)]
+/// The plan of a run, with the values that checks derive from it once.
+#[derive(Debug, Clone)]
 pub struct CheckerConfig {
-    /// All hosts, indexed by [`HostId`].
-    pub hosts: Vec<HostKind>,
-    /// The name of each host, for use in messages.
-    pub names: Vec<String>,
-    /// The threads of stream instances, apart from the first of each, with the host that runs them.
-    pub threads: BTreeMap<HostId, HostId>,
-    /// The clients that send pull queries, with their stream application.
-    pub pull_clients: BTreeMap<HostId, String>,
-    /// Level of each check; [`Level::Error`] for those that are not listed.
-    pub levels: BTreeMap<String, Level>,
-    /// Topics by name.
-    pub topics: BTreeMap<String, TopicSpec>,
+    /// The plan of the cluster.
+    pub plan: Plan,
     /// Every producer.
     pub producers: Vec<ProducerSpec>,
     /// Every standalone consumer.
@@ -377,74 +300,24 @@ pub struct CheckerConfig {
     pub tiered_storage: Option<scenarios::model::TieredStorage>,
     /// The share groups whose members are all simulated, by `group.id`.
     pub share_groups: BTreeMap<Arc<str>, PlannedShareGroup>,
-    /// The topics that each `[[application]]` reads, by its name.
-    pub application_inputs: BTreeMap<String, Vec<String>>,
-    /// Faults that delete a topic: the topic, by fault id.
-    pub topic_deletions: BTreeMap<String, String>,
-    /// The ids of the deletions after which a client may create the topic again
-    /// (`auto.create.topics.enable`).
-    pub deletions_before_auto_creation: Vec<String>,
-    /// Faults that add partitions to a topic: the topic, by fault id.
-    pub partition_additions: BTreeMap<String, String>,
-    /// Faults that delete records, by fault id.
-    pub records_deletions: BTreeMap<String, RecordsDeletion>,
-    /// By fault id, the group whose offsets an operator resets and where to, or that it deletes (`None`).
-    pub group_operations: BTreeMap<String, (String, Option<scenarios::model::ResetTo>)>,
-    /// Faults that change quotas, by fault id: the client (`None` for the default quota) and the rates by
-    /// name. A rate of 0 removes the quota.
-    pub quotas: BTreeMap<String, (Option<String>, BTreeMap<String, u64>)>,
     /// Whether external clients take part. They may send any request, and the checker sees only their
     /// writes, reads and offset commits.
     pub has_external_clients: bool,
     /// Whether this is the first of several clusters, whose checker also runs the checks across them.
     pub has_mirrors: bool,
-    /// The clients that only a failover to this cluster starts.
-    pub moved_clients: Vec<HostId>,
-    /// `unclean.leader.election.enable` of topics that the plan does not have, such as `__consumer_offsets`.
-    pub unclean_by_default: bool,
-    /// Faults that request an unclean leader election: the topic, by fault id.
-    pub unclean_requests: BTreeMap<String, String>,
-    /// `controller.quorum.fetch.timeout.ms`.
-    pub quorum_fetch_timeout: Duration,
     /// A setting that may prevent the controllers from ever electing a leader, and the change that would fix
     /// it.
     pub quorum_blocking_setting: Option<Misconfiguration>,
     /// Whether any log may be compacted.
     pub has_compaction: bool,
-    /// The most by which faults may advance a clock.
-    pub max_clock_gain: Duration,
-    /// The largest difference that faults may cause between the wall clocks of two hosts.
-    pub max_clock_skew: Duration,
-    /// The most by which faults may slow a clock, and so delay a timer.
-    pub max_clock_loss: Duration,
-    /// The faults with `for = "forever"`, by fault id.
-    pub permanent_faults: BTreeMap<String, Impairment>,
-    /// The [size](plan::Plan::max_delay_of) of each minor fault, by fault id.
-    pub minor_faults: BTreeMap<String, Duration>,
     /// [`plan::Plan::harmless_delay`].
     pub harmless_delay: Duration,
-    /// The ids of the faults that cut links between other hosts than their targets.
-    pub bridges: BTreeSet<String>,
-    /// The faults that change clocks, by fault id.
-    pub clock_faults: BTreeMap<String, ClockFault>,
     /// A summary of the run's load and fault types, used to decide whether a recommended change is sufficient.
     pub outline: crate::PlanOutline,
-    /// Topic and broker settings.
-    pub settings: PlannedSettings,
     /// Whether any producer writes tombstones.
     pub has_tombstones: bool,
-    /// `producer.id.expiration.ms`.
-    pub producer_id_expiration: Duration,
     /// `broker.session.timeout.ms`, or in ZooKeeper mode the longest session timeout of a broker.
     pub broker_session_timeout: Duration,
-    /// The data that the scenario declares, and the rates at which brokers read it.
-    pub data: scenarios::model::Data,
-    /// The smallest number of log recovery threads of any broker, over all its log directories; at least 1.
-    pub recovery_threads: u64,
-    /// `offsets.retention.minutes`.
-    pub offsets_retention: Duration,
-    /// `replica.lag.time.max.ms`.
-    pub replica_lag_time: Duration,
     /// Whether follower fetches and heartbeats arrive on time as long as no fault is active.
     pub has_steady_network: bool,
     /// Whether packet loss alone can delay a request beyond its timeout.
@@ -457,8 +330,6 @@ pub struct CheckerConfig {
     pub bootstrap_lists: BTreeMap<HostId, Vec<HostId>>,
     /// The `client.id` of each client that sets one.
     pub client_ids: BTreeMap<HostId, String>,
-    /// The longest that the run can take, in simulated time.
-    pub time_limit: Duration,
     /// How many of the newest records of each partition are always tracked individually. Older ones may be
     /// summarised as ranges. `None` disables summarising.
     pub recent_records: Option<Offset>,
@@ -467,6 +338,64 @@ pub struct CheckerConfig {
 }
 
 impl CheckerConfig {
+    /// Returns the kind of each host, in order of [`HostId`].
+    pub fn kinds(&self) -> impl Iterator<Item = &HostKind> + Clone {
+        self.plan.hosts.iter().map(|host| &host.kind)
+    }
+
+    /// Returns the configuration file of each broker and controller.
+    pub fn nodes(&self) -> impl Iterator<Item = &BrokerConfig> + Clone {
+        self.plan.hosts.iter().filter(|host| host.kind.node_id().is_some()).map(|host| host.config.typed())
+    }
+
+    /// Returns the configuration file of the node on a host.
+    pub fn node(&self, host: HostId) -> Option<&BrokerConfig> {
+        self.plan.node_id(host).map(|_| self.plan.hosts[host.0 as usize].config.typed())
+    }
+
+    /// Returns the configuration file of the first broker.
+    pub fn broker(&self) -> &BrokerConfig {
+        self.plan.first_broker_config()
+    }
+
+    /// Returns the longest that the run can take, in simulated time.
+    pub fn time_limit(&self) -> Duration {
+        Duration::from_micros(self.plan.time_limit_us)
+    }
+
+    /// Returns the topics that the operator deletes.
+    pub fn deleted_topics(&self) -> impl Iterator<Item = &str> {
+        self.plan.operations().filter_map(Operation::deleted_topic)
+    }
+
+    /// Returns the topics to which the operator adds partitions.
+    pub fn grown_topics(&self) -> impl Iterator<Item = &str> {
+        self.plan.operations().filter_map(Operation::expanded_topic)
+    }
+
+    /// Returns the names of the configs that the operator alters.
+    pub fn altered_configs(&self) -> impl Iterator<Item = &String> {
+        let changes = self.plan.operations().filter_map(|operation| match operation {
+            Operation::Alter { config, .. } => Some(config),
+            _ => None,
+        });
+        changes.flat_map(ConfigMap::keys)
+    }
+
+    /// Returns whether a topic or an operator sets a config whose name ends with this suffix.
+    fn overrides(&self, suffix: &str) -> bool {
+        let of_topics = self.plan.topics.iter().flat_map(|topic| topic.config.keys());
+        of_topics.chain(self.altered_configs()).any(|name| name.ends_with(suffix))
+    }
+
+    /// Returns the quotas that the operator sets: the client (`None` for the default), and the rates by name.
+    pub fn quotas(&self) -> impl Iterator<Item = (&Option<String>, &BTreeMap<String, u64>)> {
+        self.plan.operations().filter_map(|operation| match operation {
+            Operation::Quota { client, rates } => Some((client, rates)),
+            _ => None,
+        })
+    }
+
     /// Returns whether only a fault can make a request late: the network is neither slow nor lossy.
     pub fn has_reliable_network(&self) -> bool {
         self.has_steady_network && !self.has_lossy_network
@@ -479,14 +408,13 @@ impl CheckerConfig {
 
     /// Returns the host that runs a thread, or `host` itself if it is no further thread of an instance.
     pub fn process_of(&self, host: HostId) -> HostId {
-        self.threads.get(&host).copied().unwrap_or(host)
+        self.plan.process_of(host)
     }
 
     /// Returns a host and the other threads of its process.
     pub fn threads_with(&self, host: HostId) -> impl Iterator<Item = HostId> {
         let process = self.process_of(host);
-        let further = self.threads.iter().filter(move |(_, own)| **own == process);
-        [process].into_iter().chain(further.map(|(thread, _)| *thread))
+        [process].into_iter().chain(self.plan.threads_of(process))
     }
 
     /// Returns the stream application of the thread that reported this event.
@@ -495,25 +423,9 @@ impl CheckerConfig {
             .get_key_value(self.group_of(self.process_of(event.host.filter(|_| self.has_streams())?))?)
     }
 
-    /// Returns the severity level of a check.
-    pub fn level(&self, check: &str) -> Level {
-        self.levels.get(check).copied().unwrap_or_default()
-    }
-
     /// Returns a bound of a check, as a count or in microseconds, or `None` if the scenario does not set it.
     pub fn bound(&self, check: &str, name: &str) -> Option<u64> {
         self.bounds.get(check)?.get(name).copied()
-    }
-
-    /// Returns the host that a node runs on.
-    pub fn host_of(&self, node: NodeId) -> Option<HostId> {
-        let is_match = |kind: &HostKind| matches!(kind, HostKind::Node { node_id, .. } if *node_id == node);
-        self.hosts.iter().position(is_match).map(|index| HostId(index as u32))
-    }
-
-    /// Returns the node that runs on a host, or `None` for a client or a ZooKeeper server.
-    pub fn node_of(&self, host: HostId) -> Option<NodeId> {
-        self.hosts.get(host.0 as usize)?.node_id()
     }
 
     /// Returns the usual time from the start of a producer's transaction to the start of its commit or checkpoint.
@@ -533,7 +445,7 @@ impl CheckerConfig {
         let Some(producer) = producer else {
             return "read_committed waited for an open transaction".to_owned();
         };
-        let (name, timeout) = (&self.names[producer.host.0 as usize], producer.transaction_timeout);
+        let (name, timeout) = (self.plan.host_name(producer.host), producer.transaction_timeout);
         let interval =
             self.commit_interval(producer).filter(|interval| time <= *interval * 2 && time < timeout);
         let what = match (interval, self.shared_id(producer)) {
@@ -552,13 +464,13 @@ impl CheckerConfig {
     /// Returns the rates, by name, that the operator ever sets for a client or as the default.
     pub fn quotas_of(&self, client: HostId) -> impl Iterator<Item = (&String, &u64)> {
         let id = self.client_id(client);
-        let own = self.quotas.values().filter(move |(of, _)| of.as_deref().is_none_or(|of| of == id));
+        let own = self.quotas().filter(move |(of, _)| of.as_deref().is_none_or(|of| of == id));
         own.flat_map(|(_, rates)| rates)
     }
 
     /// Returns the `client.id` of a client.
     pub fn client_id(&self, client: HostId) -> &str {
-        self.client_ids.get(&client).or(self.names.get(client.0 as usize)).map_or("", String::as_str)
+        self.client_ids.get(&client).map_or(self.plan.host_name(client), String::as_str)
     }
 
     /// Returns the producers that have the `client.id` of this client, and so share a `producer_byte_rate`.
@@ -575,7 +487,7 @@ impl CheckerConfig {
 
     /// Returns whether the operator sets a quota.
     pub fn has_quotas(&self) -> bool {
-        !self.quotas.is_empty()
+        self.quotas().next().is_some()
     }
 
     /// Returns whether some group has `enable.auto.commit`.
@@ -643,7 +555,7 @@ impl CheckerConfig {
 
     /// Returns whether MirrorMaker copies records to this topic.
     pub fn is_copy(&self, topic: &str) -> bool {
-        self.settings.copies.iter().any(|copy| copy == topic)
+        self.plan.copies.iter().any(|copy| copy == topic)
     }
 
     /// Returns whether any group subscribes to this topic.
@@ -665,26 +577,27 @@ impl CheckerConfig {
 
     /// Returns whether the plan or an operator sets `min.compaction.lag.ms`.
     pub fn has_compaction_lag(&self) -> bool {
-        self.settings.nodes.iter().any(|node| node.min_compaction_lag_ms > 0)
-            || self.settings.overrides("min.compaction.lag.ms")
+        self.nodes().any(|node| node.min_compaction_lag_ms > 0) || self.overrides("min.compaction.lag.ms")
     }
 
-    /// Returns whether the plan or an operator sets `flush.messages`, and no external client can change it.
+    /// Returns whether the plan or an operator sets `flush.messages`.
     pub fn has_flush_messages(&self) -> bool {
-        let is_set = self.settings.nodes.iter().any(|node| node.flush_interval_messages < i64::MAX)
-            || self.settings.overrides("flush.messages")
-            || self.settings.overrides("log.flush.interval.messages");
-        is_set && !self.has_external_clients
+        self.nodes().any(|node| node.flush_interval_messages < i64::MAX)
+            || self.overrides("flush.messages")
+            || self.overrides("log.flush.interval.messages")
     }
 
     /// Returns whether the plan or an operator lists throttled replicas (KIP-73).
     pub fn has_replication_throttles(&self) -> bool {
-        !self.settings.throttled_reassignments.is_empty() || self.settings.overrides("throttled.replicas")
+        self.plan
+            .operations()
+            .any(|operation| matches!(operation, Operation::Reassign { throttle: Some(_), .. }))
+            || self.overrides("throttled.replicas")
     }
 
     /// Returns the shortest and the longest replication quota window of any node, with this many extra samples.
     pub fn replication_quota_windows(&self, extra: i32) -> (Duration, Duration) {
-        let windows = self.settings.nodes.iter().map(|node| {
+        let windows = self.nodes().map(|node| {
             let samples = node.replication_quota_window_num.saturating_add(extra) as u64;
             Duration::from_secs(samples * node.replication_quota_window_size_seconds as u64)
         });
@@ -764,7 +677,7 @@ impl CheckerConfig {
 
     /// Returns whether the cluster starts in ZooKeeper mode.
     pub fn is_zookeeper_mode(&self) -> bool {
-        MetadataQuorum::initial(&self.hosts) == MetadataQuorum::ZooKeeper
+        MetadataQuorum::initial(self.kinds()) == MetadataQuorum::ZooKeeper
     }
 
     /// Returns whether the cluster starts in ZooKeeper mode and has KRaft controllers to migrate to.
@@ -774,25 +687,16 @@ impl CheckerConfig {
 
     /// Returns the ZooKeeper servers, in order of id.
     pub fn zookeepers(&self) -> impl Iterator<Item = HostId> {
-        MetadataQuorum::ZooKeeper.hosts(&self.hosts)
+        MetadataQuorum::ZooKeeper.hosts(self.kinds())
     }
 
     /// Returns whether the cluster has a KRaft quorum.
     pub fn has_controllers(&self) -> bool {
-        self.hosts.iter().any(|kind| matches!(kind, HostKind::Node { is_controller: true, .. }))
+        self.kinds().any(|kind| matches!(kind, HostKind::Node { is_controller: true, .. }))
     }
 
     /// Returns whether any producer is idempotent.
     pub fn has_idempotent_producers(&self) -> bool {
         self.producers.iter().any(|producer| producer.is_idempotent())
     }
-}
-
-/// How a permanent network, disk or clock fault affects its targets.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Impairment {
-    /// Its targets are cut off from all other hosts, for which they are as if down.
-    Isolated,
-    /// Its targets work in part.
-    Degraded,
 }

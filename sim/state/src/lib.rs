@@ -7,12 +7,14 @@
 //! |---|---|
 //! | `model/` | [`Model`]: hosts, faults, logs and clients; [`Step`]: the effect of one event on them |
 //! | `config.rs`, `stream_spec.rs`, [`outline`] | [`CheckerConfig`]: the settings, which come from the plan |
+//! | `firings.rs` | [`Firings`]: the faults that have fired, and their ends |
 //! | [`ledger`] | the outcome of every record, and what each reader has processed |
 //! | `end_of_run.rs` | [`EndOfRun`]: how the run ended, and the final logs |
 //! | [`ranges`] | sets and maps of offsets, stored as ranges |
 
 mod config;
 mod end_of_run;
+mod firings;
 pub mod ledger;
 mod model;
 pub mod outline;
@@ -20,10 +22,10 @@ pub mod ranges;
 mod stream_spec;
 
 pub use config::{
-    CheckerConfig, ClockFault, ConsumerSpec, GroupSpec, Impairment, NotIdempotent, PlannedSettings,
-    PoisonSpec, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
+    CheckerConfig, ConsumerSpec, GroupSpec, NotIdempotent, PoisonSpec, ProducerSpec, SendLimits,
 };
 pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord};
+pub use firings::{Firing, Firings};
 pub use model::sites::{FinalCluster, SiteModel};
 pub use model::*;
 pub use outline::PlanOutline;

@@ -23,8 +23,6 @@ pub struct PlanOutline {
     pub write_rates: BTreeMap<String, u64>,
     /// The capacity of the smallest disk in bytes, if a fault limits it.
     pub disk_bytes: Option<u64>,
-    /// The mode of each disk fault, by fault id.
-    pub disk_modes: BTreeMap<String, DiskMode>,
     /// The ids of the faults that slow or stall a disk.
     pub slow_disks: Vec<String>,
     /// The highest `max.in.flight.requests.per.connection` of any producer.
@@ -305,9 +303,6 @@ impl PlanOutline {
             );
         if stops || matches!(action.fault_type(), FaultType::Disk | FaultType::RollingRestart) {
             action.targets().into_iter().for_each(|target| self.add_target(target));
-        }
-        if let FaultAction::Disk(disk) = action {
-            self.disk_modes.insert(id.to_owned(), disk.mode);
         }
         match action {
             FaultAction::Disk(disk) if disk.mode == DiskMode::Full => {

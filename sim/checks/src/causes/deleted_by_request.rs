@@ -7,9 +7,10 @@ use broker::ids::{Offset, ProducerId, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::history::HistoryEvent;
-use plan::trace::{EventData, WorldEvent};
+use plan::trace::EventData;
 use reports::model::CauseKind;
-use state::{ContributingEvent, LogModel, LogStartAdvance, Model, RecordsDeletion, TopicDeletion};
+use scenarios::model::{Operation, PartitionIndex};
+use state::{ContributingEvent, Firing, LogModel, LogStartAdvance, Model, TopicDeletion};
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{CauseDescription, Explains, LOST, plain, same_variant};
@@ -18,58 +19,20 @@ use crate::causes::retention::record_retention;
 use crate::causes::shares::ShareCause;
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
-/// One `DeleteRecords` of an operator.
-#[derive(Debug)]
-struct DeleteRecordsCall {
-    /// The fault's id and the number of its firing.
-    firing: (String, u32),
-    deletion: RecordsDeletion,
-    responsible: ContributingEvent,
-    /// By log, the high watermark when the operator got the response; `None` before that.
-    high_watermarks_at_response: Option<VecMap<usize, Offset>>,
-}
-
-impl DeleteRecordsCall {
-    /// Returns the offset up to which this request lets a log be deleted.
-    fn limit(&self, index: usize, log: &LogModel) -> Offset {
-        let RecordsDeletion { topic, partition, before } = &self.deletion;
-        let is_targeted = **topic == *log.id.partition.topic
-            && partition.is_none_or(|one| one == log.id.partition.partition);
-        let committed = self
-            .high_watermarks_at_response
-            .as_ref()
-            .map_or(log.max_high_watermark, |ends| ends.get(&index).copied().unwrap_or(0));
-        if is_targeted { before.map_or(committed, |before| before.min(committed)) } else { 0 }
-    }
-}
-
 #[derive(Debug, Default)]
 pub struct Deletions {
-    requests: Vec<DeleteRecordsCall>,
+    /// By event of the response to a `DeleteRecords`, the high watermark of each log at that time.
+    high_watermarks: VecMap<u64, VecMap<usize, Offset>>,
 }
 
 impl Detector for Deletions {
     fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
         let Observed { event, step, model } = observed;
         match &event.data {
-            EventData::World(WorldEvent::FaultFired { id, n, what: description, .. }) => {
-                let responsible = || ContributingEvent::fault(event, id, *n, description);
-                if let Some(deletion) = model.config().records_deletions.get(id).cloned() {
-                    let firing = (id.clone(), *n);
-                    self.requests.push(DeleteRecordsCall {
-                        firing,
-                        deletion,
-                        responsible: responsible(),
-                        high_watermarks_at_response: None,
-                    });
-                }
-            }
-            EventData::Client(HistoryEvent::Operated { fault, n, .. }) => {
-                for request in
-                    self.requests.iter_mut().filter(|one| (&one.firing.0, one.firing.1) == (fault, *n))
-                {
-                    request.high_watermarks_at_response =
-                        Some(model.logs().map(|(index, log)| (index, log.max_high_watermark)).collect());
+            EventData::Client(HistoryEvent::Operated { fault, .. }) => {
+                if let Some(Operation::DeleteRecords { .. }) = model.config().plan.operation(fault) {
+                    let ends = model.logs().map(|(index, log)| (index, log.max_high_watermark));
+                    self.high_watermarks.insert(event.event, ends.collect());
                 }
             }
             EventData::Node(Observation::OffsetForgotten { group, partition })
@@ -95,6 +58,19 @@ impl Detector for Deletions {
 }
 
 impl Deletions {
+    /// Returns the offset up to which a request lets a log be deleted.
+    fn limit(&self, request: &Firing, index: usize, log: &LogModel) -> Option<Offset> {
+        let Operation::DeleteRecords { partition, before } = request.operation()? else { return None };
+        let is_targeted = *partition.topic == *log.id.partition.topic
+            && [PartitionIndex::All, PartitionIndex::One(log.id.partition.partition as u32)]
+                .contains(&partition.partition);
+        let committed = match request.end {
+            Some(response) => *self.high_watermarks.get(&response)?.get(&index)?,
+            None => log.max_high_watermark,
+        };
+        is_targeted.then_some(if *before < 0 { committed } else { committed.min(*before) })
+    }
+
     /// Records the part of a deletion that a request covers, and the part of the rest that retention covers.
     fn advance_start(
         &self,
@@ -116,11 +92,13 @@ impl Deletions {
             return;
         }
         let mut next = from;
-        if let Some(request) = self.requests.iter().max_by_key(|request| request.limit(index, log)) {
-            next = request.limit(index, log).clamp(from, to);
+        let limits =
+            model.firings.0.iter().filter_map(|request| Some((request, self.limit(request, index, log)?)));
+        if let Some((request, limit)) = limits.max_by_key(|(_, limit)| *limit) {
+            next = limit.clamp(from, to);
             taints.add(
                 taint(Cause::DeletedByRequest(DeletionTarget::Records), from, next)
-                    .with_responsible([request.responsible.clone()]),
+                    .with_responsible([request.start.clone()]),
             );
         }
         record_retention(index, (from, to), next, observed, taints);

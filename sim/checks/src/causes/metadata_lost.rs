@@ -68,7 +68,7 @@ pub fn quorum_taint(Observed { event, model, .. }: Observed<'_>) -> Option<Taint
         return None;
     }
     // A migration has both kinds of quorum.
-    let members = |quorum: MetadataQuorum| quorum.hosts(&model.config().hosts);
+    let members = |quorum: MetadataQuorum| quorum.hosts(model.config().kinds());
     let mut own = [MetadataQuorum::KRaft, MetadataQuorum::ZooKeeper].into_iter();
     let quorum = own.find(|quorum| members(*quorum).any(|host| Some(host) == event.host));
     let quorum = quorum.unwrap_or(model.cluster().quorum());

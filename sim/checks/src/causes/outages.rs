@@ -13,9 +13,9 @@ use plan::history::HistoryEvent;
 use plan::trace::{CrashMode, EventData, StopKind, WorldEvent};
 use plan::{HostId, MetadataQuorum};
 use reports::model::OutageCause;
-use scenarios::model::{DiskMode, FaultType};
+use scenarios::model::{DiskMode, FaultAction, FaultType};
 use state::outline::Traffic;
-use state::{ElectionBlock, LogModel, Model};
+use state::{ElectionBlock, Firing, LogModel, Model};
 
 use crate::causes::Observed;
 use crate::causes::blocked::bootstrap::BootstrapWaits;
@@ -168,8 +168,6 @@ pub struct Outages {
     failed_log_dirs: Vec<(Instant, Vec<usize>)>,
     /// Why brokers in ZooKeeper mode wait for changes of the KRaft quorum, if they do.
     write_behind: Option<WriteBehind>,
-    /// When a fault last ended.
-    pub healed_at: Option<Instant>,
     /// Each change of a leader, with its log.
     elections: Vec<(usize, Instant)>,
     /// Those of them that replaced a running leader whose ZooKeeper session had expired.
@@ -177,14 +175,8 @@ pub struct Outages {
     /// The pauses of each client: their start, and their end if they have ended.
     pauses: VecMap<HostId, Vec<(Instant, Option<Instant>)>>,
     pub bootstrap_waits: BootstrapWaits,
-    /// The targets of the active network faults, by fault id and firing number.
-    network_faults: VecMap<(String, u32), Vec<HostId>>,
-    /// The targets of the active faults that slow a disk, by fault id and firing number.
-    slow_disks: VecMap<(String, u32), Vec<HostId>>,
     /// By log and follower, the rate of the throttle that has delayed it since it left the ISR.
     throttles: VecMap<(usize, NodeId), i64>,
-    /// The mode and the targets of the other active disk faults.
-    disk_faults: VecMap<(String, u32), (DiskMode, Vec<HostId>)>,
     /// The nodes that have run out of disk space since they last started.
     full_disks: VecSet<HostId>,
     /// The brokers that have had an unclean shutdown or lost a log directory.
@@ -214,6 +206,10 @@ impl Outages {
             self.on_partition_changed(change.log, change.before.as_ref(), model);
         }
         match (&event.data, event.host) {
+            _ if step.fault.is_some() => {
+                self.had_slow_majority |= self.has_slow_majority(model);
+                self.update_all(model);
+            }
             (EventData::World(data), host) => self.on_world_event(data, host, model),
             (EventData::Node(Observation::LogDirFailed { logs, .. }), Some(host)) => {
                 self.failed_log_dirs
@@ -241,7 +237,7 @@ impl Outages {
             (EventData::Client(HistoryEvent::Bootstrap { .. } | HistoryEvent::BrokersKnown { .. }), _) => {}
             _ => return,
         }
-        let is_cut_off = |host| self.network_faults.values().any(|targets| targets.contains(&host));
+        let is_cut_off = |host| network_faults(model).any(|fault| fault.targets.contains(&host));
         self.bootstrap_waits.update(is_cut_off, model);
     }
 
@@ -308,7 +304,7 @@ impl Outages {
         (from, to): (Instant, Instant),
         model: &Model,
     ) -> Option<RootCause> {
-        let lag = model.config().replica_lag_time;
+        let lag = model.config().broker().replica_lag_time_max;
         let is_replicated = |log: &LogModel| {
             *log.id.partition.topic == *topic
                 && log.partition.as_ref().is_some_and(|state| state.replicas.len() > 1)
@@ -375,7 +371,7 @@ impl Outages {
     }
 
     fn has_slow_majority(&self, model: &Model) -> bool {
-        let is_slow = |host: &HostId| self.slow_disks.values().any(|targets| targets.contains(host));
+        let is_slow = |host: &HostId| slow_disks(model).any(|slow| slow == host);
         model.quorum_hosts().filter(is_slow).count() * 2 > model.quorum_hosts().count()
     }
 
@@ -384,7 +380,9 @@ impl Outages {
             return false;
         };
         let is_hit = |node: NodeId| {
-            self.network_faults.values().flatten().any(|host| model.node_of(*host) == Some(node))
+            network_faults(model)
+                .flat_map(|fault| &fault.targets)
+                .any(|host| model.node_of(*host) == Some(node))
         };
         state.replicas.iter().all(|node| is_hit(*node) == (state.leader == Some(*node)))
             && state.leader.is_some_and(|leader| is_working(log, leader, model))
@@ -392,22 +390,6 @@ impl Outages {
 
     fn on_world_event(&mut self, data: &WorldEvent, host: Option<HostId>, model: &Model) {
         match (data, host.filter(|host| model.is_server(*host)).map(|host| (host, model.node_of(host)))) {
-            (WorldEvent::FaultFired { id, n, kind, targets, .. }, _) => {
-                if NETWORK_FAULTS.contains(kind) {
-                    self.network_faults.insert((id.clone(), *n), targets.clone());
-                } else if model.config().outline.slow_disks.contains(id) {
-                    self.slow_disks.insert((id.clone(), *n), targets.clone());
-                    self.had_slow_majority |= self.has_slow_majority(model);
-                } else if let Some(mode) = model.config().outline.disk_modes.get(id) {
-                    self.disk_faults.insert((id.clone(), *n), (*mode, targets.clone()));
-                }
-            }
-            (WorldEvent::FaultHealed { id, n }, _) => {
-                self.healed_at = Some(model.now());
-                self.network_faults.remove(&(id.clone(), *n));
-                self.disk_faults.remove(&(id.clone(), *n));
-                self.slow_disks.remove(&(id.clone(), *n));
-            }
             (WorldEvent::Stopped { kind: StopKind::End }, _) => return,
             (WorldEvent::Stopped { kind }, Some((_, node))) if kind.is_controlled_shutdown() => {
                 self.removed_brokers.extend(node.filter(|node| is_broker(*node, model)));
@@ -450,7 +432,8 @@ impl Outages {
     fn on_error(&mut self, host: HostId, model: &Model) {
         self.on_failure(host, model);
         let has = |mode: DiskMode| {
-            self.disk_faults.values().any(|(own, targets)| *own == mode && targets.contains(&host))
+            let mut own = model.active_faults().iter().filter(|fault| fault.targets.contains(&host));
+            own.any(|fault| matches!(fault.action(), Some(FaultAction::Disk(disk)) if disk.mode == mode))
         };
         if has(DiskMode::Full) && !has(DiskMode::Error) {
             self.full_disks.insert(host);
@@ -490,8 +473,8 @@ impl Outages {
     fn update_all(&mut self, model: &Model) {
         let (running, voters) = running_voters(model);
         let has_fault = !self.failed_log_dirs.is_empty()
-            || !self.network_faults.is_empty()
-            || !self.slow_disks.is_empty();
+            || network_faults(model).next().is_some()
+            || slow_disks(model).next().is_some();
         let absent = model
             .cluster()
             .nodes()
@@ -554,7 +537,7 @@ impl Outages {
             MetadataQuorum::ZooKeeper => !model.has_zookeeper_quorum(),
         };
         let is_quorum_split =
-            lacks_leader && (!self.network_faults.is_empty() || self.has_slow_majority(model));
+            lacks_leader && (network_faults(model).next().is_some() || self.has_slow_majority(model));
         Some(match () {
             () if state.replicas.iter().any(is_full) && !model.is_writable(log) => RootCause::DiskFull,
             () if !state.isr.iter().chain(&state.elr).any(works) => RootCause::NoEligibleReplica,
@@ -592,21 +575,34 @@ impl Outages {
         let is_producer = |host: &HostId| model.config().producers.iter().any(|one| one.host == *host);
         let outline = &model.config().outline;
         let (slow_links, others): (Vec<_>, Vec<_>) =
-            self.network_faults.iter().partition(|((id, _), _)| outline.slow_replication_links.contains(id));
-        let network = || others.iter().flat_map(|(_, hosts)| *hosts);
-        let between_nodes = others.iter().filter(|((id, _), _)| outline.may_affect(id, Traffic::Nodes));
+            network_faults(model).partition(|fault| outline.slow_replication_links.contains(&fault.id));
+        let network = || others.iter().flat_map(|fault| &fault.targets);
+        let between_nodes = others.iter().filter(|fault| outline.may_affect(&fault.id, Traffic::Nodes));
         match () {
             () if network().any(is_leader) => Some(RootCause::LeaderUnreachable),
             () if network().any(is_producer) => Some(RootCause::ProducerIsolated),
-            () if between_nodes.flat_map(|(_, hosts)| *hosts).any(is_in_sync) => {
+            () if between_nodes.flat_map(|fault| &fault.targets).any(is_in_sync) => {
                 Some(RootCause::FollowerUnreachable)
             }
-            () if state.isr.len() > 1 && slow_links.iter().flat_map(|(_, hosts)| *hosts).any(is_in_sync) => {
+            () if state.isr.len() > 1
+                && slow_links.iter().flat_map(|fault| &fault.targets).any(is_in_sync) =>
+            {
                 Some(RootCause::SlowReplication)
             }
-            () => self.slow_disks.values().flatten().any(is_in_sync).then_some(RootCause::SlowDisk),
+            () => slow_disks(model).any(is_in_sync).then_some(RootCause::SlowDisk),
         }
     }
+}
+
+fn network_faults(model: &Model) -> impl Iterator<Item = &Firing> {
+    model.active_faults().iter().filter(|fault| NETWORK_FAULTS.contains(&fault.kind))
+}
+
+/// Returns the hosts whose disks a fault slows now.
+fn slow_disks(model: &Model) -> impl Iterator<Item = &HostId> {
+    let slow =
+        model.active_faults().iter().filter(|fault| model.config().outline.slow_disks.contains(&fault.id));
+    slow.flat_map(|fault| &fault.targets)
 }
 
 /// Returns the cause that lasted longest, unless all of them account for less than a quarter of `period`.
@@ -636,7 +632,7 @@ fn is_broker(node: NodeId, model: &Model) -> bool {
 
 /// Returns the brokers that have ever registered.
 pub fn brokers(model: &Model) -> impl Iterator<Item = NodeId> {
-    let hosts = (0..model.config().hosts.len() as u32).map(HostId);
+    let hosts = (0..model.config().plan.hosts.len() as u32).map(HostId);
     hosts.filter_map(|host| model.node_of(host)).filter(|node| is_broker(*node, model))
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use plan::history::{HistoryEvent, MirrorEvent};
 use plan::trace::{EventData, WorldEvent};
 use reports::model::CauseKind;
+use scenarios::model::Operation;
 use state::{ContributingEvent, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
@@ -55,8 +56,11 @@ impl Detector for AddedPartitions {
         let Observed { event, model, .. } = observed;
         match &event.data {
             EventData::World(WorldEvent::FaultFired { id, n, what, .. }) => {
-                let Some(topic) = model.config().partition_additions.get(id) else { return };
-                let cause = Cause::Repartitioned(GrownTopic(topic.as_str().into()));
+                let Some(topic) = model.config().plan.operation(id).and_then(Operation::expanded_topic)
+                else {
+                    return;
+                };
+                let cause = Cause::Repartitioned(GrownTopic(topic.into()));
                 repartition(topic, &cause, &ContributingEvent::fault(event, id, *n, what), model, taints);
             }
             EventData::Client(HistoryEvent::Mirror(data @ MirrorEvent::PartitionsRequested { copy, .. })) => {

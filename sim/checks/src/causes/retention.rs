@@ -96,10 +96,15 @@ pub fn record_retention(
 }
 
 /// Returns the smallest value of a retention setting that may be in force; `None` if it is off.
-fn retention(log: &LogModel, model: &Model, value: fn(&broker::config::TopicConfig) -> i64) -> Option<i64> {
-    let configs = model.topic_configs(&log.id.partition.topic);
+fn retention(
+    log: &LogModel,
+    host: HostId,
+    model: &Model,
+    value: fn(&broker::config::TopicConfig) -> i64,
+) -> Option<i64> {
+    let configs = Vec::from_iter(model.topic_configs_on(host, &log.id.partition.topic, model.now()));
     let deletes = configs.iter().any(|config| config.cleanup_policy.deletes);
-    configs.iter().map(value).filter(|value| deletes && *value >= 0).min()
+    configs.into_iter().map(value).filter(|value| deletes && *value >= 0).min()
 }
 
 /// Returns the offset up to which a replica can be deleted from `from` on and still hold `retention.bytes`.
@@ -110,7 +115,7 @@ fn size_retention_limit(
     model: &Model,
 ) -> Option<(RetentionRule, Offset)> {
     let chain = &log.replica(host)?.chain;
-    let retention_bytes = retention(log, model, |config| config.retention_bytes)?;
+    let retention_bytes = retention(log, host, model, |config| config.retention_bytes)?;
     let batches = || log.batches(chain, from..chain.end());
     let mut left: i64 = batches().map(|batch| i64::from(batch.bytes)).sum();
     let surplus = batches().take_while(|batch| {
@@ -129,7 +134,7 @@ fn time_retention_limit(
     model: &Model,
 ) -> Option<(RetentionRule, Offset)> {
     let chain = &log.replica(host)?.chain;
-    let ms = retention(log, model, |config| config.retention_ms)?;
+    let ms = retention(log, host, model, |config| config.retention_ms)?;
     let writers = model.config().producers.iter().filter(|one| one.topic == *log.id.partition.topic);
     let spread = writers.map(|one| one.limits.timestamp_spread_ms()).max().unwrap_or(0);
     let old = log.batches(chain, from..chain.end()).take_while(|batch| {

@@ -54,9 +54,7 @@ impl Sends {
                     {
                         Some(Limit::Injected)
                     }
-                    Some(rejection) => {
-                        topic_limit(rejection, limits, model.past_topic_configs(&partition.topic))
-                    }
+                    Some(rejection) => topic_limit(rejection, limits, &leader_configs(partition, observed)),
                     None if limits.is_librdkafka
                         && error == "UNKNOWN_TOPIC_OR_PARTITION"
                         && model.deleted_logs(partition).next().is_some() =>
@@ -128,7 +126,7 @@ impl Sends {
             .max(first.0)
             .max(log.committed_at)
             .max(log.changed_at);
-        is_possible.then(|| (event.at - since).saturating_sub(config.max_clock_loss))
+        is_possible.then(|| (event.at - since).saturating_sub(model.clock_loss()))
     }
 }
 
@@ -152,6 +150,17 @@ pub fn can_be_rejected(producer: &ProducerSpec, model: &Model) -> bool {
     Rejection::ALL.iter().any(|rejection| {
         topic_limit(*rejection, &limits, model.past_topic_configs(&producer.topic)).is_some()
     })
+}
+
+/// Returns the configs that the leaders of a partition, deleted or not, may have used since a failed batch was sent.
+fn leader_configs(
+    partition: &TopicPartition,
+    Observed { step, model, .. }: Observed<'_>,
+) -> Vec<TopicConfig> {
+    let since = step.sent_at.unwrap_or_default();
+    let logs = model.deleted_logs(partition).chain(model.log_of(partition).map(|log| model.log(log)));
+    let leaders = logs.flat_map(|log| model.leaders_since(log, since));
+    leaders.flat_map(|host| model.topic_configs_on(host, &partition.topic, since)).cloned().collect()
 }
 
 /// Returns the limit of the topic that this producer's records can exceed.

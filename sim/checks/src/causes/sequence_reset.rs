@@ -93,7 +93,7 @@ fn active_writers<'a>(topic: &'a str, model: &'a Model) -> impl Iterator<Item = 
 }
 
 fn producer_expired(model: &Model) -> Cause {
-    Cause::StateExpired(Expiry::Producer { ms: model.config().producer_id_expiration.as_millis() })
+    Cause::StateExpired(Expiry::Producer { ms: model.config().broker().producer_id_expiration.as_millis() })
 }
 
 fn reset_after(cause: &Cause) -> Cause {

@@ -158,8 +158,9 @@ impl ExpiredState {
     /// Records that a group's offsets may have expired, when it becomes active again after
     /// `offsets.retention.minutes` without members (KIP-211).
     fn expire(&self, group: &Arc<str>, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
-        let cause =
-            Cause::StateExpired(Expiry::Offsets { minutes: model.config().offsets_retention.as_secs() / 60 });
+        let cause = Cause::StateExpired(Expiry::Offsets {
+            minutes: model.config().broker().offsets_retention.as_secs() / 60,
+        });
         let rejoin = ContributingEvent::event(
             event,
             format!("group {group} is active again, and its offsets may have expired"),

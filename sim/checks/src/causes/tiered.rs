@@ -348,10 +348,9 @@ impl TieredLog {
         let latency = Duration::from_micros(model.config().tiered_storage.as_ref()?.typical_latency().0);
         let (_, wait) =
             self.timed_out.filter(|(at, wait)| model.now() - *at < RECENT + *wait && latency >= *wait)?;
-        let settings = &model.config().settings;
-        let is_changed =
-            settings.changes.values().any(|(_, values)| values.contains_key("remote.fetch.max.wait.ms"));
-        if !is_changed && settings.brokers.values().all(|broker| broker.remote_fetch_max_wait != wait) {
+        let mut brokers =
+            model.cluster().nodes().flat_map(|(_, host)| model.broker_configs_on(host, Instant::ZERO));
+        if brokers.all(|broker| broker.remote_fetch_max_wait != wait) {
             return None;
         }
         let setting = Misconfiguration {

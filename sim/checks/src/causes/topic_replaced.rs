@@ -121,7 +121,7 @@ impl Detector for ReplacedTopics {
                 ..
             }) if step.is_new_metadata && model.is_auto_created(topic) => {
                 let before = model.logs_of(topic).count();
-                if model.config().settings.nodes.iter().any(|node| node.num_partitions as usize != before) {
+                if model.config().nodes().any(|node| node.num_partitions as usize != before) {
                     let cause =
                         Cause::TopicReplaced(ReplacedTopic(topic.as_str().into(), Carryover::PartitionCount));
                     let created = ContributingEvent::event(event, format!("a client re-creates {topic}"));

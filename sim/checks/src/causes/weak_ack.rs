@@ -231,8 +231,7 @@ mod tests {
     fn a_send_before_the_first_leader_explains_losses_for_one_round_trip() {
         for (ms, expected) in [(50, CheckResult::PermittedLoss), (150, CheckResult::Violated)] {
             let mut config = config().with_producer(|one| one.acks = Acks::None);
-            config.topic_deletions.clear();
-            config.settings.changes.clear();
+            config.plan.faults.clear();
             let mut trace = TraceBuilder::started(config);
             let sent = |number, values| HistoryEvent::Acked {
                 partition: TopicPartition::new("orders", number),

@@ -309,8 +309,10 @@ impl Meter {
         for failover in just_elected.filter(|failover| failover.old_leader == Some(broker.0)) {
             failover.detected_us.get_or_insert(at.0);
             if failover.fault_us.is_none() {
-                let cause = model.host_of(broker).and_then(|host| self.causes.last(host));
-                (failover.cause, failover.fault_us) = cause.map(|(cause, at)| (cause, at.0)).unzip();
+                // The controller may notice a fault only after its end.
+                let fault = model.host_of(broker).and_then(|host| model.fault_at(host, u64::MAX));
+                (failover.cause, failover.fault_us) =
+                    fault.and_then(|start| Some((start.fault?, start.at.0))).unzip();
             }
         }
     }
@@ -346,8 +348,10 @@ impl Meter {
             });
         }
         let new_leader = state.leader.filter(|leader| Some(*leader) != change.last_leader);
-        let cause =
-            change.last_leader.and_then(|leader| model.host_of(leader)).and_then(|host| self.causes.of(host));
+        let cause = change
+            .last_leader
+            .and_then(|leader| model.host_of(leader))
+            .and_then(|host| self.causes.of(host, &model.firings));
         let (cause, fault) = cause.unzip();
         if new_leader.is_some() {
             current.tracker.interrupt(fault.unwrap_or(event.at), "leader moved");
@@ -393,7 +397,7 @@ impl Meter {
                 let tracker = &mut self.partitions.entry(partition.clone()).or_default().tracker;
                 // A producer whose other records still wait has not recovered.
                 if !self.failing.contains_key(&host) || model.client(host).in_flight <= values.count() {
-                    let healed_at = self.causes.healed_at(host).filter(|_| self.failing.contains_key(&host));
+                    let healed_at = self.failing.get(&host).and_then(|_| model.firings.healed_at(host));
                     tracker.close_if_idle(
                         since,
                         self.transaction_log_changed_at.max(healed_at.unwrap_or_default()),
@@ -426,7 +430,6 @@ impl Meter {
                     self.measured.failovers[index].first_read_us = Some(event.at.0);
                 }
             }
-            HistoryEvent::Operated { fault, n, .. } => self.causes.mark_ended(event.event, fault, *n),
             _ => {}
         }
     }
@@ -448,7 +451,7 @@ impl Meter {
             self.partitions.entry(failed.clone()).or_default().tracker.on_producer_recovered(
                 now,
                 sent_at,
-                self.causes.healed_at(host),
+                model.firings.healed_at(host),
             );
         }
         let Some(current) = self.partitions.get_mut(partition) else { return };
@@ -472,7 +475,6 @@ impl Meter {
     }
 
     fn on_world_event(&mut self, event: &TraceEvent, host: Option<HostId>, data: &WorldEvent, model: &Model) {
-        self.causes.on_world_event(event.event, event.at, data);
         let Some(host) = host else { return };
         if matches!(data, WorldEvent::Paused | WorldEvent::Resumed | WorldEvent::Started { .. }) {
             let from = (!matches!(data, WorldEvent::Paused)).then_some(event.at);

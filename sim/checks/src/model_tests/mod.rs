@@ -1,6 +1,7 @@
 //! Tests of the model through the checks that depend on it.
 
 mod acks;
+mod clocks;
 mod disturbances;
 mod summary;
 mod topics;

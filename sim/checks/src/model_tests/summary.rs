@@ -19,11 +19,9 @@ fn long() -> TraceBuilder {
 }
 
 fn written(recent_records: i64, interval_ms: u64) -> TraceBuilder {
-    let mut trace = TraceBuilder::started(CheckerConfig {
-        recent_records: Some(recent_records),
-        topic_deletions: Default::default(),
-        ..config().with_unclean_elections()
-    });
+    let mut config = config().with_unclean_elections();
+    config.plan.faults.clear();
+    let mut trace = TraceBuilder::started(CheckerConfig { recent_records: Some(recent_records), ..config });
     for batch in batches() {
         let (base, records) =
             (batch.base_offset, values(batch.base_offset as u64..batch.last_offset as u64 + 1));

@@ -3,8 +3,6 @@
 use broker::ids::TopicId;
 use broker::trace::MetadataEvent;
 use plan::history::HistoryEvent;
-use plan::trace::{EventData, WorldEvent};
-use scenarios::model::FaultType;
 
 use crate::CheckResult;
 use crate::fixture::*;
@@ -14,15 +12,11 @@ const NEW: TopicId = TopicId::from_u128(9);
 
 /// Returns a trace in which two records are acknowledged and read, and the topic is then deleted.
 fn deleted(is_requested: bool) -> TraceBuilder {
-    let mut config = config();
-    config.topic_deletions.insert("drop".to_owned(), "orders".to_owned());
-    let mut trace = TraceBuilder::started(config);
+    let mut trace = TraceBuilder::started(config());
     trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
     trace.ack(0, values(1..3)).poll(0, values(1..3));
     if is_requested {
-        let (id, kind, polled) = ("drop".to_owned(), FaultType::Admin, "delete topic orders".to_owned());
-        let fired = WorldEvent::FaultFired { id, n: 1, kind, what: polled, targets: Vec::new() };
-        trace.event(None, EventData::World(fired));
+        trace.fire_admin_fault(DELETE_TOPIC);
     }
     trace.delete_topic();
     trace

@@ -13,7 +13,7 @@ use state::{CheckerConfig, Model, Step};
 
 use crate::{Check, Findings, Interest, Violation};
 
-/// Checks that a client is throttled only if the scenario sets a quota for it, and no longer than it takes to
+/// Checks that a client is throttled only while it has a quota, and no longer than it takes to
 /// bring its recent traffic on that broker down to the quota. Source: KIP-13, KIP-219,
 /// `QuotaUtils.throttleTime`.
 #[derive(Debug, Default)]
@@ -47,18 +47,12 @@ impl Traffic {
 /// more than `quota.window.num`.
 fn windows(config: &CheckerConfig) -> (Duration, Duration) {
     let of_nodes = |extra: i32| {
-        config.settings.nodes.iter().map(move |node| {
+        config.nodes().map(move |node| {
             let samples = node.quota_window_num.saturating_add(extra) as u64;
             Duration::from_secs(samples * node.quota_window_size_seconds as u64)
         })
     };
     (of_nodes(-1).min().unwrap_or_default(), of_nodes(1).max().unwrap_or_default())
-}
-
-/// Returns the lowest rate, in bytes per second, that the scenario ever sets for a quota of this client id.
-fn lowest_rate(client_id: &str, quota: &str, config: &CheckerConfig) -> Option<u64> {
-    let own = config.quotas.values().filter(|(of, _)| of.as_deref().is_none_or(|of| of == client_id));
-    own.filter_map(|(_, rates)| rates.get(quota).copied()).filter(|rate| *rate > 0).min()
 }
 
 impl ThrottlingLegal {
@@ -68,12 +62,12 @@ impl ThrottlingLegal {
             return None;
         };
         let (config, ms) = (model.config(), throttle_time.as_millis() as u64);
-        let Some(rate) = lowest_rate(client_id, quota, config) else {
+        let Some(rate) = model.lowest_quota(broker, client_id, quota, model.now()) else {
             return (ms > 0).then(|| format!("throttles {client_id}, which has no {quota}"));
         };
         let (shortest, longest) = windows(config);
         let traffic = self.traffic.entry((broker, client_id.clone(), quota)).or_default();
-        traffic.expire(model.now(), longest.saturating_add(config.max_clock_loss));
+        traffic.expire(model.now(), longest + model.clock_drift(broker, Instant::ZERO).1);
         let total = traffic.bytes + bytes;
         // A throttled Fetch returns no records and is not charged (KIP-219).
         if ms == 0 || quota != QuotaKey::ConsumerByteRate.name() {
@@ -92,8 +86,8 @@ impl ThrottlingLegal {
 /// again.
 fn bytes_sent(host: HostId, model: &Model) -> Option<u64> {
     let newest = model.client(host).newest.filter(|value| value.producer() % Value::INCARNATIONS == 0)?;
-    let is_fault_free =
-        model.fault_free_since(&[host]) == Some(Instant::ZERO) && model.config().settings.changes.is_empty();
+    let is_fault_free = model.fault_free_since(&[host]) == Some(Instant::ZERO)
+        && model.config().altered_configs().next().is_none();
     // Twice the size, for batches that are split and for responses.
     is_fault_free.then_some(
         (newest.n() + 1).saturating_mul(2 * model.config().producer_of(newest)?.limits.max_record_bytes),
@@ -107,7 +101,12 @@ fn check_client(host: HostId, model: &Model) -> Option<String> {
     if config.quotas_of(host).next().is_none() {
         return Some("is throttled although it has no quota".to_owned());
     }
-    let rate = lowest_rate(config.client_id(host), QuotaKey::ProducerByteRate.name(), config)?;
+    let (id, name) = (config.client_id(host), QuotaKey::ProducerByteRate.name());
+    let rate = model
+        .cluster()
+        .nodes()
+        .filter_map(|(_, broker)| model.lowest_quota(broker, id, name, Instant::ZERO))
+        .min()?;
     let others = config.producers_sharing_quota(host).into_iter();
     let mut others = others.filter(|other| *other != host && model.client(*other).newest.is_some());
     let add = |sum: u64, other| Some(sum.saturating_add(bytes_sent(other, model)?));
@@ -143,10 +142,44 @@ mod tests {
     use std::collections::BTreeMap;
 
     use plan::history::HistoryEvent;
+    use scenarios::model::Operation;
 
     use super::*;
     use crate::CheckResult::{Held, Violated};
     use crate::fixture::*;
+
+    /// Returns a trace in which the operator has set these rates, one after another.
+    fn with_quotas(client: Option<&str>, name: &str, rates: &[u64]) -> TraceBuilder {
+        let mut config = config();
+        for rate in rates {
+            let rates = BTreeMap::from([(name.to_owned(), *rate)]);
+            config = config.with_operation(
+                &rate.to_string(),
+                Operation::Quota { client: client.map(str::to_owned), rates },
+            );
+        }
+        let mut trace = TraceBuilder::started(config);
+        for rate in rates {
+            trace.operate(&rate.to_string());
+        }
+        trace
+    }
+
+    #[test]
+    fn a_raised_or_removed_quota_applies_until_the_broker_has_fetched_the_change() {
+        let (quota, throttle_time) = (QuotaKey::ConsumerByteRate.name(), Duration::from_secs(2));
+        for (rate, broker, expected) in [(9_000, 0, Violated), (0, 0, Violated), (9_000, 1, Held)] {
+            let mut trace = with_quotas(None, quota, &[1_000, rate]);
+            for end in 20..23 {
+                trace.wait(1_000).quorum_high_watermark(0, 0, end, None);
+            }
+            trace.node(
+                broker,
+                Observation::QuotaChecked { client_id: "c".to_owned(), quota, bytes: 12_000, throttle_time },
+            );
+            assert_eq!(trace.outcome("throttling-legal"), expected, "{rate} on broker {broker}");
+        }
+    }
 
     #[test]
     fn the_throttle_time_follows_from_the_bytes_in_the_window() {
@@ -156,9 +189,7 @@ mod tests {
             Observation::QuotaChecked { client_id: "c".to_owned(), quota, bytes: 6_000, throttle_time }
         };
         for (pause, ms, expected) in [(11_000, 2_000, Held), (0, 2_001, Violated), (13_000, 1, Violated)] {
-            let mut config = config();
-            config.quotas.insert("limit".to_owned(), (None, BTreeMap::from([(quota.to_owned(), 1_000)])));
-            let mut trace = TraceBuilder::started(config);
+            let mut trace = with_quotas(None, quota, &[1_000]);
             trace.node(0, fetch(0)).node(0, fetch(2_000)).wait(pause).node(0, fetch(ms));
             assert_eq!(trace.outcome("throttling-legal"), expected, "{ms} ms after a pause of {pause} ms");
         }
@@ -169,11 +200,7 @@ mod tests {
         for (client, rate, expected) in
             [(None, 100, Held), (None, 1_000, Violated), (Some("other"), 100, Violated)]
         {
-            let mut config = config();
-            let rates = BTreeMap::from([("producer_byte_rate".to_owned(), rate)]);
-            config.quotas.insert("limit".to_owned(), (client.map(str::to_owned), rates));
-            config.settings.changes.clear();
-            let mut trace = TraceBuilder::started(config);
+            let mut trace = with_quotas(client, "producer_byte_rate", &[rate]);
             let tenth = Value::new(Value::INCARNATIONS, 9);
             trace.send(vec![tenth]).client(PRODUCER, HistoryEvent::Throttled { until: Instant::ZERO });
             assert_eq!(trace.outcome("throttling-legal"), expected, "{client:?} {rate}");

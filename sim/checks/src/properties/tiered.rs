@@ -89,7 +89,7 @@ impl Place<'_> {
             return Some(format!("with the leader epochs {:?}, expected those of its log", segment.epochs));
         }
         // A timestamp in the future does not delay the upload.
-        let is_future = newest > model.now().as_unix_ms() - model.config().max_clock_skew.as_millis() as i64;
+        let is_future = newest >= model.wall_clock_ms(self.host);
         let lag =
             |tiering: Tiering| (if is_future { 0 } else { tiering.copy_lag_ms }, tiering.copy_lag_bytes);
         (!self.has_reached(offsets, model, lag))

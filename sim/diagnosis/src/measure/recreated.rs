@@ -13,7 +13,7 @@ pub fn topics(model: &Model) -> Vec<RecreatedTopic> {
         let logs = model.logs_of(topic).filter(|log| log.id.topic_id == *id);
         let replicas: Vec<usize> =
             logs.filter_map(|log| Some(log.partition.as_ref()?.replicas.len())).collect();
-        let (declared, configs) = (config.topics.get(topic)?, config.settings.topics.get(topic));
+        let declared = config.plan.topic(topic)?;
         Some(RecreatedTopic {
             topic: topic.clone(),
             t_us: at.0,
@@ -21,11 +21,7 @@ pub fn topics(model: &Model) -> Vec<RecreatedTopic> {
             replication_factor: *replicas.first()? as u32,
             declared_partitions: declared.partitions,
             declared_replication_factor: declared.replication_factor,
-            lost_configs: configs
-                .into_iter()
-                .flatten()
-                .map(|(name, value)| format!("{name}={value}"))
-                .collect(),
+            lost_configs: declared.config.iter().map(|(name, value)| format!("{name}={value}")).collect(),
             advice: remedy.advice(),
         })
     });

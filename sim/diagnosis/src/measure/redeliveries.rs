@@ -285,7 +285,10 @@ impl Partition {
     ) -> Option<Reason> {
         let (host, started) = self.reader?;
         if let Some(at) = self.committed_at.filter(|_| self.has_no_offset) {
-            return Some(Reason::Other(missing_offsets(model.now() - at, model.config().offsets_retention)));
+            return Some(Reason::Other(missing_offsets(
+                model.now() - at,
+                model.config().broker().offsets_retention,
+            )));
         }
         let is_hung = model.exceeds_poll_interval(host, spec);
         let hung = || spec.slow_polls.iter().find(|slow| is_hung && slow.host == host);

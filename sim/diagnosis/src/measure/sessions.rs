@@ -70,7 +70,7 @@ fn with_timeout(
             add(is_heartbeat_late, Change::Brokers(interval, DEFAULT_HEARTBEAT.as_millis().to_string()));
             continue;
         }
-        let nodes = || model.config().settings.nodes.iter();
+        let nodes = || model.config().nodes();
         let is_too_short = nodes().any(|node| timeout < node.group_min_session_timeout);
         let is_too_long = nodes().any(|node| timeout > node.group_max_session_timeout);
         add(true, Change::Clients(Timer::SESSION.name, ms.to_string()));

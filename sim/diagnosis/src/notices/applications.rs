@@ -146,8 +146,10 @@ impl NoticeMeter {
         }
         self.found.extend(
             config
+                .plan
                 .topics
-                .keys()
+                .iter()
+                .map(|topic| &topic.name)
                 .flat_map(|topic| retention::of_topic(topic, self.is_disk_full, times, model)),
         );
         self.found.extend(
@@ -316,7 +318,7 @@ fn longest_delay(measured: &Measurements) -> Option<Duration> {
 /// Returns a `transaction.timeout.ms` of twice this time, with the broker limit that allows it.
 fn longer_transactions(time: Duration, model: &Model) -> Option<Suggestion> {
     let ms = i32::try_from((time.as_millis() * 2).next_multiple_of(10_000)).ok()?;
-    let is_refused = model.config().settings.nodes.iter().any(|node| node.transaction_max_timeout_ms < ms);
+    let is_refused = model.config().nodes().any(|node| node.transaction_max_timeout_ms < ms);
     let limit = is_refused.then(|| Change::Brokers("transaction.max.timeout.ms", ms.to_string()));
     Some(Suggestion::of([Change::Clients(Timer::TRANSACTION.name, ms.to_string())].into_iter().chain(limit)))
 }

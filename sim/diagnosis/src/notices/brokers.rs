@@ -12,7 +12,7 @@ use broker::zk::ZkModeEvent;
 use checks::causes::outages::running_voters;
 use checks::measure::micros;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use plan::{HostId, HostKind, MetadataQuorum};
+use plan::{HostId, MetadataQuorum};
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
 use state::{Model, Step};
@@ -98,8 +98,7 @@ impl BrokerNotices {
         }
         match &event.data {
             EventData::World(WorldEvent::Started { .. }) => {
-                let is_broker =
-                    matches!(model.config().hosts[host.0 as usize], HostKind::Node { is_broker: true, .. });
+                let is_broker = model.config().plan.broker_id(host).is_some();
                 // A broker in ZooKeeper mode exits instead of waiting.
                 self.unregistered.extend(
                     (is_broker && !model.cluster().is_zookeeper_broker(host)).then_some((host, event.at)),

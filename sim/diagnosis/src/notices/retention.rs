@@ -38,7 +38,7 @@ fn oldest_age(topic: &str, times: &CommitTimes, model: &Model) -> Option<Duratio
 fn overdue_retention(topic: &str, times: &CommitTimes, model: &Model) -> Option<Found> {
     let config = model.past_topic_configs(topic).last().filter(|config| config.cleanup_policy.deletes)?;
     let retention = Duration::from_millis(config.retention_ms.try_into().ok()?);
-    let check = model.config().settings.nodes.first()?.retention_check_interval;
+    let check = model.config().nodes().next()?.retention_check_interval;
     let age = oldest_age(topic, times, model)?;
     let notice = (age > retention.saturating_mul(2).saturating_add(check)).then(|| Notice {
         kind: NoticeKind::RetentionOverdue,

@@ -107,7 +107,7 @@ impl Remedies<'_> {
     pub(super) fn sufficient_quota(&self, name: &'static str) -> Change {
         let config = self.model.config();
         let written: u64 = config.outline.write_rates.values().sum();
-        let rates = config.quotas.values().filter_map(|(_, rates)| rates.get(name));
+        let rates = config.quotas().filter_map(|(_, rates)| rates.get(name));
         let is_known = !config.outline.has_faults_besides_quotas
             && config
                 .groups
@@ -213,7 +213,7 @@ impl Remedies<'_> {
             && producers.all(|one| one.transactional_id.is_none());
         let outage = self.longest_outage.unwrap_or(model.now() - Instant::ZERO);
         let recovery = self.highest(|limits| limits.request_timeout).as_millis();
-        let ms = outage.as_millis() * 3 / 2 + recovery + config.max_clock_gain.as_millis();
+        let ms = outage.as_millis() * 3 / 2 + recovery + plan::clock_errors(&config.plan).gain.as_millis();
         Some(ms.next_multiple_of(DELIVERY_TIMEOUT_MS)).filter(|ms| is_possible && *ms <= i32::MAX as u128)
     }
 
@@ -336,12 +336,15 @@ impl Remedies<'_> {
     /// stopped brokers. Returns `None` if the run has network faults, which can shrink an ISR of any size.
     fn enough_replicas(&self, name: &str) -> Option<Change> {
         let (config, outages) = (self.model.config(), &self.causes.context.outages);
-        let spec = config.topics.get(name)?;
+        let spec = config.plan.topic(name)?;
         if config.outline.has_other_faults || config.outline.targets_all_replicas || outages.has_lost_majority
         {
             return None;
         }
-        let (replicas, min_isr) = (spec.replication_factor as usize, usize::try_from(spec.min_isr).ok()?);
+        let (replicas, min_isr) = (
+            spec.replication_factor as usize,
+            usize::try_from(self.model.config().plan.topic_config(spec).min_insync_replicas).ok()?,
+        );
         let brokers = outages::brokers(self.model).count().saturating_sub(outages.removed_brokers.len());
         let out = outages.most_brokers_out().max(config.outline.max_stopped);
         let topic = name.to_owned();
@@ -384,8 +387,11 @@ impl Remedies<'_> {
     /// Returns a clause about the replicas of a topic, if the stopped brokers alone can stop its writes.
     fn too_few_replicas(&self, topic: &str) -> Option<String> {
         let (spec, out) =
-            (self.model.config().topics.get(topic)?, self.causes.context.outages.most_brokers_out());
-        let (replicas, min_isr) = (spec.replication_factor as usize, usize::try_from(spec.min_isr).ok()?);
+            (self.model.config().plan.topic(topic)?, self.causes.context.outages.most_brokers_out());
+        let (replicas, min_isr) = (
+            spec.replication_factor as usize,
+            usize::try_from(self.model.config().plan.topic_config(spec).min_insync_replicas).ok()?,
+        );
         (replicas > 1 && out + min_isr > replicas).then(|| {
             format!(
                 ", and more replicas: {out} unavailable brokers can also leave fewer than min.insync.replicas={min_isr} of {replicas}"
@@ -404,7 +410,7 @@ impl Remedies<'_> {
                      a segment before its upload"
                 ));
             }
-            let interval = config.settings.nodes.first()?.retention_check_interval.as_millis();
+            let interval = config.nodes().next()?.retention_check_interval.as_millis();
             let bytes = if own.retention_bytes < 0 { "retention.bytes" } else { "a lower retention.bytes" };
             Some(format!(
                 ", or {bytes} on {topic} together with values below segment.bytes={} and \
@@ -436,7 +442,7 @@ impl Remedies<'_> {
         if bytes == 0 || interval.is_zero() || others > disk / 4 || !deletes {
             return None;
         }
-        let (node, ms) = (config.settings.nodes.first()?, interval.as_millis());
+        let (node, ms) = (config.nodes().next()?, interval.as_millis());
         let changes = [
             Some(Change::SizeLimit { topic: topic.clone(), bytes }),
             (node.retention_check_interval > interval)

@@ -9,6 +9,7 @@ use checks::causes::Cause;
 use checks::causes::committed_suffix_lost::{LossReason, LossRemedy};
 use checks::causes::outages::brokers;
 use plan::history::Acks;
+use scenarios::model::Operation;
 
 use super::{Remedies, clients, topics};
 use crate::{Change, Remedy};
@@ -102,8 +103,10 @@ impl Remedies<'_> {
     }
 
     fn of_loss(&self, reason: LossReason) -> Option<Remedy> {
-        let (unclean_requests, outline) =
-            (self.model.config().unclean_requests.len(), &self.model.config().outline);
+        let (unclean_requests, outline) = (
+            self.model.config().plan.operations().filter_map(Operation::unclean_election_topic).count(),
+            &self.model.config().outline,
+        );
         match reason {
             LossReason::UncleanElection => Some(Remedy::of([topics(UNCLEAN_ELECTIONS, false)])),
             LossReason::RequestedElection { log, copies } if unclean_requests == 1 => Some(Remedy::Changes {
@@ -146,7 +149,7 @@ impl Remedies<'_> {
     fn more_copies(&self, log: usize, copies: usize, may_add_replicas: bool) -> Option<Vec<Change>> {
         let (model, config, log) = (self.model, self.model.config(), self.model.log(log));
         let (topic, replicas) = (log.id.partition.topic.to_string(), log.partition.as_ref()?.replicas.len());
-        let is_configurable = config.topics.contains_key(&topic) || topic.starts_with("__");
+        let is_configurable = config.plan.topic(&topic).is_some() || topic.starts_with("__");
         // A cluster that starts in ZooKeeper mode cannot enable the feature, even if it migrates.
         if config.outline.changes_replication || !is_configurable || config.is_zookeeper_mode() {
             return None;

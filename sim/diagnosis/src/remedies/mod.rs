@@ -89,7 +89,9 @@ impl<'a> Remedies<'a> {
     ) -> Remedies<'a> {
         let windows = measurements.availability.values().flat_map(|partition| &partition.windows);
         let longest_outage = windows.map(|window| Duration::from_micros(window.to_us - window.from_us)).max();
-        let healed_at = end.settle_started.filter(|start| causes.context.outages.healed_at >= Some(*start));
+        let healed_at = end
+            .settle_started
+            .filter(|start| model.firings.0.iter().any(|fault| fault.healed_at >= Some(*start)));
         let is_ended =
             |window: &Window| healed_at.is_some_and(|at| (window.from_us..window.to_us).contains(&at.0));
         let ended = measurements.availability.iter().filter(|(_, one)| one.windows.iter().any(is_ended));
@@ -335,8 +337,8 @@ impl<'a> Remedies<'a> {
     fn has_grown_stream_input(&self) -> bool {
         let config = self.model.config();
         let is_read =
-            |topic: &String| config.streams.keys().any(|name| config.groups[name].subscribes_to(topic));
-        config.partition_additions.values().any(is_read)
+            |topic: &str| config.streams.keys().any(|name| config.groups[name].subscribes_to(topic));
+        config.grown_topics().any(is_read)
     }
 
     /// Returns every change that the producers need to be idempotent (KAFKA-13598).
@@ -378,8 +380,9 @@ impl<'a> Remedies<'a> {
     /// Returns a `transaction.timeout.ms` that outlasts the run, with the broker limit that allows it.
     fn longer_transactions(&self, current_ms: u128) -> Option<Remedy> {
         let config = self.model.config();
-        let allowed = config.settings.nodes.first()?.transaction_max_timeout_ms as u128;
-        let run = (self.model.now() - Instant::ZERO).as_millis() + config.max_clock_gain.as_millis();
+        let allowed = config.nodes().next()?.transaction_max_timeout_ms as u128;
+        let run = (self.model.now() - Instant::ZERO).as_millis()
+            + plan::clock_errors(&config.plan).gain.as_millis();
         let ms = (run.max(current_ms) + 1)
             .checked_next_multiple_of(allowed)
             .filter(|ms| *ms <= i32::MAX as u128)?;
@@ -444,7 +447,7 @@ impl<'a> Remedies<'a> {
     fn above_any_age(&self, unit: Duration) -> u128 {
         let config = self.model.config();
         let behind = self.highest(|limits| limits.timestamps_behind);
-        let parts = [config.time_limit, config.max_clock_gain.max(config.max_clock_skew), behind];
+        let parts = [config.time_limit(), plan::clock_errors(&config.plan).max_skew, behind];
         (parts.iter().map(Duration::as_millis).sum::<u128>() + 1).next_multiple_of(unit.as_millis())
     }
 

@@ -19,8 +19,8 @@ impl Remedies<'_> {
         let logs = || model.logs_of(topic).filter_map(|log| model.index_of(&log.id));
         let keeps_leader = logs().any(|log| outages.longest_leader_isolation(log, model.now()) > session * 2);
         let has_overlapping_shutdowns = outages.most_brokers_out() > 1 && !outages.has_unannounced_stop;
-        let is_lag_time_shorter =
-            model.cluster().is_zookeeper_mode() && model.config().replica_lag_time * 3 <= session * 2;
+        let is_lag_time_shorter = model.cluster().is_zookeeper_mode()
+            && model.config().broker().replica_lag_time_max * 3 <= session * 2;
         let three_replicas = || Suggestion::from(Change::three_replicas(topic));
         let suggestion = match root {
             LeaderUnreachable | BelowMinIsr { .. }
@@ -80,7 +80,7 @@ impl Remedies<'_> {
 
     fn shorter_broker_session(&self) -> Option<Suggestion> {
         let config = self.model.config();
-        let heartbeat = config.settings.nodes.iter().map(|node| node.heartbeat_interval).max()?;
+        let heartbeat = config.nodes().map(|node| node.heartbeat_interval).max()?;
         Timer::BROKER_SESSION
             .at_least(heartbeat * 3)
             .lower(config.broker_session_timeout, self.longest_outage?)

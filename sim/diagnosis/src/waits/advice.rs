@@ -136,7 +136,7 @@ impl Subject<'_> {
         let interval = all.clone().filter_map(|one| config.commit_interval(one)).max()?;
         let timer = Timer::TRANSACTION.at_least(interval.saturating_mul(3));
         // The coordinator looks for expired transactions only periodically.
-        let check = config.settings.nodes.first()?.transaction_abort_interval;
+        let check = config.nodes().next()?.transaction_abort_interval;
         timer.lower(current, self.time.saturating_sub(check * 2)).filter(|_| !all.any(has_checkpoints))
     }
 

@@ -1,27 +1,27 @@
 //! Determines why a reader makes no progress in a partition.
 
-use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset};
 use broker::time::Duration;
 use checks::measure::readers::Cursor;
 use plan::trace::{HostFailure, HostState};
 use plan::{HostId, SlowPoll};
 use reports::model::StallKind;
+use scenarios::model::FaultType;
+use state::outline::Traffic;
 use state::{LogModel, Model, ProducerSpec};
 
 use super::reader::{Partition, Reader};
 use super::reason::{Reason, StateLoss};
 use crate::measure::tiered::MAX_RETRY_PAUSE;
 
-/// The targets and the description of each active network fault, by its id and firing number.
-pub(super) type NetworkFaults = VecMap<(String, u32), (Vec<HostId>, String)>;
+/// The fault types that delay a client's requests until they are healed.
+const NETWORK_FAULTS: [FaultType; 3] = [FaultType::Partition, FaultType::Link, FaultType::Hold];
 
 /// The current state of one reader in one partition.
 pub(super) struct Diagnosis<'a> {
     pub reader: &'a Reader,
     pub partition: &'a Partition,
     pub processed: Cursor,
-    pub faults: &'a NetworkFaults,
     pub model: &'a Model,
 }
 
@@ -121,7 +121,12 @@ impl Diagnosis<'_> {
 
     /// Returns the description of a network fault that affects a host.
     fn fault_at(&self, host: HostId) -> Option<String> {
-        self.faults.values().find(|(targets, _)| targets.contains(&host)).map(|(_, what)| what.clone())
+        let fault = self.model.active_faults().iter().find(|fault| {
+            NETWORK_FAULTS.contains(&fault.kind)
+                && fault.targets.contains(&host)
+                && self.model.config().outline.may_affect(&fault.id, Traffic::Clients)
+        })?;
+        Some(fault.start.description.clone())
     }
 
     /// Returns the reason of one running consumer, if none of them reaches a broker to which it is limited.
@@ -418,7 +423,7 @@ fn open_transaction(log: &LogModel, first: Offset, model: &Model) -> Reason {
     let Some(owner) = model.transaction_owner(log, first) else { return Reason::OpenTransaction(None) };
     let state = owner.transactional_id.as_ref().and_then(|id| model.transaction_log(id));
     let has_loss = !log.forks.is_empty() || state.is_some_and(|state| !model.log(state).forks.is_empty());
-    let interval = model.config().settings.nodes.iter().map(|node| node.transaction_abort_interval).max();
+    let interval = model.config().nodes().map(|node| node.transaction_abort_interval).max();
     let limit = owner.transaction_timeout + interval.unwrap_or_default();
     let age_ms = log
         .batch_at(&log.committed, first)

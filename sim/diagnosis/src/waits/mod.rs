@@ -28,22 +28,15 @@ use checks::measure::Meter;
 use checks::measure::readers::{self, Readers, Stalled};
 use plan::trace::{EventData, WorldEvent};
 use reports::model::Group;
-use scenarios::model::FaultType;
 use state::Model;
-use state::outline::Traffic;
 
 use crate::Symptom;
-use diagnosis::NetworkFaults;
 use reader::Reader;
-
-/// The fault types that delay a client's requests until they are healed.
-const NETWORK_FAULTS: [FaultType; 3] = [FaultType::Partition, FaultType::Link, FaultType::Hold];
 
 /// The collector of the wait reasons of every reader.
 #[derive(Debug, Clone, Default)]
 pub(super) struct WaitReasons {
     readers: Vec<Reader>,
-    faults: NetworkFaults,
     sampled_at: Instant,
 }
 
@@ -75,7 +68,7 @@ impl WaitReasons {
             let elapsed = *sampled_at - std::mem::replace(&mut self.sampled_at, *sampled_at);
             for (reader, progress) in self.readers.iter_mut().zip(all) {
                 if !reader.planned.hosts.is_empty() {
-                    reader.sample(progress, elapsed, &meter.commit_times, &self.faults, model);
+                    reader.sample(progress, elapsed, &meter.commit_times, model);
                 }
             }
         }
@@ -106,15 +99,6 @@ impl WaitReasons {
                     self.readers[*index].on_restart(host, event.at);
                 }
             }
-            (EventData::World(WorldEvent::FaultFired { id, n, kind, what, targets }), _)
-                if NETWORK_FAULTS.contains(kind)
-                    && model.config().outline.may_affect(id, Traffic::Clients) =>
-            {
-                self.faults.insert((id.clone(), *n), (targets.clone(), what.clone()));
-            }
-            (EventData::World(WorldEvent::FaultHealed { id, n }), _) => {
-                _ = self.faults.remove(&(id.clone(), *n))
-            }
             _ => {}
         }
     }
@@ -136,17 +120,17 @@ impl WaitReasons {
             }
             if let Some(id) = reader.planned.group.clone().filter(|_| reader.planned.is_share_group) {
                 let (mut waits, group) = (Group::default(), measured.share_groups.entry(id).or_default());
-                symptoms.extend(reader.finish(progress, &mut waits, now, &self.faults, model));
+                symptoms.extend(reader.finish(progress, &mut waits, now, model));
                 (group.stalls, group.max_lag) = (waits.stalls, waits.max_lag);
                 continue;
             }
             if let Some(id) = reader.planned.group.clone() {
                 let group = measured.groups.entry(id).or_default();
-                symptoms.extend(reader.finish(progress, group, now, &self.faults, model));
+                symptoms.extend(reader.finish(progress, group, now, model));
                 continue;
             }
             let mut alone = Group::default();
-            reader.finish(progress, &mut alone, now, &self.faults, model);
+            reader.finish(progress, &mut alone, now, model);
             for stall in alone.stalls {
                 let (time, known) =
                     (stall.duration_us(), measured.availability.entry(stall.partition).or_default());

@@ -14,7 +14,7 @@ use scenarios::model::OnFailure;
 use state::{GroupSpec, Model};
 use streams::assignor::TaskId;
 
-use super::diagnosis::{Diagnosis, NetworkFaults};
+use super::diagnosis::Diagnosis;
 use super::reason::Reason;
 use super::stalls::Stalls;
 use super::text::{Subject, Text};
@@ -178,8 +178,7 @@ impl Reader {
         let mut running = self.planned.hosts.iter().filter(|host| model.is_running(**host));
         let waited = wait.map_or(Duration::ZERO, |wait| model.now() - wait.since);
         partition.owner.is_none()
-            && (model.config().partition_additions.values().any(|grown| **grown == **topic)
-                || model.is_auto_created(topic))
+            && (model.config().grown_topics().any(|grown| *grown == **topic) || model.is_auto_created(topic))
             && self.spec(model).is_some_and(|spec| waited < spec.partition_discovery_time)
             && running.clone().next().is_some()
             && running.all(|host| self.assignments.contains_key(host))
@@ -382,13 +381,12 @@ impl Reader {
         progress: &readers::Reader,
         elapsed: Duration,
         times: &CommitTimes,
-        faults: &NetworkFaults,
         model: &Model,
     ) {
         let now = model.now();
         self.note_slow_poll(model);
         for stall @ Stalled { kind, log, .. } in progress.waits(now) {
-            let reason = self.reason(progress, &stall, faults, model);
+            let reason = self.reason(progress, &stall, model);
             let wait = self.wait(&stall);
             if reason.as_ref().is_some_and(|reason| !reason.is_in_application()) {
                 wait.blocked_at = Some(now);
@@ -418,16 +416,10 @@ impl Reader {
             && self.spec(model).is_some_and(|spec| spec.stream_commit_interval.is_some())
     }
 
-    fn reason(
-        &mut self,
-        progress: &readers::Reader,
-        stall: &Stalled,
-        faults: &NetworkFaults,
-        model: &Model,
-    ) -> Option<Reason> {
+    fn reason(&mut self, progress: &readers::Reader, stall: &Stalled, model: &Model) -> Option<Reason> {
         let log = self.partition(stall.log).log;
         let (partition, processed) = (&self.partitions[&log], progress.processed(log));
-        Diagnosis { reader: self, partition, processed, faults, model }.reason(stall.kind)
+        Diagnosis { reader: self, partition, processed, model }.reason(stall.kind)
     }
 
     fn note_slow_poll(&mut self, model: &Model) {
@@ -466,7 +458,6 @@ impl Reader {
         progress: &readers::Reader,
         group: &mut Group,
         now: Instant,
-        faults: &NetworkFaults,
         model: &Model,
     ) -> Vec<Symptom> {
         // A member that leaves the group during every poll never commits, although it may finish all records.
@@ -481,7 +472,7 @@ impl Reader {
             self.record(stall, true, model);
         }
         for stall @ Stalled { kind, log, .. } in progress.waits(now) {
-            let (wait, reason) = (self.wait(&stall).clone(), self.reason(progress, &stall, faults, model));
+            let (wait, reason) = (self.wait(&stall).clone(), self.reason(progress, &stall, model));
             // The run may end while the last records are being processed.
             if is_looping || is_hung || now - wait.since > self.planned.processing_time + GRACE / 2 {
                 let has_resumed = match kind {

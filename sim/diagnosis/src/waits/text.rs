@@ -66,7 +66,7 @@ impl Subject<'_> {
             Reason::OffsetsNotReplicated => self.timed(
                 "its partition of __consumer_offsets waited for a follower",
                 Timer::REPLICA_LAG,
-                model.config().replica_lag_time,
+                model.config().broker().replica_lag_time_max,
             ),
             Reason::CoordinatorUnreachable(broker, fault) => advised(
                 format!("its coordinator, {}, was behind the fault: {fault}", name(broker)),

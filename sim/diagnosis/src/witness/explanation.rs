@@ -10,11 +10,11 @@ use checks::{CHECKS, EvidenceKind};
 use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent, describe_share, describe_tiered};
 use plan::{HostId, Plan};
-use state::{EvidenceStep, StepState};
+use scenarios::model::FaultType;
+use state::{EvidenceStep, Firing, Firings, StepState};
 
 use super::cluster_state::{PartitionState, log_of};
 use super::describe::{StepFormatter, record_name};
-use super::faults::{Firing, firings};
 use super::query::ExplainQuery;
 use super::window::{self, Window, acks};
 
@@ -26,6 +26,17 @@ pub struct Explanation {
     /// Some of the records concerned, as `producer#number`.
     pub records: Vec<String>,
 }
+
+/// The fault types whose effect lasts until they are healed. The others act once.
+const LASTING_FAULTS: [FaultType; 7] = [
+    FaultType::Partition,
+    FaultType::Link,
+    FaultType::Pause,
+    FaultType::Crash,
+    FaultType::Disk,
+    FaultType::Clock,
+    FaultType::ObjectStore,
+];
 
 /// Maximum number of steps in an explanation. The least important are dropped first.
 const MAX_STEPS: usize = 24;
@@ -107,7 +118,7 @@ struct Selector<'a> {
     query: &'a ExplainQuery<'a>,
     evidence_kinds: &'static [EvidenceKind],
     window: Window,
-    firings: Vec<Firing<'a>>,
+    firings: Vec<Firing>,
     /// The relevant machines: those with a replica of the partition or, without a partition, the controllers
     /// or all machines; and those of the external clients that take part.
     hosts: VecSet<HostId>,
@@ -116,8 +127,8 @@ struct Selector<'a> {
     /// The trace index of the last leader or ISR change.
     last_change: usize,
     state: PartitionState,
-    /// The trace indexes of the fault firings included so far.
-    included_firings: VecSet<usize>,
+    /// The events of the fault firings included so far.
+    included_firings: VecSet<u64>,
     picked: Vec<(EvidenceKind, EvidenceStep)>,
 }
 
@@ -155,6 +166,10 @@ impl<'a> Selector<'a> {
         let external =
             reads.filter(|event| matches!(event.data, EventData::Client(HistoryEvent::External(_))));
         hosts.extend(external.filter_map(|event| event.host));
+        let mut firings = Firings::default();
+        for event in trace {
+            firings.observe(event, plan);
+        }
         Selector {
             describe: StepFormatter { plan },
             plan,
@@ -162,7 +177,7 @@ impl<'a> Selector<'a> {
             query,
             evidence_kinds,
             window,
-            firings: firings(trace),
+            firings: firings.0,
             hosts,
             key_hosts,
             last_change,
@@ -302,7 +317,6 @@ impl<'a> Selector<'a> {
             WorldEvent::FaultFired { what: description, id, n, .. } => {
                 self.fault_fired(at, description, id, *n)
             }
-            WorldEvent::FaultHealed { id, n } => self.healed(at, id, *n),
             WorldEvent::Stopped { kind } if at >= self.window.start => self.stopped(at, kind),
             WorldEvent::Started { incarnation } if at >= self.window.start && *incarnation > 0 => {
                 let is_key_host = self.trace[at].host.is_some_and(|host| self.key_hosts.contains(&host));
@@ -318,7 +332,7 @@ impl<'a> Selector<'a> {
                 let description = format!("the disk loses {bytes} unsynced bytes");
                 self.pick(EvidenceKind::Lost, at, description, StepState::default(), None);
             }
-            _ => {}
+            _ => self.healed(at),
         }
     }
 
@@ -326,15 +340,21 @@ impl<'a> Selector<'a> {
         if !self.wants(EvidenceKind::Fault) {
             return;
         }
-        let Some(firing) = self.firings.iter().find(|firing| firing.at == at) else { return };
-        let is_in_window = at >= self.window.start || firing.is_in_effect(self.window.start);
+        let event = &self.trace[at];
+        let Some(firing) = self.firings.iter().find(|firing| firing.start.event == event.event) else {
+            return;
+        };
+        let start = self.trace.get(self.window.start).map_or(u64::MAX, |first| first.event);
+        let is_in_window = event.event >= start
+            || LASTING_FAULTS.contains(&firing.kind) && firing.end.is_none_or(|end| end > start);
+        let is_hit = firing.targets.is_empty() || firing.targets.iter().any(|host| self.hosts.contains(host));
         // A heal or restart matters only if a leader or ISR change followed it.
-        let is_irrelevant = firing.is_recovery() && at > self.last_change;
-        if !is_in_window || is_irrelevant || !firing.targets_any(&self.hosts) {
+        let is_irrelevant =
+            matches!(firing.kind, FaultType::Heal | FaultType::Restart) && at > self.last_change;
+        if !is_in_window || is_irrelevant || !is_hit {
             return;
         }
-        self.included_firings.insert(at);
-        let event = &self.trace[at];
+        self.included_firings.insert(event.event);
         let step = EvidenceStep {
             fault: Some(format!("{id}#{n}")),
             label: Some(super::describe::firing(id, n)),
@@ -343,12 +363,16 @@ impl<'a> Selector<'a> {
         self.picked.push((EvidenceKind::Fault, step));
     }
 
-    fn healed(&mut self, at: usize, id: &str, n: u32) {
-        let ended =
-            self.firings.iter().find(|firing| firing.end == Some(at) && firing.id == id && firing.n == n);
-        let Some(firing) = ended.filter(|firing| firing.has_reportable_end()) else { return };
+    /// Selects the end of a fault, unless it is a crash, whose restart is a step already.
+    fn healed(&mut self, at: usize) {
+        let ended = self.firings.iter().find(|firing| firing.end == Some(self.trace[at].event));
+        let Some(firing) =
+            ended.filter(|firing| LASTING_FAULTS.contains(&firing.kind) && firing.kind != FaultType::Crash)
+        else {
+            return;
+        };
         if !self.wants(EvidenceKind::Heal)
-            || !self.included_firings.contains(&firing.at)
+            || !self.included_firings.contains(&firing.start.event)
             || self.coincides_with_fault(at)
         {
             return;
@@ -356,14 +380,14 @@ impl<'a> Selector<'a> {
         if at > self.last_change && self.query.partition.is_some() && self.query.check != "reads-monotonic" {
             return;
         }
-        let text = self.describe.healed(id, n);
-        self.pick(EvidenceKind::Heal, at, text, StepState::default(), Some(format!("{id}#{n}")));
+        let text = self.describe.healed(&firing.id, firing.n);
+        self.pick(EvidenceKind::Heal, at, text, StepState::default(), firing.start.fault.clone());
     }
 
     /// Returns whether a fault fired at the same time as this event, and so already accounts for it.
     fn coincides_with_fault(&self, at: usize) -> bool {
         let now = self.trace[at].at;
-        self.firings.iter().any(|firing| self.trace[firing.at].at == now)
+        self.firings.iter().any(|firing| firing.start.at == now)
     }
 
     /// Returns whether the event happened on a relevant machine.

@@ -10,7 +10,6 @@
 //! |---|---|
 //! | `query.rs` | [`ExplainQuery`]: the finding to explain |
 //! | `cluster_state.rs` | each replica's high watermark, log end offset and epochs, event by event |
-//! | `faults.rs` | which faults were in effect, and on which machines |
 //! | `window.rs` | where the explanation starts, and its key events |
 //! | `explanation.rs` | [`explain`]: selects the steps |
 //! | `describe.rs` | the text of each step |
@@ -18,7 +17,6 @@
 mod cluster_state;
 mod describe;
 mod explanation;
-mod faults;
 mod query;
 mod window;
 

@@ -354,7 +354,7 @@ impl Reads {
         for (host, _) in model.clients() {
             let Some(reader) = Reader::of(host, model) else { continue };
             self.finish_processing(host, &reader, true);
-            if self.started.contains(&reader) || !model.config().moved_clients.contains(&host) {
+            if self.started.contains(&reader) || !model.config().plan.moved_clients.contains(&host) {
                 readers.insert(reader);
             }
         }

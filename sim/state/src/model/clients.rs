@@ -42,6 +42,8 @@ pub struct Client {
     pub indeterminate: VecMap<TopicPartition, (Value, Value)>,
     /// The client's progress in each log.
     pub reads: VecMap<usize, ReadProgress>,
+    /// What the client has read of each partition after the deletion of its topic.
+    pub deleted_reads: VecMap<TopicPartition, DeletedReads>,
     /// The event and time at which this incarnation last received each error from a fault.
     pub injected: VecMap<String, (u64, Instant)>,
     /// The time of the last poll that returned records.
@@ -99,6 +101,17 @@ pub struct ReadProgress {
     pub position: Option<Offset>,
     /// The offset after the highest record that the client ever received.
     pub highest: Offset,
+}
+
+/// What a client with stale metadata has read of a deleted topic.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct DeletedReads {
+    /// The number of records.
+    pub records: u64,
+    /// The highest position.
+    pub highest: Offset,
+    /// The event of the last poll, and the position after it.
+    pub last_poll: Option<(u64, Offset)>,
 }
 
 impl Client {
@@ -262,7 +275,7 @@ impl Model {
     /// expired transactions periodically, so one that ends before the next check commits despite its timeout.
     fn is_always_aborted(&self, slow: &SlowPoll) -> bool {
         let client = self.client(slow.host);
-        let interval = self.config.settings.nodes.iter().map(|node| node.transaction_abort_interval).min();
+        let interval = self.config.nodes().map(|node| node.transaction_abort_interval).min();
         client.repeated_processing_time(self.now()) >= slow.limit + interval.unwrap_or_default()
             || client.transaction_attempts > STUCK_ATTEMPTS
     }
@@ -284,9 +297,8 @@ impl Model {
 
     /// Returns `transactional.id.expiration.ms` if a client has committed no transaction for that long.
     pub fn transactional_id_expired(&self, host: HostId) -> Option<Duration> {
-        let gain = self.transaction_clock_error(host, self.nodes_clock_gain());
-        let idle = (self.now() - self.client(host).transactional_id_used).saturating_add(gain);
-        let limits = self.config.settings.nodes.iter().map(|node| node.transactional_id_expiration);
+        let idle = self.elapsed_for_transactions(host, self.client(host).transactional_id_used);
+        let limits = self.config.nodes().map(|node| node.transactional_id_expiration);
         limits.min().filter(|limit| *limit <= idle)
     }
 
@@ -378,14 +390,17 @@ impl Model {
             HistoryEvent::Polled { partition, records } => {
                 (client.polled_at, client.is_processing) = (event.at, true);
                 let next = records.last().map_or(0, |(offset, _)| offset + 1);
-                let Some((log, read)) = self.read_mut(event, host, partition) else { return };
+                let Some((log, read)) = self.read_mut(event, host, partition) else {
+                    return self.on_deleted_read(event, (host, partition), next, records.len());
+                };
                 *read = ReadProgress { position: Some(next), highest: read.highest.max(next) };
                 self.record_delivery(log, records);
             }
             HistoryEvent::Positioned { partition, offset, .. } => {
-                self.read_mut(event, host, partition)
-                    .into_iter()
-                    .for_each(|(_, read)| read.position = Some(*offset));
+                match self.read_mut(event, host, partition) {
+                    Some((_, read)) => read.position = Some(*offset),
+                    None => self.on_deleted_read(event, (host, partition), *offset, 0),
+                }
             }
             HistoryEvent::OffsetsCommitted { group, offsets } => {
                 for (partition, offset) in offsets {
@@ -407,6 +422,22 @@ impl Model {
         let log =
             self.log_of(partition).filter(|_| matches!(self.event_view(event), EventView::Unchanged))?;
         Some((log, self.clients.0[host.0 as usize].reads.entry(log).or_default()))
+    }
+
+    fn on_deleted_read(
+        &mut self,
+        event: &TraceEvent,
+        (host, partition): (HostId, &TopicPartition),
+        position: Offset,
+        records: usize,
+    ) {
+        if matches!(self.event_view(event), EventView::DeletedTopic) {
+            let reads = self.clients.0[host.0 as usize].deleted_reads.entry(partition.clone()).or_default();
+            (reads.records, reads.highest) = (reads.records + records as u64, reads.highest.max(position));
+            if records > 0 {
+                reads.last_poll = Some((event.event, position));
+            }
+        }
     }
 
     fn record_delivery(&mut self, log: usize, records: &[(Offset, Value)]) {

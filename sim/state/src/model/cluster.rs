@@ -31,6 +31,14 @@ impl Model {
                 if self.is_elr_enabled && !had_elr {
                     self.mark_missing_last_leaders();
                 }
+                if self.is_elr_enabled != had_elr {
+                    for log in &mut self.logs {
+                        log.stale_elr = match &log.partition {
+                            Some(state) if had_elr => state.elr.clone(),
+                            _ => Vec::new(),
+                        };
+                    }
+                }
                 self.handle_elr_disabled(event);
                 self.record_evidence(event, None, format!("feature {name} is at level {level}"));
             }
@@ -40,8 +48,7 @@ impl Model {
                 let state = if is_kraft { "is unfenced" } else { "is registered in ZooKeeper" };
                 self.record_evidence(event, None, format!("broker {broker} {state}"));
             }
-            MetadataEvent::TopicDeleted { topic_id, topic } => {
-                self.configs_deleted(topic);
+            MetadataEvent::TopicDeleted { topic_id, .. } => {
                 for (index, log) in
                     self.logs.iter_mut().enumerate().filter(|(_, log)| log.id.topic_id == *topic_id)
                 {
@@ -52,9 +59,7 @@ impl Model {
             MetadataEvent::PartitionChanged { log, election, state } => {
                 self.on_partition_changed(event, log, *election, state, step);
             }
-            MetadataEvent::ConfigChanged { resource, name, value } => {
-                self.config_changed(resource, name, value.as_deref());
-
+            MetadataEvent::ConfigChanged { resource, name, .. } => {
                 if name == "min.insync.replicas" {
                     self.min_isr_changed = Some((resource.clone(), event.at));
                 }
@@ -182,16 +187,9 @@ impl Model {
         data: &WorldEvent,
         step: &mut Step,
     ) {
-        self.on_election_request(data);
-        self.track_faults(event, data, step);
+        self.track_faults(event, data);
         self.record_disturbance(host, data, step);
-        if let WorldEvent::FaultFired { id, n, what: description, targets, .. } = data {
-            let cause = ContributingEvent::fault(event, id, *n, description);
-            for target in targets {
-                if let Some(host) = self.hosts.get_mut(target.0 as usize) {
-                    host.faults.push(cause.clone());
-                }
-            }
+        if let WorldEvent::FaultFired { id, what: description, .. } = data {
             self.end_startup();
             self.record_evidence(event, None, format!("{description} ({id})"));
         }
@@ -206,7 +204,7 @@ impl Model {
                 self.record_evidence(event, None, format!("{} starts", self.name(id)));
             }
             WorldEvent::OutOfService { failure, .. } => {
-                let fault = host.faults.last().cloned();
+                let fault = self.fault_at(id, u64::MAX);
                 // A client's last fault need not be related to the failure that keeps it down.
                 let fault = fault.filter(|_| failure.is_none() || self.is_server(id));
                 let since = fault.unwrap_or_else(|| {
@@ -292,7 +290,8 @@ impl Model {
             self.unclean_shutdown(event, id, false);
         }
         for replica in self.logs.iter_mut().filter_map(|log| log.replicas.get_mut(&id)) {
-            (replica.led_until, replica.is_closed) = (replica.led_until.min(event.event), true);
+            replica.resign(event);
+            replica.is_closed = true;
             if is_power_loss {
                 let is_incomplete = replica.lost.is_some() || replica.power_loss.is_some();
                 replica.is_damaged &= is_incomplete;

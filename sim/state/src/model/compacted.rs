@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, Offset, ProducerId};
+use broker::time::Instant;
 use broker::trace::{BatchSummary, CleaningStep, Observation, RecordKind, RecordSummary};
 use plan::HostId;
 use plan::trace::TraceEvent;
@@ -47,8 +48,8 @@ pub struct Compacted {
 pub struct CleaningPass {
     /// The offset at which the pass ends.
     pub to: Offset,
-    /// The start time of the pass by the broker's clock, in milliseconds since 1970.
-    pub now_ms: i64,
+    /// When the pass began.
+    pub began: Instant,
     /// `delete.retention.ms`.
     pub delete_retention_ms: i64,
     /// The records, in offset order.
@@ -241,10 +242,15 @@ impl Model {
         step.log = Some(index);
         let log = &mut self.logs[index];
         match *data {
-            Observation::CleaningBegan { to, now_ms, delete_retention_ms, ref records, .. } => {
+            Observation::CleaningBegan { to, delete_retention_ms, ref records, .. } => {
                 log.compacted.active_passes.insert(
                     host,
-                    CleaningPass { to, now_ms, delete_retention_ms, records: classify_records(records) },
+                    CleaningPass {
+                        to,
+                        began: event.at,
+                        delete_retention_ms,
+                        records: classify_records(records),
+                    },
                 );
             }
             Observation::SegmentCleaned { from, to, ref batches, ref records, .. } => {

@@ -75,6 +75,11 @@ impl Model {
         self.data_work.throttled.insert(one, Period { last: now, ..period });
     }
 
+    /// Returns when a follower was last throttled.
+    pub fn last_throttled_at(&self, follower: &ThrottledFollower) -> Instant {
+        self.data_work.throttled.get(follower).map_or(self.now, |period| period.last)
+    }
+
     /// Returns the running followers outside the ISR whose lag has not shrunk since they were first throttled.
     pub fn followers_not_catching_up(&self) -> Vec<ThrottledFollower> {
         let is_outside_isr = |one: &ThrottledFollower| {
@@ -133,13 +138,16 @@ impl Model {
 
     /// Returns the longest time that a broker's log recovery may take.
     pub(super) fn max_recovery_time(&self, host: HostId) -> Duration {
-        let data = &self.config.data;
-        self.max_read_time(host, data.unflushed / self.config.recovery_threads, data.recovery_rate)
+        let data = &self.config.plan.data;
+        let threads = self.config.node(host).map_or(1, |node| {
+            node.effective_log_dirs().len() as u64 * u64::from(node.recovery_threads.unsigned_abs())
+        });
+        self.max_read_time(host, data.unflushed / threads.max(1), data.recovery_rate)
     }
 
     pub(super) fn on_load_started(&mut self, host: HostId, partition: &TopicPartition) {
         let Some(log) = self.log_of(partition) else { return };
-        let data = &self.config.data;
+        let data = &self.config.plan.data;
         let declared = match &*partition.topic {
             TRANSACTION_STATE_TOPIC => data.transactions_partition,
             _ => data.offsets_partition,

@@ -130,7 +130,7 @@ impl Model {
         let client = self.client(host);
         let since = healed.max(client.started_at).max(client.polled_at);
         let ready = group.map_or(since, |group| self.rebalanced_by(host, group, since));
-        let slack = self.startup_latency() + STARTUP_SLACK + self.config.max_clock_loss;
+        let slack = self.startup_latency() + STARTUP_SLACK + self.clock_loss();
         self.now.saturating_since(ready) > delay.saturating_add(slack)
             && self.has_intact_partitions(host)
             && self.known_brokers().all(|(node, _)| self.is_serving(node))
@@ -141,7 +141,7 @@ impl Model {
     /// Returns when a member must have its partitions and offsets, if only its group has delayed it after
     /// `since`.
     fn rebalanced_by(&self, host: HostId, group: &GroupSpec, since: Instant) -> Instant {
-        let nodes = self.config.settings.nodes.iter();
+        let nodes = self.config.nodes();
         let initial_delay = nodes.map(|node| node.group_initial_rebalance_delay).max().unwrap_or_default();
         // A member that dies while it joins stays for a second session, and a cooperative handover has two rounds.
         let rounds = (group.session_timeout.1 + group.max_processing_time) * 2 + initial_delay;

@@ -7,9 +7,10 @@
 use broker::time::{Duration, Instant};
 use plan::HostId;
 use plan::trace::{StopKind, WorldEvent};
-use scenarios::model::FaultType;
+use scenarios::model::{FaultType, Operation};
 
-use super::{ActiveFault, LogModel, Model, Step};
+use super::{LogModel, Model, Step};
+use crate::Firing;
 
 /// Disturbances that ended this long ago are dropped. No bound of a check reaches that far back.
 const KEPT_FOR: Duration = Duration::from_secs(3_600);
@@ -27,8 +28,8 @@ struct Disturbance {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Until {
-    /// Until this firing of a fault is healed.
-    Healed(String, u32),
+    /// Until the fault that fired at this event is healed.
+    Healed(u64),
     /// Until this host resumes or stops.
     Resumed(HostId),
     /// The disturbance lasts until this coordinator has loaded the log with this index.
@@ -57,10 +58,6 @@ impl Disturbances {
     fn remove_pause(&mut self, host: HostId, now: Instant, limit: Duration) -> bool {
         self.all.extract_if(.., |own| own.until == Until::Resumed(host) && now - own.from <= limit).count()
             > 0
-    }
-
-    pub(super) fn on_healed(&mut self, id: &str, n: u32, now: Instant) {
-        self.end(&Until::Healed(id.to_owned(), n), now);
     }
 
     /// Records a coordinator's load, which disturbs only its own clients.
@@ -105,17 +102,6 @@ impl Model {
         let now = self.now;
         let is_node = |host: &HostId| self.cluster.is_server(*host);
         match (data, host) {
-            (WorldEvent::FaultFired { id, n, kind, targets, .. }, _)
-                if self.can_delay(id, *kind, targets.iter().any(is_node)) =>
-            {
-                match &step.fault {
-                    Some(ActiveFault { size: Some(_), .. }) => {}
-                    Some(fault) => {
-                        self.disturbances.add(fault.reach.clone(), now, Until::Healed(id.clone(), *n))
-                    }
-                    None => self.disturbances.add(targets.clone(), now, Until::Time(now)),
-                }
-            }
             (WorldEvent::Stopped { kind: StopKind::End }, _) => {}
             (WorldEvent::Resumed, Some(host))
                 if self.disturbances.remove_pause(host, now, self.config.harmless_delay * PAUSE_FACTOR) =>
@@ -136,11 +122,19 @@ impl Model {
         }
     }
 
+    pub(super) fn record_fault_disturbance(&mut self, firing: &Firing, is_lasting: bool) {
+        let until = if is_lasting { Until::Healed(firing.start.event) } else { Until::Time(self.now) };
+        if firing.healed_at.is_some() {
+            self.disturbances.end(&until, self.now);
+        } else if firing.size.is_none() && self.can_delay(firing) {
+            self.disturbances.add(firing.reach().to_vec(), self.now, until);
+        }
+    }
+
     /// Returns whether a fault can delay a request by itself. A machine that it stops or pauses reports that
     /// separately, and checks allow for quotas on their own.
-    fn can_delay(&self, id: &str, kind: FaultType, has_node: bool) -> bool {
-        let config = &self.config;
-        match kind {
+    fn can_delay(&self, firing: &Firing) -> bool {
+        match firing.kind {
             FaultType::Crash
             | FaultType::Restart
             | FaultType::Pause
@@ -150,19 +144,17 @@ impl Model {
             // These affect no link within a cluster.
             FaultType::LoseSite | FaultType::PartitionSites | FaultType::Failover => false,
             // A broker stops serving requests before it exits.
-            FaultType::Shutdown => has_node,
-            FaultType::Alter => config
-                .settings
-                .changes
-                .get(id)
-                .is_some_and(|(_, values)| values.contains_key("min.insync.replicas")),
-            _ => {
-                !config.topic_deletions.contains_key(id)
-                    && !config.records_deletions.contains_key(id)
-                    && !config.group_operations.contains_key(id)
-                    && !config.quotas.contains_key(id)
-                    && !config.partition_additions.contains_key(id)
-            }
+            FaultType::Shutdown => firing.targets.iter().any(|host| self.is_server(*host)),
+            _ => match firing.operation() {
+                Some(Operation::Alter { config, .. }) => config.contains_key("min.insync.replicas"),
+                Some(
+                    Operation::DeleteRecords { .. }
+                    | Operation::Quota { .. }
+                    | Operation::AddPartitions { .. },
+                ) => false,
+                Some(other) => other.deleted_topic().is_none() && other.group().is_none(),
+                None => true,
+            },
         }
     }
 

@@ -1,31 +1,34 @@
 //! The network, disk and clock faults that are never undone, and what they can keep from recovering.
 
-use plan::HostId;
+use plan::{HostId, PlannedFault};
+use scenarios::model::{FaultAction, Links, PartitionShape};
 
 use super::{LogModel, Model};
-use crate::Impairment;
 
 impl Model {
     /// Returns whether a permanent network, disk or clock fault has fired.
     pub fn has_impairment(&self) -> bool {
-        self.active_faults()
-            .iter()
-            .any(|fault| fault.size.is_none() && self.config.permanent_faults.contains_key(&fault.id))
+        self.impairments(|_| true).next().is_some()
     }
 
-    fn impairments_of(&self, host: HostId) -> impl Iterator<Item = Impairment> {
-        let own = self.active_faults().iter().filter(move |fault| fault.disturbs(|target| target == host));
-        own.filter_map(|fault| self.config.permanent_faults.get(&fault.id).copied())
+    fn impairments(&self, is_needed: impl Fn(HostId) -> bool) -> impl Iterator<Item = &PlannedFault> {
+        let active = self.active_faults().iter().filter(move |fault| fault.disturbs(&is_needed));
+        active.filter_map(|fault| fault.planned.as_deref()).filter(|planned| planned.is_permanent)
     }
 
     /// Returns whether a permanent network, disk or clock fault affects this host.
     pub fn is_impaired(&self, host: HostId) -> bool {
-        self.impairments_of(host).next().is_some()
+        self.impairments(|target| target == host).next().is_some()
     }
 
     /// Returns whether a host is impaired and can still disturb others, which an isolated one cannot.
     fn is_degraded(&self, host: HostId) -> bool {
-        self.impairments_of(host).any(|effect| effect != Impairment::Isolated)
+        self.impairments(|target| target == host).any(|fault| match &fault.action {
+            FaultAction::Partition { shape, one_way: None, links: Links::All, .. } => {
+                !matches!(shape, PartitionShape::Isolate { from: None, .. })
+            }
+            _ => true,
+        })
     }
 
     /// Returns whether a controller is degraded, or isolation leaves no majority of the voters.

@@ -64,6 +64,7 @@ impl Model {
         let known = log.replicas.contains_key(&host);
         if !known && self.config.has_external_clients {
             log.inherit(local_start, batches);
+            self.has_inherited_logs |= log_end > 0;
         }
         let replica = log.replica_mut(host);
         if !known {

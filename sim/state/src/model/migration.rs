@@ -239,7 +239,7 @@ impl Model {
     /// Returns the longest time for which a broker may be silent before the side that is in charge now treats it
     /// as failed.
     pub fn broker_session_timeout(&self) -> Duration {
-        let of_quorum = self.config.settings.nodes.iter().map(|node| node.session_timeout);
+        let of_quorum = self.config.nodes().map(|node| node.session_timeout);
         let of_quorum = of_quorum.max().filter(|_| self.cluster.migration().is_kraft_in_charge());
         of_quorum.unwrap_or(self.config.broker_session_timeout)
     }

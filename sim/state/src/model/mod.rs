@@ -11,7 +11,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use broker::trace::ConfigResource;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::history::HistoryEvent;
@@ -23,9 +23,11 @@ mod acks;
 mod broker_lists;
 mod chain;
 mod clients;
+mod clocks;
 mod cluster;
 mod commits;
 mod compacted;
+mod config_changes;
 mod data_work;
 mod dead_letters;
 mod dependencies;
@@ -53,11 +55,9 @@ mod step;
 mod stray_logs;
 mod stream_records;
 mod summary;
-mod throttles;
 mod tiers;
 mod topics;
 mod transaction_owners;
-mod unclean;
 mod zookeeper;
 
 use crate::CheckerConfig;
@@ -66,17 +66,16 @@ use commits::Commits;
 use faults::Faults;
 use settings::Settings;
 use topics::Topics;
-use unclean::UncleanRules;
 
 pub use broker_lists::BrokerList;
 pub use chain::HashChain;
 pub use commits::{Commit, GroupPartition};
 pub use compacted::{Compacted, RecordStatus};
+pub use config_changes::is_throttle_config;
 pub use data_work::ThrottledFollower;
 pub use dead_letters::DeadLetter;
 pub use evidence::{ContributingEvent, EvidenceStep, StepState};
 pub use external::{Affected, GroupProgress};
-pub use faults::ActiveFault;
 pub use migration::ElectionBlock;
 pub use offset_expiry::OffsetExpiryTracker;
 pub use offset_resets::{GroupRequest, OffsetMove};
@@ -87,11 +86,11 @@ pub use replica::{
     UncleanShutdown,
 };
 pub use resent_writes::ResentWrite;
+pub use settings::LOAD_TIME;
 pub use shares::{Acknowledgement, InFlight, Lock, ShareKey, SharePartition, batch_offsets};
 pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, Step};
 pub use stream_records::{InputStage, ReceivedRecord, StreamRecords, WrittenRecord};
 pub use summary::{SUMMARISED, Summary};
-pub use throttles::is_throttle_config;
 pub use tiers::{KnownSegment, agreeing};
 pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, PartitionKey, TopicDeletion};
 pub use zookeeper::UnnoticedRestart;
@@ -119,11 +118,12 @@ pub struct Model {
     /// The log and host whose segments retention is about to delete.
     expiring: Option<(usize, HostId)>,
 
-    unclean: UncleanRules,
+    /// Every fault that has fired.
+    pub firings: crate::Firings,
     /// The resource whose `min.insync.replicas` changed last, and the time of the change.
     min_isr_changed: Option<(ConfigResource, Instant)>,
     settings: Settings,
-    throttles: throttles::ThrottleConfigs,
+    clocks: VecMap<HostId, Vec<clocks::ClockError>>,
     faults: Faults,
     pub(crate) ledger: crate::ledger::Ledger,
     /// The groups that a failover has moved to another cluster, each with that event.
@@ -152,16 +152,20 @@ pub struct Model {
     recent_events: VecDeque<(Option<usize>, EvidenceStep)>,
     /// Whether the workload has started or a fault has fired.
     is_past_startup: bool,
+    /// Whether the settle phase has begun.
+    is_settling: bool,
+    /// Whether a served cluster has started with the records of an earlier run.
+    pub has_inherited_logs: bool,
 }
 
 impl Model {
     /// Creates the model for the start of a run.
     pub fn new(config: CheckerConfig) -> Model {
-        let count = config.hosts.len();
+        let count = config.plan.hosts.len();
         Model {
-            cluster: Cluster::new(config.hosts.iter()),
-            settings: Settings::new(&config.settings),
-            throttles: throttles::ThrottleConfigs::new(&config.settings),
+            cluster: Cluster::new(config.kinds()),
+            settings: Settings::new(&config.plan),
+            clocks: VecMap::new(),
             config,
             hosts: vec![Host::default(); count],
             logs: Vec::new(),
@@ -175,7 +179,7 @@ impl Model {
             has_replaced_disks: false,
             expiring: None,
 
-            unclean: UncleanRules::default(),
+            firings: Default::default(),
             min_isr_changed: None,
             faults: Faults::default(),
             ledger: Default::default(),
@@ -201,6 +205,8 @@ impl Model {
             now: Instant::ZERO,
             recent_events: VecDeque::new(),
             is_past_startup: false,
+            is_settling: false,
+            has_inherited_logs: false,
         }
     }
 
@@ -237,13 +243,7 @@ impl Model {
 
     /// Returns a host's name, for use in messages.
     pub fn name(&self, host: HostId) -> String {
-        if let Some(name) = self.config.names.get(host.0 as usize) {
-            return name.clone();
-        }
-        match self.node_of(host) {
-            Some(node) => format!("node {node}"),
-            None => format!("host {}", host.0),
-        }
+        self.config.plan.host_name(host).to_owned()
     }
 
     /// Returns the state of the hosts and the committed cluster metadata.
@@ -361,16 +361,15 @@ impl Model {
         self.now
     }
 
-    /// Returns the highest wall-clock time that this host can have now, given the clock faults, in
-    /// milliseconds since 1970.
-    pub fn max_wall_clock_ms(&self, host: HostId) -> i64 {
-        self.now.as_unix_ms().saturating_add(self.clock_gain_of(host).as_millis() as i64)
+    /// Returns the instant that was this long ago, or the start of the run.
+    pub fn ago(&self, time: Duration) -> Instant {
+        Instant::ZERO + (self.now - Instant::ZERO).saturating_sub(time)
     }
 
     /// Returns whether this broker may have expired a producer whose last batch has this timestamp (KIP-854).
     pub fn may_have_expired(&self, broker: HostId, max_timestamp: i64) -> bool {
         self.max_wall_clock_ms(broker).saturating_sub(max_timestamp)
-            >= self.config.producer_id_expiration.as_millis() as i64
+            >= self.config.broker().producer_id_expiration.as_millis() as i64
     }
 
     /// Returns how a client event is presented to the checks, given the topics that were deleted.
@@ -457,12 +456,12 @@ impl Model {
 
     /// Returns the hosts that can be voters of the KRaft quorum.
     pub fn controllers(&self) -> impl Iterator<Item = HostId> {
-        MetadataQuorum::KRaft.hosts(&self.config.hosts)
+        MetadataQuorum::KRaft.hosts(self.config.kinds())
     }
 
     /// Returns the hosts that can be members of the quorum that keeps the metadata now.
     pub fn quorum_hosts(&self) -> impl Iterator<Item = HostId> {
-        self.cluster.quorum().hosts(&self.config.hosts)
+        self.cluster.quorum().hosts(self.config.kinds())
     }
 
     /// Returns whether the cluster has ZooKeeper servers, and has not finalized a migration.
@@ -510,8 +509,8 @@ impl Model {
     /// Returns the last fault that targeted the host at or before `event`, or else the first one that
     /// targeted it.
     pub fn fault_at(&self, host: HostId, event: u64) -> Option<ContributingEvent> {
-        let faults = &self.hosts.get(host.0 as usize)?.faults;
-        faults.iter().rev().find(|fault| fault.event <= event).or(faults.first()).cloned()
+        let last = self.firings.of(host).rfind(|fault| fault.start.event <= event);
+        last.or(self.firings.of(host).next()).map(|fault| fault.start.clone())
     }
 
     /// Processes one event and records its effect in `step`, which must be empty.
@@ -528,17 +527,14 @@ impl Model {
         if self.cluster.migrates() {
             self.track_migration(event, step);
         }
-        step.topic_deletion = self.topics.observe(event, step.is_new_metadata, &self.config);
-        if step.is_new_metadata
-            || matches!(event.data, EventData::World(_) | EventData::Client(HistoryEvent::Operated { .. }))
-        {
-            self.change_settings(event);
-            self.change_throttles(event);
-        }
+        step.topic_deletion =
+            self.topics.observe(event, step.is_new_metadata, &self.firings, &self.config.plan);
+        self.track_config_changes(event, step);
         self.retire_settings();
-        if !self.config.group_operations.is_empty() {
-            self.track_offset_resets(event, step);
+        if let Some(firing) = self.firings.observe(event, &self.config.plan).cloned() {
+            self.on_firing(firing, step);
         }
+        self.track_offset_resets(event);
         match (&event.data, event.host) {
             (EventData::Node(observation), Some(host)) => {
                 self.node(event, host, observation, step);
@@ -558,9 +554,6 @@ impl Model {
                         self.clients.on_world_event(event, thread, data);
                     }
                 }
-            }
-            (EventData::Client(HistoryEvent::Operated { fault, n, .. }), _) => {
-                self.on_election_response(fault, *n)
             }
             (EventData::Client(HistoryEvent::Share(data)), Some(host)) => {
                 self.on_share_member_event(host, data)

@@ -89,6 +89,9 @@ impl Model {
             Observation::HighWatermark { log, to, leader, .. } => {
                 let index = self.index(log);
                 step.log = Some(index);
+                if Some(index) == self.metadata {
+                    self.on_metadata_fetched(host, *to);
+                }
                 if leader.is_none() {
                     self.logs[index].align_below_log_start(host);
                 }
@@ -124,7 +127,9 @@ impl Model {
                     log.resumed_epoch = log.started_epoch;
                 }
                 log.started_epoch = log.started_epoch.max(*leader_epoch);
-                log.replicas.get_mut(&host).into_iter().for_each(|replica| replica.led_until = u64::MAX);
+                if let Some(replica) = log.replicas.get_mut(&host) {
+                    (replica.led_until, replica.resigned_at) = (u64::MAX, None);
+                }
                 if *leader_epoch == log.newest_epoch {
                     (log.epoch_start, log.newest_leader) = (Some(*epoch_start), Some(host));
                     log.update_caught_up_at(host, event.at);
@@ -193,7 +198,7 @@ impl Model {
                 let index = self.index(log);
                 step.log = Some(index);
                 if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
-                    replica.led_until = replica.led_until.min(event.event);
+                    replica.resign(event);
                 }
             }
             Observation::SegmentsExpired { log, .. } => {

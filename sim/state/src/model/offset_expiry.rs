@@ -71,16 +71,8 @@ impl OffsetExpiryTracker {
 
 /// Returns whether the retention time can have passed since an instant by the clocks of the group's coordinators.
 fn exceeds_retention(group: &str, since: Instant, model: &Model) -> bool {
-    let unchanged = model.offsets_log(group).map(|log| model.log(log)).filter(|log| log.changed_at < since);
-    let elapsed = match unchanged.and_then(|log| model.leader_of(log)) {
-        Some(coordinator) => model.elapsed_on(coordinator, since),
-        // The two times may be from different clocks.
-        None => {
-            model.now() - since
-                + model.coordinator_clock_error(OFFSETS_TOPIC, group, model.nodes_clock_gain())
-        }
-    };
-    elapsed >= model.config().offsets_retention
+    model.now() - since + model.coordinator_clock_error(OFFSETS_TOPIC, group, since)
+        >= model.config().broker().offsets_retention
 }
 
 impl GroupPresence {

@@ -3,14 +3,13 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::trace::Observation;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use scenarios::model::ResetTo;
+use scenarios::model::{Operation, ResetTo};
 
-use super::{ContributingEvent, GroupPartition, Model, Step};
+use super::{ContributingEvent, GroupPartition, Model};
 
 /// An operator's request to reset the offsets of a group, or to delete it.
 #[derive(Debug, Clone)]
@@ -46,8 +45,6 @@ pub struct OffsetMove {
 pub(super) struct OffsetResets {
     requests: Vec<Arc<GroupRequest>>,
     moves: Vec<OffsetMove>,
-    /// The event of each topic's last deletion.
-    deleted: VecMap<String, u64>,
 }
 
 impl Model {
@@ -72,22 +69,15 @@ impl Model {
     }
 
     /// Processes one event, before its commit is recorded.
-    pub(super) fn track_offset_resets(&mut self, event: &TraceEvent, step: &Step) {
+    pub(super) fn track_offset_resets(&mut self, event: &TraceEvent) {
         let resets = &mut self.offset_resets;
-        resets
-            .deleted
-            .extend(step.topic_deletion.as_ref().map(|deletion| (deletion.topic.clone(), event.event)));
         match &event.data {
             EventData::World(WorldEvent::FaultFired { id, n, what, .. }) => {
-                let Some((group, to)) = self.config.group_operations.get(id) else { return };
-                let (group, responsible) =
-                    (group.as_str().into(), ContributingEvent::fault(event, id, *n, what));
-                resets.requests.push(Arc::new(GroupRequest {
-                    group,
-                    to: *to,
-                    responsible,
-                    offsets: Vec::new(),
-                }));
+                let Some(operation) = self.config.plan.operation(id) else { return };
+                let Some(group) = operation.group() else { return };
+                let to = if let Operation::ResetOffsets { to, .. } = operation { Some(*to) } else { None };
+                let (group, responsible) = (group.into(), ContributingEvent::fault(event, id, *n, what));
+                resets.requests.push(Arc::new(GroupRequest { group, to, responsible, offsets: Vec::new() }));
             }
             EventData::Client(HistoryEvent::ResetRequested { fault, n, offsets, .. }) => {
                 let firing = Some(format!("{fault}#{n}"));
@@ -132,7 +122,7 @@ impl Model {
         let (log, commits) = (self.log_of(&key.1)?, self.commits(key));
         let acked = commits.iter().rposition(|commit| commit.acked_at.is_some());
         let previous = || commits[acked.unwrap_or(0)..].iter().map(|commit| commit.offset);
-        let deleted = self.offset_resets.deleted.get(&*key.1.topic).copied();
+        let deleted = self.last_deletion(&key.1.topic).map(|(event, _)| event);
         let removed =
             self.offset_moves_of(&key.0, &key.1).rfind(|one| one.offset.is_none()).map(|one| one.event);
         let is_stored = acked.is_some_and(|index| Some(commits[index].event) > deleted.max(removed));

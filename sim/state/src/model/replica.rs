@@ -52,6 +52,8 @@ pub struct Replica {
     pub lost: Option<LostTail>,
     /// The last event at which the broker acted as the leader; `u64::MAX` while it still does.
     pub led_until: u64,
+    /// The time of that event; `None` while the broker leads, and if this replica never has.
+    pub resigned_at: Option<Instant>,
     /// The size of the last ISR that the replica, as leader, knew to be committed.
     pub known_isr_size: usize,
     /// When the replica last looked for expired producers.
@@ -64,6 +66,13 @@ impl Replica {
     /// The number of pre-truncation contents that are kept. Further truncations between two power losses are
     /// not tracked.
     pub const MAX_TRUNCATIONS: usize = 8;
+
+    /// Records that the broker no longer acts as the leader, if it did.
+    pub(super) fn resign(&mut self, event: &TraceEvent) {
+        if self.led_until == u64::MAX {
+            (self.led_until, self.resigned_at) = (event.event, Some(event.at));
+        }
+    }
 
     /// Keeps the content from before a truncation, which a power loss may bring back.
     pub fn remember_truncation(&mut self, before: HashChain) {
@@ -252,6 +261,8 @@ pub struct LogModel {
     pub committed_under_old_min_isr: Option<ContributingEvent>,
     /// The setting whose change cleared the eligible leader replicas. Kept while the ISR is too small.
     pub elr_cleared_by: Option<&'static str>,
+    /// The replicas that have been eligible ever since that feature was disabled. An unclean shutdown no longer removes them.
+    pub stale_elr: Vec<NodeId>,
     /// The host that last began to lead in the newest epoch.
     pub(super) newest_leader: Option<HostId>,
     /// The most recent committed leader.
@@ -339,6 +350,7 @@ impl LogModel {
             guaranteed_copies: usize::MAX,
             committed_under_old_min_isr: None,
             elr_cleared_by: None,
+            stale_elr: Vec::new(),
             newest_leader: None,
             last_leader: None,
             newest_epoch: NO_EPOCH,
@@ -386,6 +398,7 @@ impl LogModel {
         self.guaranteed_copies = self.guaranteed_copies.min(min_isr);
         self.fewest_replicas = self.fewest_replicas.min(state.replicas.len());
         self.most_replicas = self.most_replicas.max(state.replicas.len());
+        self.stale_elr.retain(|node| state.elr.contains(node));
         self.partition.replace(state)
     }
 

@@ -40,7 +40,7 @@ impl Model {
 
     /// Returns whether a group's offsets can have expired, been deleted, or been lost with their partition's records.
     fn may_have_lost_offsets(&self, group: &str) -> bool {
-        self.now.0 >= self.config.offsets_retention.as_micros() as u64
+        self.now.0 >= self.config.broker().offsets_retention.as_micros() as u64
             || self.group_deletion(group).is_some()
             || self.offsets_log(group).is_some_and(|log| !self.log(log).forks.is_empty())
     }

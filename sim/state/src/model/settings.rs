@@ -1,304 +1,315 @@
-//! Topic settings according to the plan and the operator's changes. What brokers and controllers claim is not
-//! consulted.
+//! The effective configs of each node over time: those of topics, replication throttles and client quotas.
+//!
+//! The values come from the plan and the operator's requests (`config_changes.rs`). Nodes learn of a change at
+//! different times, so an old value stays possible on a node until it must have applied the change.
+
+use std::collections::BTreeMap;
 
 use broker::collections::VecMap;
-use broker::config::TopicConfig;
+use broker::config::{BrokerConfig, ThrottleSide, TopicConfig};
+use broker::ids::Offset;
 use broker::time::{Duration, Instant};
-use broker::trace::{ConfigResource, MetadataEvent, Observation};
-use plan::HostId;
-use plan::history::HistoryEvent;
-use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
-use scenarios::model::{AlterTarget, ConfigMap};
+use broker::trace::ConfigResource;
+use plan::trace::HostState;
+use plan::{HostId, HostKind, Plan};
+use scenarios::model::ConfigMap;
 
 use super::Model;
-use crate::PlannedSettings;
+use super::config_changes::{initial_overrides, quota_resource};
 
-/// The time allowed, on top of `broker.session.timeout.ms`, for every node to apply a change and to finish
-/// work that it began under the old value.
+/// The time within which a node applies metadata that it knows to be committed. Source: ours.
+pub const LOAD_TIME: Duration = Duration::from_secs(1);
+/// The time without faults, on top of a broker's session timeout, within which a broker in ZooKeeper mode learns of a
+/// change, and a task of tiered storage finishes the work that it began before. Source: ours.
 const PROPAGATION_TIME: Duration = Duration::from_secs(10);
+/// The name under which the configs of all topics without overrides are kept.
+const ANY_TOPIC: &str = "";
 
-/// The dynamic configuration of the cluster at one point in time.
-#[derive(Debug, Clone, Default)]
-struct DynamicConfigs {
-    /// The default of all brokers.
-    brokers: ConfigMap,
-    /// The brokers with values of their own.
-    by_broker: VecMap<u32, ConfigMap>,
-    topics: VecMap<String, ConfigMap>,
-}
-
+/// The values of a setting, oldest first, each with the index of the change that has replaced it.
 #[derive(Debug, Clone)]
-enum ConfigChange {
-    /// An operator's request, identified by its fault. `is_done` is set once the operator has the response.
-    Alter { fault: String, of: AlterTarget, values: ConfigMap, is_done: bool },
-    /// An override of a topic of MirrorMaker was set or deleted.
-    Committed { topic: String, name: String, value: Option<String> },
-    /// A topic was re-created with these overrides.
-    Create { topic: String, values: ConfigMap },
+struct History<T>(Vec<(T, Option<usize>)>);
+
+impl<T> Default for History<T> {
+    fn default() -> Self {
+        History(Vec::new())
+    }
 }
 
-/// Configurations by topic.
+impl<T: PartialEq> History<T> {
+    fn set(&mut self, value: T, change: usize) {
+        match self.0.last_mut() {
+            Some((last, _)) if *last == value => return,
+            Some((_, replaced_by)) => *replaced_by = Some(change),
+            None => {}
+        }
+        self.0.push((value, None));
+    }
+
+    /// Returns the values that are left after this many changes.
+    fn after(&self, applied: usize) -> impl Iterator<Item = &T> {
+        let replaced = self.0.partition_point(|(_, by)| by.is_some_and(|by| by < applied));
+        self.0[replaced..].iter().map(|(value, _)| value)
+    }
+}
+
+/// A part of a node that has configs. A controller ignores the dynamic configs of single brokers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    Broker,
+    Controller,
+}
+
 #[derive(Debug, Clone, Default)]
-struct PossibleConfigs {
-    topics: VecMap<String, Vec<TopicConfig>>,
-    /// The configurations of topics that the plan does not name.
-    defaults: Vec<TopicConfig>,
+struct TopicSettings {
+    /// The distinct configs so far.
+    past: Vec<TopicConfig>,
+    /// Those of them that some node may use now.
+    possible: Vec<TopicConfig>,
+    /// The indexes in `past` of the configs on each node.
+    nodes: VecMap<(HostId, Role), History<usize>>,
 }
 
-/// The configurations that may be in force for each topic.
-///
-/// Nodes may have different files and learn of a change at different times. The old value therefore stays
-/// possible until the cluster has been undisturbed for long enough after the change.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Settings {
-    /// The configuration that every node has applied.
-    applied: DynamicConfigs,
-    /// The config changes that some node may not have applied yet, oldest first.
-    pending: Vec<ConfigChange>,
-    changed_at: Instant,
-    current: PossibleConfigs,
-    past: PossibleConfigs,
-}
-
-impl DynamicConfigs {
-    fn apply(&mut self, change: &ConfigChange) {
-        match change {
-            ConfigChange::Alter { of, values, .. } => match of {
-                AlterTarget::Topic(topic) => self.topics.entry(topic.clone()).or_default(),
-                AlterTarget::Broker(broker) => self.by_broker.entry(*broker).or_default(),
-                AlterTarget::Brokers => &mut self.brokers,
-            }
-            .extend(values.clone()),
-            ConfigChange::Committed { topic, name, value } => {
-                let own = self.topics.entry(topic.clone()).or_default();
-                own.remove(name);
-                own.extend(value.clone().map(|value| (name.clone(), value)));
-            }
-            ConfigChange::Create { topic, values } => _ = self.topics.insert(topic.clone(), values.clone()),
-        }
-    }
-
-    /// Returns the configuration of a topic with these overrides on each kind of node.
-    fn on_each_node(&self, planned: &PlannedSettings, own: &ConfigMap) -> Vec<TopicConfig> {
-        let none = ConfigMap::new();
-        let mut configs = Vec::new();
-        for single in std::iter::once(&none).chain(self.by_broker.values()) {
-            let nodes = planned.nodes.iter().map(|node| node.with_overrides([&self.brokers, single]));
-            configs.extend(nodes.filter_map(|node| TopicConfig::resolve(&node, own).ok()));
-        }
-        configs
-    }
-}
-
-impl PossibleConfigs {
-    fn add(&mut self, dynamic: &DynamicConfigs, planned: &PlannedSettings) {
-        for (topic, own) in &dynamic.topics {
-            let known = self.topics.entry(topic.clone()).or_insert_with(|| self.defaults.clone());
-            let Some(choices) = planned.initial_min_isr.get(topic) else {
-                add_new(known, dynamic.on_each_node(planned, own));
-                continue;
-            };
-            for min_isr in choices {
-                let mut own = own.clone();
-                own.entry("min.insync.replicas".to_owned()).or_insert_with(|| min_isr.to_string());
-                add_new(known, dynamic.on_each_node(planned, &own));
-            }
-        }
-        add_new(&mut self.defaults, dynamic.on_each_node(planned, &ConfigMap::new()));
-    }
-
-    fn of(&self, topic: &str) -> &[TopicConfig] {
-        self.topics.get(topic).unwrap_or(&self.defaults)
-    }
-}
-
-fn add_new(known: &mut Vec<TopicConfig>, configs: Vec<TopicConfig>) {
-    for config in configs {
-        if !known.contains(&config) {
-            known.push(config);
-        }
-    }
+    /// The newest dynamic configs and quotas.
+    pub values: BTreeMap<ConfigResource, ConfigMap>,
+    /// The event at which the operator began the last request that has taken effect.
+    pub last_request: u64,
+    has_throttled_replicas: bool,
+    /// The end of the metadata log after each change, and its time.
+    changes: Vec<(Offset, Instant)>,
+    /// For each node, the times by which it had applied the changes.
+    applied: VecMap<HostId, Vec<Instant>>,
+    /// When to look again for nodes that have applied changes; `None` if all have.
+    next_check: Option<Instant>,
+    nodes: VecMap<(HostId, Role), History<BrokerConfig>>,
+    topics: VecMap<String, TopicSettings>,
+    quotas: History<BTreeMap<ConfigResource, ConfigMap>>,
 }
 
 impl Settings {
-    pub(super) fn new(planned: &PlannedSettings) -> Settings {
-        let topics = planned.topics.iter().map(|(topic, own)| (topic.clone(), own.clone())).collect();
-        let mut settings = Settings {
-            applied: DynamicConfigs { topics, ..DynamicConfigs::default() },
-            ..Settings::default()
-        };
-        settings.derive(planned);
+    pub(super) fn new(plan: &Plan) -> Settings {
+        let topics = initial_overrides(plan).into_iter().chain([(ANY_TOPIC.to_owned(), ConfigMap::new())]);
+        let values = topics.map(|(topic, own)| (ConfigResource::Topic(topic), own)).collect();
+        let mut settings = Settings { values, ..Settings::default() };
+        settings.resolve_nodes(plan);
         settings
     }
 
-    /// Processes an event. Returns whether it changed the pending changes.
-    fn record(&mut self, event: &TraceEvent, is_recreated: bool, planned: &PlannedSettings) -> bool {
-        let in_progress =
-            || self.pending.iter().position(|one| matches!(one, ConfigChange::Alter { is_done: false, .. }));
-        match &event.data {
-            EventData::World(WorldEvent::FaultFired { id, .. }) => {
-                let Some((of, values)) = planned.changes.get(id).cloned() else { return false };
-                self.pending.push(ConfigChange::Alter { fault: id.clone(), of, values, is_done: false });
+    fn resolve_nodes(&mut self, plan: &Plan) {
+        for (host, planned) in plan.hosts() {
+            let HostKind::Node { node_id, is_broker, is_controller } = planned.kind else { continue };
+            self.applied.entry(host).or_default();
+            let shared = planned.config.typed().with_overrides(self.values.get(&ConfigResource::Brokers));
+            if is_broker {
+                let own = shared.with_overrides(self.values.get(&ConfigResource::Broker(node_id)));
+                self.nodes.entry((host, Role::Broker)).or_default().set(own, self.changes.len());
             }
-            EventData::Client(HistoryEvent::Operated { fault: done, refused, .. }) => {
-                let is_targeted = |one: &ConfigChange| matches!(one, ConfigChange::Alter { fault, is_done: false, .. } if fault == done);
-                let Some(index) = self.pending.iter().position(is_targeted) else { return false };
-                match &mut self.pending[index] {
-                    ConfigChange::Alter { is_done, .. } if refused.is_none() => *is_done = true,
-                    _ => _ = self.pending.remove(index),
-                }
+            if is_controller || plan.is_zookeeper_mode() {
+                self.nodes.entry((host, Role::Controller)).or_default().set(shared, self.changes.len());
             }
-            EventData::Node(Observation::MetadataCommitted {
-                record: MetadataEvent::ConfigChanged { resource, name, value },
-                ..
-            }) if let Some(topic) = resource.topic()
-                && planned.has_mirrored_topics
-                && (!planned.topics.contains_key(topic)
-                    || planned.copies.iter().any(|copy| copy == topic)) =>
-            {
-                self.pending.push(ConfigChange::Committed {
-                    topic: topic.to_owned(),
-                    name: name.clone(),
-                    value: value.clone(),
-                })
-            }
-            // A client may have created it, without overrides. The operator's overrides follow in the same
-            // batch.
-            EventData::Node(Observation::MetadataCommitted {
-                record: MetadataEvent::TopicCreated { topic, .. },
-                ..
-            }) if is_recreated => {
-                let index = in_progress().unwrap_or(self.pending.len());
-                self.pending.insert(
-                    index,
-                    ConfigChange::Create { topic: topic.to_string(), values: ConfigMap::new() },
-                );
-            }
-            EventData::Node(Observation::MetadataCommitted {
-                record: MetadataEvent::ConfigChanged { resource, name, value },
-                ..
-            }) => {
-                let last = in_progress().unwrap_or(self.pending.len()).checked_sub(1);
-                match last.map(|last| &mut self.pending[last]) {
-                    Some(ConfigChange::Create { topic, values }) if event.at == self.changed_at => {
-                        if resource.topic() == Some(topic) {
-                            *values = planned.topics.get(topic).cloned().unwrap_or_default();
-                        }
-                    }
-                    _ => match self.late_change(resource, name, value.as_deref()) {
-                        Some(change) => self.pending.push(change),
-                        None => return false,
-                    },
-                }
-            }
-            _ => return false,
         }
-        self.changed_at = event.at;
-        true
+        for topic in Vec::from_iter(self.values.keys().filter_map(ConfigResource::topic).map(str::to_owned)) {
+            self.resolve_topic(&topic);
+        }
     }
 
-    /// Returns the change that a committed value repeats, if the operator has requested it and it is committed
-    /// out of turn. A broker may apply an attempt that has timed out after the requests that followed it.
-    fn late_change(
-        &self,
-        resource: &ConfigResource,
-        name: &str,
-        value: Option<&str>,
-    ) -> Option<ConfigChange> {
-        let mut is_late = false;
-        self.pending.iter().rev().find_map(|change| {
-            let ConfigChange::Alter { fault, of, values, is_done } = change else { return None };
-            is_late |= is_done;
-            let own = values.get(name).filter(|own| {
-                is_late && super::throttles::resource_of(of) == *resource && Some(own.as_str()) == value
-            })?;
-            let values = ConfigMap::from([(name.to_owned(), own.clone())]);
-            Some(ConfigChange::Alter { fault: fault.clone(), of: of.clone(), values, is_done: true })
-        })
+    fn resolve_topic(&mut self, name: &str) {
+        let mut topic = self.topic(name).cloned().unwrap_or_default();
+        let own = &self.values[&ConfigResource::Topic(name.to_owned())];
+        self.has_throttled_replicas |= own.keys().any(|name| super::is_throttle_config(name));
+        for (node, history) in &self.nodes {
+            let Some(Ok(config)) = history.0.last().map(|(node, _)| TopicConfig::resolve(node, own)) else {
+                continue;
+            };
+            index_in(&mut topic.possible, &config);
+            topic.nodes.entry(*node).or_default().set(index_in(&mut topic.past, &config), self.changes.len());
+        }
+        self.topics.insert(name.to_owned(), topic);
     }
 
-    /// Derives the possible configurations: a node has applied any prefix of the pending changes.
-    fn derive(&mut self, planned: &PlannedSettings) {
-        let mut dynamic = self.applied.clone();
-        self.current = PossibleConfigs::default();
-        for change in std::iter::once(None).chain(self.pending.iter().map(Some)) {
-            change.into_iter().for_each(|change| dynamic.apply(change));
-            self.current.add(&dynamic, planned);
-            self.past.add(&dynamic, planned);
-        }
+    fn topic(&self, name: &str) -> Option<&TopicSettings> {
+        self.topics.get(name).or_else(|| self.topics.get(ANY_TOPIC))
+    }
+
+    /// Returns how many changes a node must have applied by an instant.
+    fn applied_by(&self, host: HostId, at: Instant) -> usize {
+        self.applied.get(&host).map_or(0, |times| times.partition_point(|time| *time <= at))
     }
 }
 
+/// Returns the index of a config in a list, to which it is added if necessary.
+fn index_in(known: &mut Vec<TopicConfig>, config: &TopicConfig) -> usize {
+    known.iter().position(|other| other == config).unwrap_or_else(|| {
+        known.push(config.clone());
+        known.len() - 1
+    })
+}
+
 impl Model {
-    /// Returns every configuration that a node may apply to a topic now, by the plan and the operator's
-    /// changes.
+    /// Returns every configuration that some node may apply to a topic now.
     pub fn topic_configs(&self, topic: &str) -> &[TopicConfig] {
-        self.settings.current.of(topic)
+        self.settings.topic(topic).map_or(&[], |topic| &topic.possible)
+    }
+
+    /// Returns every configuration that a topic has had on any node.
+    pub fn past_topic_configs(&self, topic: &str) -> &[TopicConfig] {
+        self.settings.topic(topic).map_or(&[], |topic| &topic.past)
+    }
+
+    /// Returns the configurations that one broker may have applied to a topic since an instant, oldest first.
+    pub fn topic_configs_on<'a>(
+        &'a self,
+        host: HostId,
+        topic: &str,
+        since: Instant,
+    ) -> impl Iterator<Item = &'a TopicConfig> + use<'a> {
+        let applied = self.settings.applied_by(host, since);
+        let own = self
+            .settings
+            .topic(topic)
+            .and_then(|topic| Some((topic, topic.nodes.get(&(host, Role::Broker))?)));
+        own.into_iter()
+            .flat_map(move |(topic, history)| history.after(applied).map(|index| &topic.past[*index]))
+    }
+
+    /// Returns the newest configuration of a topic on one broker, which it may not have [applied](Self::are_settings_applied).
+    pub fn topic_config_on(&self, host: HostId, topic: &str) -> Option<TopicConfig> {
+        self.topic_configs_on(host, topic, self.now).last().cloned()
+    }
+
+    /// Returns the configurations that a broker may have had since an instant, oldest first.
+    pub fn broker_configs_on(&self, host: HostId, since: Instant) -> impl Iterator<Item = &BrokerConfig> {
+        let history = self.settings.nodes.get(&(host, Role::Broker));
+        history.into_iter().flat_map(move |history| history.after(self.settings.applied_by(host, since)))
+    }
+
+    /// Returns the lowest rate of a client's quota that a broker may have applied since an instant, in bytes per second.
+    pub fn lowest_quota(&self, host: HostId, client_id: &str, name: &str, since: Instant) -> Option<u64> {
+        let by_precedence = [Some(client_id), None].map(quota_resource);
+        let versions = self.settings.quotas.after(self.settings.applied_by(host, since));
+        versions
+            .filter_map(|quotas| {
+                by_precedence.iter().find_map(|owner| quotas.get(owner)?.get(name)?.parse().ok())
+            })
+            .min()
+    }
+
+    /// Returns whether any topic has had a list of throttled replicas.
+    pub fn has_throttle_configs(&self) -> bool {
+        self.settings.has_throttled_replicas
+    }
+
+    /// Returns whether a broker may have had its replica of a log listed as throttled since an instant (KIP-73).
+    pub fn is_throttled_replica(&self, log: usize, host: HostId, side: ThrottleSide, since: Instant) -> bool {
+        let (partition, Some(broker)) = (&self.log(log).id.partition, self.node_of(host)) else {
+            return false;
+        };
+        self.topic_configs_on(host, &partition.topic, since)
+            .any(|config| side.applies_to(config, partition.partition, broker))
+    }
+
+    /// Returns whether an unclean leader election is allowed for this topic now: it is enabled, or an operator waits for one.
+    pub fn may_elect_unclean(&self, topic: &str) -> bool {
+        let mut pending = self.firings.requests().filter(|(firing, _)| firing.end.is_none());
+        self.enables_unclean(topic)
+            || pending.any(|(_, operation)| operation.unclean_election_topic() == Some(topic))
+    }
+
+    /// Returns a topic's `unclean.leader.election.enable` on the controller, which uses a change at once. In ZooKeeper
+    /// mode it has the default of the broker that it runs on.
+    pub fn enables_unclean(&self, name: &str) -> bool {
+        let Some(topic) = self.settings.topic(name) else { return false };
+        let own = self.settings.values.get(&ConfigResource::Topic(name.to_owned()));
+        if self.cluster.is_zookeeper_mode()
+            && own.is_none_or(|own| !own.contains_key("unclean.leader.election.enable"))
+        {
+            return topic.possible.iter().any(|config| config.unclean_leader_election);
+        }
+        let controllers = topic.nodes.iter().filter(|((_, role), _)| *role == Role::Controller);
+        controllers
+            .filter_map(|(_, history)| history.0.last())
+            .any(|(index, _)| topic.past[*index].unclean_leader_election)
     }
 
     /// Returns whether every node must have applied all changes of settings, and the plan has them all.
     pub fn are_settings_applied(&self) -> bool {
-        self.settings.pending.is_empty() && !self.config.has_external_clients
+        self.settings.next_check.is_none() && !self.config.has_external_clients
     }
 
-    /// Returns the configuration of a topic on one broker, without the changes that it may not have
-    /// [applied](Self::are_settings_applied). It is unknown for a topic that a client has created.
-    pub fn topic_config_on(&self, host: HostId, topic: &str) -> Option<TopicConfig> {
-        let applied = &self.settings.applied;
-        let own = applied.by_broker.get(&self.node_of(host)?.0.unsigned_abs());
-        let broker = self
-            .config
-            .settings
-            .brokers
-            .get(&host)?
-            .with_overrides([&applied.brokers].into_iter().chain(own));
-        TopicConfig::resolve(&broker, applied.topics.get(topic)?).ok()
+    /// Changes the dynamic configs of a resource.
+    pub(super) fn change_configs(&mut self, resource: &ConfigResource, edit: impl FnOnce(&mut ConfigMap)) {
+        let before = self.settings.values.get(resource).cloned().unwrap_or_default();
+        let mut values = before.clone();
+        edit(&mut values);
+        if values == before {
+            return;
+        }
+        let settings = &mut self.settings;
+        settings.values.insert(resource.clone(), values);
+        match resource {
+            ConfigResource::Topic(topic) => settings.resolve_topic(topic),
+            ConfigResource::Broker(_) | ConfigResource::Brokers => settings.resolve_nodes(&self.config.plan),
+            ConfigResource::Quota(_) => {
+                let quotas = settings.values.clone().split_off(&ConfigResource::Quota(String::new()));
+                settings.quotas.set(quotas, settings.changes.len())
+            }
+            ConfigResource::Other(..) => return,
+        }
+        settings.changes.push((self.cluster.last_change + 1, self.now));
+        settings.next_check = Some(self.now);
     }
 
-    /// Returns every configuration that a topic may have had so far, for effects that show long after their
-    /// cause.
-    pub fn past_topic_configs(&self, topic: &str) -> &[TopicConfig] {
-        self.settings.past.of(topic)
-    }
-
-    /// Records the change of settings that this event begins, completes or withdraws.
-    pub(super) fn change_settings(&mut self, event: &TraceEvent) {
-        let is_recreated = matches!(&event.data,
-            EventData::Node(Observation::MetadataCommitted { record: MetadataEvent::TopicCreated { topic, .. }, .. })
-                if self.is_topic_deleted(topic));
-        if self.settings.record(event, is_recreated, &self.config.settings) {
-            self.settings.derive(&self.config.settings);
+    /// Records a new high watermark of a node's metadata log.
+    pub(super) fn on_metadata_fetched(&mut self, host: HostId, end: Offset) {
+        let (fetched, at) = self.hosts[host.0 as usize].fetched_metadata;
+        let is_loaded =
+            self.now - at >= LOAD_TIME && self.now - at >= LOAD_TIME + self.clock_drift(host, at).1;
+        if is_loaded && !self.cluster.is_zookeeper_broker(host) {
+            let host = &mut self.hosts[host.0 as usize];
+            (host.applied_metadata, host.fetched_metadata) = (fetched, (end, self.now));
         }
     }
 
-    /// Drops old values once no node can still use them.
-    #[inline]
+    /// Drops the old values that a node can no longer use.
     pub(super) fn retire_settings(&mut self) {
-        if !self.settings.pending.is_empty() && self.have_changes_propagated() {
-            std::mem::take(&mut self.settings.pending)
-                .iter()
-                .for_each(|one| self.settings.applied.apply(one));
-            self.settings.derive(&self.config.settings);
+        if self.settings.next_check.is_none_or(|at| self.now < at) {
+            return;
+        }
+        self.settings.next_check = None;
+        for (_, host) in self.cluster.nodes() {
+            let pending = &self.settings.changes[self.settings.applied_by(host, self.now)..];
+            let count = pending.iter().take_while(|change| self.must_have_applied(host, **change)).count();
+            if count < pending.len() {
+                self.settings.next_check = Some(self.now + LOAD_TIME);
+            }
+            self.settings.applied.entry(host).or_default().extend(std::iter::repeat_n(self.now, count));
+        }
+        for topic in self.settings.topics.values_mut().filter(|topic| topic.possible.len() > 1) {
+            topic.possible.clear();
+            for ((host, _), history) in &topic.nodes {
+                for index in history.after(self.settings.applied[host].len()) {
+                    index_in(&mut topic.possible, &topic.past[*index]);
+                }
+            }
         }
     }
 
-    fn have_changes_propagated(&self) -> bool {
-        let Some(since) = self.undisturbed_since() else { return false };
+    fn must_have_applied(&self, host: HostId, (end, at): (Offset, Instant)) -> bool {
+        let is_reported = !self.config.is_zookeeper_mode() && self.config.tiered_storage.is_none();
+        if is_reported && self.hosts[host.0 as usize].applied_metadata >= end {
+            return true;
+        }
         let bound = self.config.broker_session_timeout + self.nodes_clock_loss() + PROPAGATION_TIME;
-        let is_following = |(node, host)| match self.cluster.state(host) {
-            HostState::Up => self.cluster.is_fenced(node) != Some(true),
+        let is_following = match self.cluster.state(host) {
+            HostState::Up => self.node_of(host).and_then(|node| self.cluster.is_fenced(node)) != Some(true),
             state => state == HostState::Down,
         };
-        self.now > since.max(self.settings.changed_at) + bound
+        is_following
+            && self.undisturbed_since().is_some_and(|since| self.now > since.max(at) + bound)
             && self.config.has_steady_network
-            && self
-                .settings
-                .pending
-                .iter()
-                .all(|one| !matches!(one, ConfigChange::Alter { is_done: false, .. }))
-            && self.cluster.controller().is_some()
+            && self.cluster.controller().is_some_and(|controller| self.is_running(controller))
             && (!self.uses_zookeeper() || self.has_zookeeper_quorum())
             && self.write_behind_since().is_none()
-            && self.cluster.nodes().all(is_following)
     }
 }

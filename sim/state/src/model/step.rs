@@ -5,7 +5,7 @@ use broker::time::Instant;
 use broker::trace::{Election, PartitionSnapshot, QuorumRole, RecordSummary};
 use plan::HostId;
 
-use super::{CommittedLoss, ContributingEvent, Fork, RecordStatus, TopicDeletion};
+use super::{CommittedLoss, Fork, RecordStatus, TopicDeletion};
 
 /// The model's state of one host.
 #[derive(Debug, Clone, Default)]
@@ -33,7 +33,10 @@ pub struct Host {
     pub(super) unexplained_failures: u32,
     /// Whether its liveness probe has killed it since its last start.
     pub(super) was_killed_by_probe: bool,
-    pub(super) faults: Vec<ContributingEvent>,
+    /// A recent high watermark of the node's metadata log, with its time.
+    pub(super) fetched_metadata: (Offset, Instant),
+    /// The offset below which the node must have applied the metadata log.
+    pub applied_metadata: Offset,
 }
 
 /// A node's state in the metadata quorum, as it reports it.
@@ -149,7 +152,7 @@ pub struct Step {
     /// Whether the event is the first report that the deletion of a readable remote segment has started.
     pub is_remote_deletion: bool,
     /// The network, disk or clock fault that the event has started or healed.
-    pub fault: Option<super::ActiveFault>,
+    pub fault: Option<crate::Firing>,
     /// Whether the event ends a pause that was too short for any timeout.
     pub is_short_pause: bool,
     /// The acknowledged batches that have left their log at this event.

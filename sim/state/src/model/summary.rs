@@ -10,6 +10,7 @@
 use broker::config::TopicConfig;
 use broker::ids::Offset;
 use broker::time::{Duration, Instant};
+use scenarios::model::Operation;
 
 use super::{AppendedBatch, LogModel, Model, Step};
 
@@ -85,10 +86,7 @@ impl Model {
         let (log, config) = (&self.logs[index], &self.config);
         let partition = &log.id.partition;
         // A client may send a record of a deleted topic again.
-        if limit <= 0
-            || !log.committed.is_anchored()
-            || config.topic_deletions.values().any(|one| **one == *partition.topic)
-        {
+        if limit <= 0 || !log.committed.is_anchored() || config.plan.deletes_topic(&partition.topic) {
             return None;
         }
         let replicated = log
@@ -111,9 +109,7 @@ impl Model {
             return Mergeable::Deleted;
         }
         let writers = || config.producers.iter().filter(|one| one.topic == topic);
-        let is_changed = |name: &str| {
-            config.settings.changes.values().any(|(_, values)| values.keys().any(|key| key.contains(name)))
-        };
+        let is_changed = |name: &str| config.altered_configs().any(|key| key.contains(name));
         let is_set =
             |predicate: &dyn Fn(&TopicConfig) -> bool| self.past_topic_configs(topic).iter().any(predicate);
         let is_compacted = is_set(&|one| one.cleanup_policy.compacts) || is_changed("cleanup.policy");
@@ -121,12 +117,15 @@ impl Model {
             return Mergeable::None;
         }
         let backdated = writers().map(|one| one.limits.timestamps_behind).max().unwrap_or_default();
-        let oldest =
-            config.time_limit.saturating_add(config.max_clock_gain).saturating_add(backdated).as_millis();
+        let oldest = config
+            .time_limit()
+            .saturating_add(plan::clock_errors(&config.plan).gain)
+            .saturating_add(backdated)
+            .as_millis();
         let expires = |one: &TopicConfig| {
             one.retention_bytes >= 0 || u128::try_from(one.retention_ms).is_ok_and(|ms| ms <= oldest)
         };
-        let is_requested = config.records_deletions.values().any(|one| one.topic == topic);
+        let is_requested = config.plan.operations().any(|operation| matches!(operation, Operation::DeleteRecords { partition, .. } if partition.topic == topic));
         match is_set(&expires) || is_changed("retention") || is_requested {
             false => Mergeable::All,
             // Without sequence numbers, duplicates are looked for at the end of the run, also among deleted

@@ -2,16 +2,17 @@
 //! different topic (KIP-516), and a client learns of that later than the cluster. Until then, its responses
 //! concern records that were deleted on request.
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::VecMap;
 use broker::ids::{TopicId, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{MetadataEvent, Observation};
-use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
+use plan::{HostId, Plan};
+use scenarios::model::Operation;
 
 use super::{ContributingEvent, Model};
-use crate::CheckerConfig;
+use crate::Firings;
 
 /// The text that stands in for an error name when a deleted topic has acknowledged a write.
 pub const ACKED_BY_DELETED_TOPIC: &str = "acknowledged by a deleted topic";
@@ -38,7 +39,7 @@ pub enum EventView {
     Unchanged,
     /// The event is replaced by this one.
     Replaced(Box<TraceEvent>),
-    /// The event concerns a deleted topic and is passed only to `Check::observe_deleted_topic`.
+    /// The event concerns a deleted topic and is not passed on.
     DeletedTopic,
 }
 
@@ -53,10 +54,6 @@ pub struct Topics {
     known: VecMap<(HostId, String), TopicId>,
     /// The event and the time of the last deletion of each name.
     deleted: VecMap<String, (u64, Instant)>,
-    /// The operator's deletion request, by topic.
-    deletion_requests: VecMap<String, ContributingEvent>,
-    /// The topics whose last requested deletion lets clients create them again.
-    created_on_demand: VecSet<String>,
     /// The topics that a client has re-created, each with the time and the new id.
     auto_created: VecMap<String, (Instant, TopicId)>,
     /// The client and partition whose next polled records come from a different topic id than the client now
@@ -112,7 +109,8 @@ impl Topics {
         &mut self,
         event: &TraceEvent,
         is_first: bool,
-        config: &CheckerConfig,
+        firings: &Firings,
+        plan: &Plan,
     ) -> Option<TopicDeletion> {
         if let (Some(host), EventData::Client(data)) = (event.host, &event.data)
             && !matches!(data, HistoryEvent::Polled { .. })
@@ -126,7 +124,7 @@ impl Topics {
         }
         match (&event.data, event.host) {
             (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) if is_first => {
-                self.on_metadata_record(data, event.event, event.at)
+                self.on_metadata_record(data, event, firings, plan)
             }
             (EventData::Client(HistoryEvent::Polled { partition, .. }), Some(host))
                 if !self.deleted.is_empty() =>
@@ -155,25 +153,28 @@ impl Topics {
                 self.known.extend(now);
                 None
             }
-            (EventData::World(WorldEvent::FaultFired { id, n, what: polled, .. }), _) => {
-                let topic = config.topic_deletions.get(id)?;
-                self.deletion_requests.insert(topic.clone(), ContributingEvent::fault(event, id, *n, polled));
-                match config.deletions_before_auto_creation.contains(id) {
-                    true => _ = self.created_on_demand.insert(topic.clone()),
-                    false => _ = self.created_on_demand.remove(topic),
-                }
-                None
-            }
             _ => None,
         }
     }
 
-    fn on_metadata_record(&mut self, data: &MetadataEvent, event: u64, at: Instant) -> Option<TopicDeletion> {
+    fn on_metadata_record(
+        &mut self,
+        data: &MetadataEvent,
+        &TraceEvent { event, at, .. }: &TraceEvent,
+        firings: &Firings,
+        plan: &Plan,
+    ) -> Option<TopicDeletion> {
+        let request =
+            |topic: &str| firings.requests().rfind(|(_, operation)| operation.deleted_topic() == Some(topic));
         match data {
             MetadataEvent::TopicCreated { topic, topic_id } => {
                 self.first.entry(topic.clone()).or_insert(*topic_id);
                 self.newest.insert(topic.clone(), *topic_id);
-                match self.deleted.contains_key(topic) && self.created_on_demand.contains(topic) {
+                let is_left_deleted = matches!(request(topic), Some((_, Operation::DeleteTopic { .. })));
+                match self.deleted.contains_key(topic)
+                    && is_left_deleted
+                    && plan.is_recreated_by_clients(topic)
+                {
                     true => _ = self.auto_created.insert(topic.clone(), (at, *topic_id)),
                     false => _ = self.auto_created.remove(topic),
                 }
@@ -191,7 +192,7 @@ impl Topics {
                 self.deleted.insert(topic.clone(), (event, at));
                 Some(TopicDeletion {
                     topic: topic.clone(),
-                    request: self.deletion_requests.get(topic).cloned(),
+                    request: request(topic).map(|(firing, _)| firing.start.clone()),
                 })
             }
             _ => None,

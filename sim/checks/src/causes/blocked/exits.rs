@@ -303,7 +303,7 @@ impl Incarnation {
 
     fn end_transaction(&mut self, host: HostId, model: &Model) {
         let Some(began) = self.transaction_began.take() else { return };
-        let lasted = model.now() - began + model.transaction_clock_error(host, model.nodes_clock_gain());
+        let lasted = model.elapsed_for_transactions(host, began);
         let mut producers = model.config().producers.iter();
         self.has_timed_out |= producers.any(|one| one.host == host && lasted >= one.transaction_timeout);
     }
@@ -403,7 +403,7 @@ fn follows_topic_change(error: &str, application: &str, model: &Model, taints: &
     let topics = || topology.topics.iter().map(|topic| &*topic.name);
     let is_deleted = topics().any(|topic| was_deleted(topic, model, taints));
     let mut grown = topics().filter(|topic| {
-        config.topics.get(*topic).is_some_and(|spec| model.logs_of(topic).count() > spec.partitions as usize)
+        config.plan.topic(topic).is_some_and(|spec| model.logs_of(topic).count() > spec.partitions as usize)
     });
     match error {
         // The member reports a task for which the coordinator's metadata has no partition (KIP-1071).
@@ -425,7 +425,7 @@ fn is_error_code(error: &str) -> bool {
 /// other topics grow too.
 fn tolerates_growth(topology: &Topology, topic: &str, model: &Model) -> bool {
     let count = |name: &str| {
-        let planned = model.config().topics.get(name)?.partitions;
+        let planned = model.config().plan.topic(name)?.partitions;
         Some(if name == topic { model.logs_of(name).count() as u32 } else { planned })
     };
     topology.partitions(count).is_ok()

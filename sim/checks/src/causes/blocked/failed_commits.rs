@@ -57,7 +57,7 @@ impl ProcessChanges {
                 || !client.injected.is_empty()
                 || client.processing_time >= group.rebalance_timeout
         };
-        let mut changed_topics = config.partition_additions.values().chain(config.topic_deletions.values());
+        let mut changed_topics = config.grown_topics().chain(config.deleted_topics());
         group.members.iter().any(has_changed)
             || !group.slow_polls.is_empty()
             || !model.is_fault_free_for(time, &group.members)

@@ -162,8 +162,8 @@ impl Behaviour for BlockReason {
         or a member started or stopped, within one session, two `max.poll.interval.ms` and one poll. So is \
         any such exit if the plan has slow polls or changes the group's topics, or if a member got an \
         injected error.",
-        "**Replication throttles.** Half of the configured rate counts as exceeding it. Within a minute of a \
-        fault, any traffic and any earlier rate may do. A reassignment's list of throttled replicas is taken \
+        "**Replication throttles.** Half of the configured rate counts as exceeding it. Within a quota window of a \
+         fault, any traffic may do. A reassignment's list of throttled replicas is taken \
         from the metadata. As an upper bound, a rate applies from a follower's third Fetch response after a \
         restart or a change of the partition or of a throttle; in ZooKeeper mode only after a session \
         timeout without faults.",

@@ -4,6 +4,7 @@ use broker::collections::VecMap;
 use plan::HostId;
 use plan::history::THROTTLE_GRACE_PERIOD;
 use plan::trace::{EventData, WorldEvent};
+use scenarios::model::Operation;
 use state::{ContributingEvent, Model};
 
 use crate::causes::Observed;
@@ -27,7 +28,7 @@ impl Quotas {
         let EventData::World(WorldEvent::FaultFired { id, n, what: description, .. }) = &event.data else {
             return;
         };
-        let Some((client, rates)) = model.config().quotas.get(id) else { return };
+        let Some(Operation::Quota { client, rates }) = model.config().plan.operation(id) else { return };
         for (name, rate) in rates {
             self.0.insert(
                 (client.clone(), name.clone()),

@@ -47,7 +47,7 @@ impl OldSession {
         if self.stopped.is_none() && group.feature.is_none() {
             return false;
         }
-        let session = group.session_timeout.1 + config.max_clock_loss + MARGIN;
+        let session = group.session_timeout.1 + model.clock_loss() + MARGIN;
         let is_recent = |at: Instant| model.now() - at <= session;
         let has_moved = model
             .offsets_log(name)

@@ -14,7 +14,7 @@ use crate::anomaly::Subject;
 use crate::causes::blocked::BlockReason;
 use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
 
-/// How long a replaced config or an exceeded rate still explains a lagging follower. Source: ours.
+/// How long an exceeded rate still explains a lagging follower. Source: ours.
 const EFFECT_TIME: Duration = Duration::from_secs(30);
 /// The minimum time between two measurements of an exceeded rate.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(5);
@@ -43,21 +43,6 @@ fn quota_window(model: &Model) -> (Duration, Duration) {
     (model.config().replication_quota_windows(-1).0, model.config().replication_quota_windows(2).1)
 }
 
-/// Returns the time after which a replaced config can still be in effect. After a fault, any old one can.
-fn effective_since(model: &Model) -> Instant {
-    if model.is_fault_free_for(EFFECT_TIME * 2, &[]) {
-        Instant::ZERO + (model.now() - Instant::ZERO).saturating_sub(EFFECT_TIME)
-    } else {
-        Instant::ZERO
-    }
-}
-
-/// Returns whether the broker that throttles a follower was given the rate that it reports.
-fn has_rate(one: &ThrottledFollower, model: &Model) -> bool {
-    model.config().settings.nodes.iter().any(|node| one.side.rate(node) == Some(one.rate))
-        || model.dynamic_throttle_rates(one.by, one.side, effective_since(model)).contains(&one.rate)
-}
-
 impl Detector for Throttles {
     fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
         self.count_transfer(observed);
@@ -80,9 +65,8 @@ impl Detector for Throttles {
 impl Throttles {
     /// Records a follower's append, once a throttle has been configured.
     fn count_transfer(&mut self, Observed { event, step, model }: Observed<'_>) {
-        if model.has_throttle_configs()
-            && let EventData::Node(Observation::Appended { role: AppendRole::Follower, batch, .. }) =
-                &event.data
+        if let EventData::Node(Observation::Appended { role: AppendRole::Follower, batch, .. }) = &event.data
+            && model.has_throttle_configs()
             && let Some((log, follower)) = step.log.zip(event.host)
         {
             let (at, leader, (_, window)) = (event.at, model.leader_of(model.log(log)), quota_window(model));
@@ -104,7 +88,7 @@ impl Throttles {
         let logs: VecSet<usize> = model
             .logs()
             .map(|(log, _)| log)
-            .filter(|log| model.is_throttled_replica(*log, by, side, effective_since(model)))
+            .filter(|log| model.is_throttled_replica(*log, by, side, model.ago(longest)))
             .collect();
         let own = self.transfers.iter().filter(|one| match side {
             ThrottleSide::Leader => one.leader == Some(by),
@@ -117,8 +101,9 @@ impl Throttles {
 
     fn record_lagging(&self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let is_legitimate = |one: &&ThrottledFollower| {
-            has_rate(one, model)
-                && model.is_throttled_replica(one.log, one.by, one.side, effective_since(model))
+            let at = model.last_throttled_at(one);
+            model.broker_configs_on(one.by, at).any(|config| one.side.rate(config) == Some(one.rate))
+                && model.is_throttled_replica(one.log, one.by, one.side, at)
                 && self.was_exceeded(one.by, one.side, EFFECT_TIME, model)
         };
         for one in model.followers_not_catching_up().iter().filter(is_legitimate) {
@@ -139,13 +124,12 @@ impl Throttles {
 mod tests {
     use broker::ids::NodeId;
     use broker::trace::{ConfigResource, MetadataEvent};
-    use plan::history::HistoryEvent;
     use plan::trace::WorldEvent;
-    use scenarios::model::{AlterTarget, ConfigMap};
+    use scenarios::model::{AlterTarget, ConfigMap, Operation};
 
     use super::*;
     use crate::CheckResult;
-    use crate::fixture::{TraceBuilder, batch, config, log, partition};
+    use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, log};
 
     /// Returns the result of `isr-full` if leader 0 throttles broker 2 at 100 bytes per second, the rate in the
     /// metadata, after the operator has set these configs. The leader writes this many records every 10 s,
@@ -153,12 +137,12 @@ mod tests {
     fn result(rates: &[&str], replicas: &str, records: i64, final_isr: &[i32]) -> CheckResult {
         let (mut config, side) = (config(), ThrottleSide::Leader);
         let one = |name: &str, value: &str| ConfigMap::from([(name.to_owned(), value.to_owned())]);
-        config.settings.topics.insert(partition().topic.to_string(), one(side.replicas_config(), replicas));
+        config = config.with_setting(side.replicas_config(), replicas);
         for rate in rates {
-            config
-                .settings
-                .changes
-                .insert((*rate).to_owned(), (AlterTarget::Brokers, one(side.rate_config(), rate)));
+            config = config.with_operation(
+                rate,
+                Operation::Alter { whose: AlterTarget::Brokers, config: one(side.rate_config(), rate) },
+            );
         }
         let mut trace = TraceBuilder::started(config);
         trace.commit_metadata(MetadataEvent::ConfigChanged {
@@ -167,9 +151,7 @@ mod tests {
             value: Some("100".to_owned()),
         });
         for rate in rates {
-            let done =
-                HistoryEvent::Operated { fault: (*rate).to_owned(), n: 1, refused: None, message: None };
-            trace.event(None, EventData::Client(done));
+            trace.operate(rate);
         }
         trace.elect(Some(0), 0, &[0, 1]);
         for offset in (0..4).map(|n| n * records) {

@@ -175,9 +175,7 @@ impl Transaction {
         failure: Option<&Cause>,
     ) -> Option<(AbortReason, &'static str)> {
         let Transaction { began, is_checkpointed, .. } = *self;
-        let max_error = model.nodes_clock_gain().saturating_add(model.config().max_clock_skew);
-        let clock_error = model.transaction_clock_error(producer.host, max_error);
-        let is_old = (event.at - began).saturating_add(clock_error) >= producer.transaction_timeout;
+        let is_old = model.elapsed_for_transactions(producer.host, began) >= producer.transaction_timeout;
         let deletion = |topic: &str| {
             AbortReason::Error(Some(Box::new(Cause::DeletedByRequest(DeletionTarget::Topic(topic.into())))))
         };

@@ -43,9 +43,7 @@ impl Detector for PlannedSettings {
                 if let Some((hash, other_hash)) =
                     producer.key_hash.zip(other.key_hash).filter(|(one, other)| one != other)
                 {
-                    let name = |one: &ProducerSpec| {
-                        config.names.get(one.host.0 as usize).cloned().unwrap_or_default()
-                    };
+                    let name = |one: &ProducerSpec| config.plan.host_name(one.host).to_owned();
                     let setting =
                         ClientSetting::Partitioners([(name(producer), hash), (name(other), other_hash)]);
                     add(

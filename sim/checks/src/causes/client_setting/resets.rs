@@ -141,7 +141,7 @@ fn on_offset_reset(
     let expiry = last.and_then(|last| {
         taints.at(&Subject::Commits(group.clone(), Some(partition.clone())), last.event as i64)
     });
-    let declared = model.config().topics.get(&*partition.topic).map(|topic| topic.partitions as i32);
+    let declared = model.config().plan.topic(&partition.topic).map(|topic| topic.partitions as i32);
     let occasion = match expiry.map(|taint| &taint.cause) {
         Some(Cause::StateExpired(Expiry::Offsets { minutes })) => ResetOccasion::Expiry { minutes: *minutes },
         _ if reason == PositionReason::Reset => ResetOccasion::OutOfRange,

@@ -6,6 +6,7 @@
 //! | lossy crash of the last member of the ISR, without eligible leader replicas (KIP-966) | loss of what it had not synced |
 //! | as many overlapping lossy crashes as `min.insync.replicas`, or as there are replicas | loss of what they had not synced |
 //! | as many overlapping crashes, some of them harmless, with eligible leader replicas | loss of what the last known leader had not synced |
+//! | lossy crash of a replica that has been eligible since that feature was disabled | loss of what it had not synced |
 //! | in ZooKeeper mode, a lossy crash that the controller does not notice, or that an ISR expansion overtakes | loss of what the replica had not synced |
 //! | in ZooKeeper mode, the last steps of a reassignment | loss of what a removed replica lacks |
 //! | a replaced disk | as a power loss with nothing synced; for a voter, loss of committed metadata (P18) |
@@ -132,12 +133,9 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
         (0, _) if disks == lossy.len() && were_disks_replaced_in_turn(log, model) => LossRemedy::AwaitIsr,
         _ => remedy_with_copies(log, lossy.len() + unclean.len() * usize::from(is_last_resort) + 1, model)?,
     };
-    // With the feature disabled, an unclean shutdown no longer removes a replica from the remaining ELR.
-    let is_in_stale_elr =
-        model.was_elr_disabled() && log.partition.as_ref().is_some_and(|state| state.elr.contains(&node));
     let reason = if !has_elr && own.is_last_in_sync.unwrap_or_else(|| log.is_last_candidate(node)) {
         LossReason::LastInSync { has_lost_disk: has_new_disk(log, host, model), remedy }
-    } else if lossy.len() >= log.guaranteed_copies || is_in_stale_elr {
+    } else if lossy.len() >= log.guaranteed_copies || log.stale_elr.contains(&node) {
         let medium = match disks {
             _ if damaged > 0 => StorageFailure::SyncedData,
             0 => StorageFailure::Power,
@@ -219,7 +217,7 @@ fn remedy_with_copies(log: &LogModel, copies: usize, model: &Model) -> Option<Lo
 /// `min.insync.replicas`.
 fn is_reduced(log: &LogModel, model: &Model) -> bool {
     let Some(partition) = &log.partition else { return false };
-    let Some(topic) = model.config().topics.get(&*log.id.partition.topic) else { return false };
+    let Some(topic) = model.config().plan.topic(&log.id.partition.topic) else { return false };
     let (replicas, wanted) = (partition.replicas.len(), usize::try_from(partition.min_isr).unwrap_or(0));
     replicas < wanted
         && replicas < topic.replication_factor as usize

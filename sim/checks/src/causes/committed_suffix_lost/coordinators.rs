@@ -191,7 +191,7 @@ impl Coordinators {
                 let mut clients =
                     Vec::from_iter(model.config().producers_with_id(transactional_id).map(|one| one.host));
                 clients.dedup();
-                if clients.is_empty() && model.config().settings.has_mirrored_topics {
+                if clients.is_empty() && model.config().plan.has_other_clusters() {
                     self.record_foreign_state(transactional_id, producer, host, model);
                 }
                 for client in clients {

@@ -97,8 +97,6 @@ impl Behaviour for LossReason {
     const LIMITS: &[&str] = &[
         "**Lost transaction state** covers all records and commits of that producer until two further \
         transactions have committed.",
-        "**A disabled ELR.** A replica that is still listed there may lack the records that it lost in a \
-        crash, until it leaves that list.",
     ];
 
     fn kind(&self) -> CauseKind {

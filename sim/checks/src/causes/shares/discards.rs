@@ -161,7 +161,7 @@ fn is_true(
     Observed { event, model, .. }: Observed<'_>,
 ) -> Option<bool> {
     let (config, host, log) = (model.config(), event.host?, model.log(*log));
-    let (group, broker) = (config.share_groups.get(id)?, config.settings.brokers.get(&host)?);
+    let (group, broker) = (config.share_groups.get(id)?, config.node(host)?);
     let topic = group.dead_letter_topic()?;
     let mut configs = model.past_topic_configs(topic).iter();
     let was_deleted = model.deleted_logs(&TopicPartition::new(topic, 0)).next().is_some();
@@ -169,7 +169,7 @@ fn is_true(
         was_deleted || model.partition_count(topic) == 0 || !model.do_share_requests_succeed(&[]);
     Some(match drop {
         DeadLetterDrop::InvalidTopic => {
-            let is_created = broker.dead_letter_auto_create && !config.topics.contains_key(topic);
+            let is_created = broker.dead_letter_auto_create && config.plan.topic(topic).is_none();
             !topic.starts_with(&broker.dead_letter_prefix)
                 || was_deleted
                 || !is_created && configs.any(|own| !own.accepts_dead_letters)

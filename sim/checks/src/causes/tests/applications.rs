@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use broker::config::BrokerConfig;
 use broker::ids::TopicPartition;
 use broker::io::ExitReason;
 use broker::time::Duration;
@@ -23,8 +22,8 @@ use crate::properties::group::fixture::{GROUP, group_config};
 fn only_different_hashes_explain_a_key_in_two_partitions() {
     let finding = |hash| {
         let mut config = config();
-        config.topic_deletions.clear();
-        config.topics.values_mut().for_each(|topic| topic.partitions = 2);
+        config.plan.faults.clear();
+        config.plan.topics[0].partitions = 2;
         let first = ProducerSpec {
             partitions_by_key: true,
             key_hash: Some(KeyHash::Murmur2),
@@ -238,8 +237,7 @@ fn an_exit_explains_the_abort_only_of_the_transaction_that_it_leaves_open() {
 fn an_expired_transactional_id_explains_an_abort_only_after_an_idle_period() {
     let finding = |idle_ms| {
         let mut config = config();
-        let transactional_id_expiration = Duration::from_secs(10);
-        config.settings.nodes = vec![BrokerConfig { transactional_id_expiration, ..BrokerConfig::default() }];
+        config = config.with_node_setting("transactional.id.expiration.ms", "10000");
         config.has_steady_network = true;
         config.producers[0].transactional_id = Some("job".to_owned());
         config.producers[0].transactions =
@@ -279,8 +277,13 @@ fn an_added_partition_explains_only_that_the_assignor_refuses_a_topology_that_ca
         let topology =
             Topology::new("copy", streams::sql::compile(&format!("{SOURCE} {query}"), &[]).unwrap());
         let mut config = transform_config();
-        let spec = config.topics["orders"];
-        config.topics.extend(topology.topics.iter().map(|topic| (topic.name.to_string(), spec)));
+        let spec = config.plan.topics[0].clone();
+        config.plan.topics.extend(
+            topology
+                .topics
+                .iter()
+                .map(|topic| plan::PlannedTopic { name: topic.name.to_string(), ..spec.clone() }),
+        );
         let stream =
             StreamSpec { topology, is_exactly_once: true, has_cache: true, probing_interval: Duration::ZERO };
         config.streams.insert("copy".to_owned(), stream);

@@ -8,10 +8,9 @@ use broker::trace::{Load, Observation};
 use broker::wire::ApiKey;
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
-use plan::trace::{CrashMode, EventData, WorldEvent};
+use plan::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind;
 use scenarios::model::FaultType;
-use state::Impairment;
 
 use super::{assert_explained, assert_violated};
 use crate::CheckResult;
@@ -60,22 +59,18 @@ fn a_lost_quorum_explains_an_idle_replica_only_if_it_missed_the_election() {
 
 #[test]
 fn a_permanent_network_fault_explains_only_the_partitions_that_it_can_disturb() {
-    let finding = |effect: Option<Impairment>, target: u32| {
-        let mut config = config();
-        config.permanent_faults.extend(effect.map(|effect| ("cut".to_owned(), effect)));
-        let mut trace = TraceBuilder::started(config);
-        let (id, kind, what) = ("cut".to_owned(), FaultType::Partition, String::new());
-        let fired = WorldEvent::FaultFired { id, n: 1, kind, what, targets: vec![HostId(target)] };
-        trace.event(None, EventData::World(fired)).elect(Some(0), 0, &[0]);
+    let finding = |keys: &str, target: u32| {
+        let mut trace = TraceBuilder::started(config().with_fault("cut", keys));
+        trace.fire("cut", FaultType::Partition, &[target]).elect(Some(0), 0, &[0]);
         trace.verdict("isr-full")
     };
     for target in [0, CONTROLLER] {
-        let inside = finding(Some(Impairment::Degraded), target);
+        let inside = finding("metadata_lag = 'broker(1)', for = 'forever'", target);
         assert!(inside.violations.is_empty() && !inside.skipped.is_empty(), "{inside:#?}");
     }
-    assert_violated(&finding(Some(Impairment::Degraded), CONSUMER));
-    assert_violated(&finding(Some(Impairment::Isolated), 2));
-    assert_violated(&finding(None, 0));
+    assert_violated(&finding("metadata_lag = 'broker(1)', for = 'forever'", CONSUMER));
+    assert_violated(&finding("partition = { isolate = 'broker(1)' }, for = 'forever'", 2));
+    assert_violated(&finding("metadata_lag = 'broker(1)'", 0));
 }
 
 #[test]
@@ -102,7 +97,7 @@ fn a_loading_coordinator_disturbs_only_its_own_clients_until_it_has_finished() {
     let load = || Load::Coordinator(TopicPartition::new(OFFSETS_TOPIC, 0));
     let members = group_config().groups[GROUP].members.clone();
     let mut config = group_config();
-    config.data.offsets_partition = 20 * config.data.load_rate;
+    config.plan.data.offsets_partition = 20 * config.plan.data.load_rate;
     let mut trace = TraceBuilder::started(config);
     trace
         .coordinate(0)
@@ -117,7 +112,7 @@ fn a_loading_coordinator_disturbs_only_its_own_clients_until_it_has_finished() {
 fn a_load_disturbs_clients_only_as_long_as_the_declared_size_requires() {
     for (ms, is_disturbed) in [(9_000, true), (12_000, false)] {
         let mut config = group_config();
-        config.data.offsets_partition = 10 * config.data.load_rate;
+        config.plan.data.offsets_partition = 10 * config.plan.data.load_rate;
         let members = config.groups[GROUP].members.clone();
         let load = Load::Coordinator(TopicPartition::new(OFFSETS_TOPIC, 0));
         let mut trace = TraceBuilder::started(config);
@@ -132,7 +127,7 @@ fn a_load_disturbs_clients_only_as_long_as_the_declared_size_requires() {
 #[test]
 fn a_log_recovery_may_last_only_as_long_as_the_declared_size_requires() {
     let mut config = config();
-    (config.data.unflushed, config.recovery_threads) = (80 * config.data.recovery_rate, 2);
+    config.plan.data.unflushed = 80 * config.plan.data.recovery_rate;
     let mut trace = TraceBuilder::started(config);
     trace.node(0, Observation::LoadStarted { load: Load::Logs, bytes: 1, time: Duration::from_secs(600) });
     let due = trace.model().host(HostId(0)).unwrap().recovered_at.unwrap();

@@ -12,6 +12,7 @@ use broker::wire::share::RecordState;
 use plan::history::{Acks, HistoryEvent, PositionReason, Value};
 use plan::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind;
+use scenarios::model::Operation;
 use state::{CheckerConfig, EndOfRun, ProducerSpec, StreamContents, StreamSpec};
 use streams::format::RawRecord;
 use streams::topology::Topology;
@@ -390,11 +391,12 @@ fn query_semantics(case: Case) -> Finding {
 /// A group has committed offset 2, and an operator resets it to 4. `Outside`: the group continues at 5.
 /// `After`: a second reset returns it to 3, where it starts and then skips a record.
 fn offsets_reset(case: Case) -> Finding {
-    let operation = (GROUP.to_owned(), Some(scenarios::model::ResetTo::Latest));
-    let mut trace = acked(
-        CheckerConfig { group_operations: [("reset".to_owned(), operation)].into(), ..group_config() },
-        3,
-    );
+    let operation = Operation::ResetOffsets {
+        group: GROUP.to_owned(),
+        partition: None,
+        to: scenarios::model::ResetTo::Latest,
+    };
+    let mut trace = acked(group_config().with_operation("reset", operation), 3);
     trace.positioned(0).poll(0, values(0..2)).accepted("a", 1, 2).commit_acked(2).fire_admin_fault("reset");
     let resets: &[i64] = if case == After { &[4, 3] } else { &[4] };
     for offset in resets {

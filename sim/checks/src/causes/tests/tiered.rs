@@ -35,7 +35,7 @@ fn uploaded(corrected: Option<Correction>, is_tiered: bool) -> TraceBuilder {
     let mut config = config().with_unclean_elections();
     config.tiered_storage =
         Some(TieredStorage { corrected: Vec::from_iter(corrected), ..TieredStorage::default() });
-    let own = config.settings.topics.entry(log().partition.topic.to_string()).or_default();
+    let own = &mut config.plan.topics[0].config;
     own.insert("remote.log.delete.on.disable".into(), "true".into());
     if is_tiered {
         own.extend([

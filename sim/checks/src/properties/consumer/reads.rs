@@ -11,7 +11,7 @@ use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{LogModel, Model, PartitionKey, Step};
+use state::{EndOfRun, LogModel, Model, PartitionKey, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 use crate::{Check, Findings, Interest, Violation};
@@ -188,9 +188,10 @@ impl Check for ReadsMonotonic {
         }
     }
 
-    fn observe_deleted_topic(&mut self, event: &TraceEvent, _model: &Model, findings: &mut Findings) {
-        if let EventData::Client(HistoryEvent::Polled { records, .. }) = &event.data {
-            findings.skip(records.len() as u64, "the records were read from a deleted topic");
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let reads = model.clients().flat_map(|(_, client)| client.deleted_reads.values());
+        for reads in reads.filter(|reads| reads.records > 0) {
+            findings.skip(reads.records, "the records were read from a deleted topic");
         }
     }
 }
@@ -221,6 +222,8 @@ struct ClientView {
     /// The offset at which the client resumes, if it is a committed offset or one of a deleted topic and
     /// nothing has been read there yet.
     resume_offset: Option<Offset>,
+    /// The last poll of a deleted topic that `resume_offset` has taken into account.
+    deleted_poll: Option<(u64, Offset)>,
     /// The client's position.
     position: Option<Offset>,
     /// The end offset that ListOffsets returned, until the client has moved there.
@@ -229,7 +232,12 @@ struct ClientView {
 
 impl HighWatermarkVisible {
     fn seen(&mut self, host: HostId, partition: &TopicPartition, model: &Model) -> &mut ClientView {
-        self.seen.entry((host, model.key_of(partition))).or_default()
+        let seen = self.seen.entry((host, model.key_of(partition))).or_default();
+        let poll = model.client(host).deleted_reads.get(partition).and_then(|reads| reads.last_poll);
+        if poll != seen.deleted_poll {
+            (seen.deleted_poll, seen.resume_offset) = (poll, poll.map(|(_, position)| position));
+        }
+        seen
     }
 
     fn on_poll(
@@ -243,7 +251,12 @@ impl HighWatermarkVisible {
         let LogModel { id, max_high_watermark, .. } = model.log(log);
         let seen = self.seen(host, &id.partition, model);
         let end = if last >= seen.end.0 { (last + 1, event.event) } else { seen.end };
-        *seen = ClientView { end, position: Some(last + 1), ..ClientView::default() };
+        *seen = ClientView {
+            end,
+            position: Some(last + 1),
+            deleted_poll: seen.deleted_poll,
+            ..ClientView::default()
+        };
         if last >= *max_high_watermark {
             let (name, partition) = (model.name(host), &id.partition);
             let summary = format!(
@@ -403,15 +416,6 @@ impl Check for HighWatermarkVisible {
         };
         findings.count_comparison(1);
         anomaly.into_iter().for_each(|anomaly| findings.anomaly(anomaly));
-    }
-
-    fn observe_deleted_topic(&mut self, event: &TraceEvent, model: &Model, _findings: &mut Findings) {
-        let (EventData::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
-            (&event.data, event.host)
-        else {
-            return;
-        };
-        self.seen(host, partition, model).resume_offset = records.last().map(|(last, _)| last + 1);
     }
 }
 

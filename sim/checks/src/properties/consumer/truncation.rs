@@ -212,8 +212,7 @@ mod tests {
     /// more record, of epoch 2, from broker 1 when broker 0 leads again with four more records of epoch
     /// `first`.
     fn outcome_after_two_elections(first: i32) -> CheckResult {
-        let mut config = config();
-        config.topics.values_mut().for_each(|topic| topic.unclean_elections = true);
+        let config = config().with_unclean_elections();
         let mut trace = TraceBuilder::started(config);
         trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).elect(Some(0), 1, &[0]).lead(0, 1, 2);
         if first == 1 {

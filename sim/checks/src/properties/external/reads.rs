@@ -99,7 +99,8 @@ fn applications_without_input(model: &Model) -> impl Iterator<Item = String> {
     let has_records = |topic: &String| {
         model.logs().any(|(_, log)| *log.id.partition.topic == **topic && log.committed.end() > 0)
     };
-    let inputs = model.config().application_inputs.iter();
+    let tables = model.config().plan.applications.chunk_by(|first, next| first.name == next.name);
+    let inputs = tables.map(|instances| (&instances[0].name, &instances[0].reads));
     inputs.filter(move |(_, topics)| !topics.is_empty() && !topics.iter().any(has_records)).map(
         |(name, topics)| {
             format!(

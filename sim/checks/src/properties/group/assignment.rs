@@ -411,12 +411,11 @@ impl Check for GroupSubscribed {
 mod tests {
     use broker::ids::TopicPartition;
     use broker::trace::Observation;
-    use state::CheckerConfig;
 
     use super::super::fixture::{GROUP, Member, group_config};
     use super::*;
     use crate::CheckResult;
-    use crate::fixture::{CONSUMER, TraceBuilder};
+    use crate::fixture::{CONSUMER, ConfigEdits, TraceBuilder};
 
     mod owners {
         use super::*;
@@ -467,7 +466,10 @@ mod tests {
             for (unclean_by_default, wanted) in
                 [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
             {
-                let mut trace = TraceBuilder::started(CheckerConfig { unclean_by_default, ..group_config() });
+                let mut trace = TraceBuilder::started(
+                    group_config()
+                        .with_node_setting("unclean.leader.election.enable", &unclean_by_default.to_string()),
+                );
                 trace
                     .coordinate(0)
                     .persist_group(0)
@@ -503,7 +505,7 @@ mod tests {
             for (is_static, wanted) in [(true, CheckResult::Violated), (false, CheckResult::Held)] {
                 let mut config = group_config();
                 config.groups.get_mut(GROUP).expect("the fixture has the group").is_static = is_static;
-                config.names = vec!["billing-0".to_owned(); CONSUMER as usize + 1];
+                config.plan.hosts[CONSUMER as usize].name = "billing-0".to_owned();
                 let mut trace = TraceBuilder::started(config);
                 trace.coordinate(0).assigned(1, &["billing-0-x", "-billing-0-y"]);
                 assert_eq!(trace.outcome("group-owners"), wanted);
@@ -581,7 +583,10 @@ mod tests {
             for (unclean_by_default, wanted) in
                 [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
             {
-                let mut trace = TraceBuilder::started(CheckerConfig { unclean_by_default, ..group_config() });
+                let mut trace = TraceBuilder::started(
+                    group_config()
+                        .with_node_setting("unclean.leader.election.enable", &unclean_by_default.to_string()),
+                );
                 trace
                     .coordinate(0)
                     .persist_group(0)

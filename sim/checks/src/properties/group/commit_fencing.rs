@@ -183,7 +183,7 @@ impl Check for CommitFencing {
 mod tests {
     use super::super::fixture::group_config;
     use crate::CheckResult;
-    use crate::fixture::TraceBuilder;
+    use crate::fixture::{ConfigEdits, TraceBuilder};
 
     fn outcome(member: &str, generation: i32) -> CheckResult {
         let mut trace = TraceBuilder::started(group_config());
@@ -203,8 +203,7 @@ mod tests {
     #[test]
     fn a_generation_on_a_lost_branch_does_not_fence_commits() {
         for (is_lost, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
-            let mut config = group_config();
-            config.unclean_by_default = true;
+            let config = group_config().with_unclean_elections();
             let mut trace = TraceBuilder::started(config);
             trace.coordinate(0).persist_group(0).assigned(1, &["a"]);
             if is_lost {

@@ -210,7 +210,12 @@ impl Check for CommitsBehindReads {
             return;
         }
         findings.examined += 1;
-        let Some(reached) = self.positions.get(&(group.clone(), partition.clone())) else { return };
+        let members = model.config().groups.get(&**group).into_iter().flat_map(|spec| &spec.members);
+        let stale =
+            members.filter_map(|host| Some(&model.client(*host).deleted_reads.get(partition)?.highest));
+        let Some(reached) = stale.chain(self.positions.get(&(group.clone(), partition.clone()))).max() else {
+            return;
+        };
         let external = model.log_of(partition).and_then(|log| model.external().reads.position_of(log, group));
         let reached = &external.unwrap_or(0).max(*reached);
         findings.evaluations += 1;
@@ -229,10 +234,6 @@ impl Check for CommitsBehindReads {
             findings
                 .anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, summary).in_group(group).in_log(log));
         }
-    }
-
-    fn observe_deleted_topic(&mut self, event: &TraceEvent, model: &Model, _findings: &mut Findings) {
-        self.track_position(event, model);
     }
 }
 
@@ -255,9 +256,7 @@ fn has_no_readable_records(
 #[cfg(test)]
 mod tests {
     use broker::ids::TopicId;
-    use broker::time::Duration;
     use plan::trace::{CrashMode, StopKind, WorldEvent};
-    use state::CheckerConfig;
 
     use super::super::fixture::{GROUP, group_config};
     use crate::CheckResult;
@@ -422,10 +421,7 @@ mod tests {
         /// Runs a trace in which offset 9 is acknowledged, the only member is away for `ms` milliseconds, and
         /// OffsetFetch then returns no offset.
         fn after_absence(ms: u64) -> CheckResult {
-            let mut trace = TraceBuilder::started(CheckerConfig {
-                offsets_retention: Duration::from_secs(60),
-                ..group_config()
-            });
+            let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).world(CONSUMER, WorldEvent::Started { incarnation: 0 });
             trace.accepted("a", 1, 9).commit_acked(9);
             trace.world(CONSUMER, WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) }).wait(ms);
@@ -438,8 +434,7 @@ mod tests {
         /// Runs a trace in which offset 9 is acknowledged, the member keeps running, and OffsetFetch returns
         /// no offset after the events of `meanwhile`.
         fn after(meanwhile: impl Fn(&mut TraceBuilder) -> &mut TraceBuilder) -> CheckResult {
-            let offsets_retention = Duration::from_secs(60);
-            let mut trace = TraceBuilder::started(CheckerConfig { offsets_retention, ..group_config() });
+            let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).accepted("a", 1, 9).commit_acked(9);
             let now = meanwhile(&mut trace).at();
             trace.offset_fetched(now, None);

@@ -148,8 +148,7 @@ impl Check for RevocationsBounded {
                         findings.count_comparison(1);
                     }
                     if member.epoch.is_some_and(|epoch| (1..*target).contains(&epoch)) {
-                        let counts_after =
-                            (event.at + spec.rebalance_timeout.saturating_add(config.max_clock_loss), 0);
+                        let counts_after = (event.at + spec.rebalance_timeout, 0);
                         self.revoking.insert(key, Revocation { since: event.at, commits: 0, counts_after });
                     }
                 }
@@ -157,7 +156,7 @@ impl Check for RevocationsBounded {
             Observation::HighWatermark { to, log_end, leader: Some(_), .. } => {
                 for ((coordinator, group, member), revocation) in &mut self.revoking {
                     let (time, offset) = revocation.counts_after;
-                    if event.at <= time
+                    if event.at <= time + model.clock_drift(*coordinator, revocation.since).1
                         || *to <= offset
                         || *coordinator != host
                         || model.offsets_log(group) != step.log

@@ -275,7 +275,7 @@ mod tests {
         const LATE: u32 = CONSUMER + 1;
         let mut config =
             config(|group| (group.skipping_reset_policy, group.members) = (latest(true), vec![HostId(LATE)]));
-        config.hosts.push(config.hosts[CONSUMER as usize].clone());
+        config.plan.hosts.push(config.plan.hosts[CONSUMER as usize].clone());
         let mut trace = started(config);
         trace.world(LATE, WorldEvent::Started { incarnation: 0 });
         trace.write(0, &[1, 2], batch(10, 3, 0, 2)).commit(0, 0, 10, 13);

@@ -62,7 +62,7 @@ impl Group {
             return None;
         }
         let has: VecSet<&TopicPartition> = held().collect();
-        let is_deleted = |topic: &str| model.config().topic_deletions.values().any(|other| other == topic);
+        let is_deleted = |topic: &str| model.config().deleted_topics().any(|other| other == topic);
         let revoked = kept.iter().find(|one| !has.contains(one) && !is_deleted(&one.topic)).cloned();
         if epoch == self.target_epoch {
             *kept = held().cloned().collect();
@@ -129,7 +129,7 @@ mod tests {
     /// Returns a trace in which member `a` has partitions 0 and 1, and must revoke 1.
     fn revoking() -> TraceBuilder {
         let mut config = group_config();
-        config.topic_deletions.clear();
+        config.plan.faults.clear();
         let mut trace = TraceBuilder::with(config);
         target(&mut trace, 1, &[0, 1]);
         trace.update_members(1, &[("a", Some(1), &[0, 1])]);

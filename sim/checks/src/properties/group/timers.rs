@@ -5,7 +5,6 @@
 //! - `auto-commits-run`: a member with `enable.auto.commit` commits what it has read.
 
 use broker::collections::VecMap;
-use broker::group::OFFSETS_TOPIC;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::HostId;
@@ -30,9 +29,7 @@ pub struct SessionsLegal {
 impl SessionsLegal {
     /// Returns how long ago the earliest event was that can have interrupted a member's heartbeats.
     fn interrupted_for(&self, name: &str, group: &GroupSpec, model: &Model) -> Duration {
-        // A new coordinator and a rebalance each start the session again.
-        let within =
-            group.session_timeout.1 * 2 + group.rebalance_timeout + model.config().max_clock_loss + RECOVERY;
+        let within = longest_session(group, model);
         let stops = self
             .stops
             .get(name)
@@ -73,8 +70,9 @@ impl Check for SessionsLegal {
                 let Some(group) = config.groups.get(&**name).filter(is_regular) else { return };
                 let elapsed = self.interrupted_for(name, group, model);
                 findings.count_comparison(1);
-                let gain = model.coordinator_clock_error(OFFSETS_TOPIC, name, config.max_clock_gain);
-                if elapsed + gain + config.max_clock_loss < group.min_session_duration {
+                let since = model.ago(longest_session(group, model));
+                let error = event.host.map(|host| model.session_clock_error(host, &group.members, since));
+                if elapsed + error.unwrap_or_default() < group.min_session_duration {
                     let (setting, session) = &group.session_timeout;
                     let summary = format!(
                         "group {name}: a member's session expired at most {} ms after a fault could have \
@@ -118,7 +116,7 @@ impl AutoCommitsRun {
             && !group.has_processing_time
             && group.output_topic.is_none()
             && !config.streams.contains_key(name)
-            && config.topic_deletions.is_empty()
+            && config.deleted_topics().next().is_none()
             && !config.has_quotas()
             && model.is_writable(log)
             && model.now() - changed_at > group.session_timeout.1 + Self::SLACK
@@ -193,6 +191,11 @@ impl Check for AutoCommitsRun {
     }
 }
 
+/// Returns how long a session can last without a heartbeat. A new coordinator and a rebalance each start it again.
+fn longest_session(group: &GroupSpec, model: &Model) -> Duration {
+    group.session_timeout.1 * 2 + group.rebalance_timeout + model.clock_loss() + RECOVERY
+}
+
 #[cfg(test)]
 mod tests {
     use broker::io::ExitReason;
@@ -240,7 +243,7 @@ mod tests {
     fn uncommitted() -> TraceBuilder {
         let mut config = group_config()
             .with_group(|group| (group.auto_commits, group.commit_interval) = (true, Duration::from_secs(5)));
-        config.topic_deletions.clear();
+        config.plan.faults.clear();
         let mut trace = TraceBuilder::started(config);
         trace.coordinate(0).wait(20_000).commit_acked(0).poll(0, values(0..2));
         trace

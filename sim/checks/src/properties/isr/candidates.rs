@@ -51,7 +51,7 @@ impl UncleanExclusion {
         let state = log.partition.as_ref()?;
         let is_only_candidate = state.isr == [node] && state.elr.is_empty();
         let is_last_one = !model.cluster().has_elr() && is_only_candidate;
-        let was_eligible = model.was_elr_disabled() && state.elr.contains(&node);
+        let was_eligible = log.stale_elr.contains(&node);
         let is_elected_uncleanly = change.is_some_and(|change| change.election == Election::Unclean)
             && model.may_elect_unclean(&log.id.partition.topic);
         // No replica was in sync or eligible, so the last known leader leads again, even if it lost records
@@ -498,8 +498,7 @@ mod tests {
 
         #[test]
         fn a_loss_by_an_unclean_election_that_the_topic_enables_is_permitted() {
-            let mut config = config();
-            config.topics.get_mut("orders").expect("the fixture has the topic").unclean_elections = true;
+            let config = config().with_unclean_elections();
             let mut trace = TraceBuilder::started(config);
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);

@@ -3,7 +3,7 @@
 use broker::collections::VecSet;
 use broker::ids::NodeId;
 use broker::time::Duration;
-use broker::trace::{MetadataEvent, Observation};
+use broker::trace::{MetadataEvent, Observation, QuorumRole};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, MetadataQuorum};
 use scenarios::model::FaultType;
@@ -34,10 +34,10 @@ pub struct FencingLegal {
 const RECONNECT: Duration = Duration::from_secs(10);
 
 /// Returns why fencing a broker now would be too early, if it would.
-fn check_session_expired(model: &Model) -> Option<String> {
+fn check_session_expired(broker: NodeId, model: &Model) -> Option<String> {
     let config = model.config();
     let session = model.broker_session_timeout();
-    let nodes = config.settings.nodes.iter();
+    let nodes = config.nodes();
     let silence = match model.cluster().quorum() {
         MetadataQuorum::KRaft => nodes.map(|node| node.heartbeat_interval * 2).max(),
         // A client pings after a third of its timeout, which may be shorter than that of other brokers.
@@ -45,9 +45,17 @@ fn check_session_expired(model: &Model) -> Option<String> {
             nodes.map(|node| session.saturating_sub(node.zookeeper_session_timeout * 2 / 3)).max()
         }
     };
-    let allowances = [silence.unwrap_or_default(), model.nodes_clock_gain(), model.nodes_clock_loss()];
-    let earliest = allowances.into_iter().fold(session, Duration::saturating_sub);
     let recovery = session * 2 + model.nodes_clock_loss() + RECONNECT;
+    let (since, own) = (model.ago(recovery), model.host_of(broker)?);
+    // Only a controller that has been active measures the session. A ZooKeeper client does so too.
+    let has_led = |host: &HostId| {
+        model.quorum_state(*host).is_none_or(|state| state.role == QuorumRole::Leader || state.since >= since)
+    };
+    let timers = model.quorum_hosts().filter(has_led).chain(model.uses_zookeeper().then_some(own));
+    // ZooKeeper's leader learns of a ping from a follower only when its own clock ticks.
+    let senders = Vec::from_iter(config.zookeepers().chain([own]));
+    let error = timers.map(|host| model.session_clock_error(host, &senders, since)).max();
+    let earliest = session.saturating_sub(silence.unwrap_or_default() + error.unwrap_or_default());
     let (elapsed, when) = match model.disturbed_for(recovery, &[]) {
         Some(elapsed) => (elapsed, format!("{} ms after the first fault", elapsed.as_millis())),
         None => (Duration::ZERO, "without a fault".to_owned()),
@@ -117,7 +125,7 @@ impl Check for FencingLegal {
                             && (model.has_settled_controller() || model.cluster().is_zookeeper_mode()) =>
                     {
                         findings.count_comparison(1);
-                        if let Some(problem) = check_session_expired(model) {
+                        if let Some(problem) = check_session_expired(*broker, model) {
                             findings.violation(Violation::detected_at(
                                 event,
                                 model,

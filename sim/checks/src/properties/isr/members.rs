@@ -182,7 +182,7 @@ impl IsrShrinks {
 
 impl Check for IsrShrinks {
     fn new(config: &CheckerConfig) -> Self {
-        let max_lag = config.replica_lag_time * 3 / 2 + Self::SLACK;
+        let max_lag = config.broker().replica_lag_time_max * 3 / 2 + Self::SLACK;
         IsrShrinks { max_lag, ..IsrShrinks::default() }
     }
 
@@ -229,7 +229,7 @@ impl IsrStable {
     /// How often a replica may leave the ISR in fault-free periods. Once can be due to a slow link.
     const ALLOWED_SHRINKS: u32 = 1;
     fn is_fault_free(&self, now: Instant, model: &Model) -> bool {
-        let hosts = 0..model.config().hosts.len() as u32;
+        let hosts = 0..model.config().plan.hosts.len() as u32;
         let mut nodes = hosts.map(plan::HostId).filter(|host| model.is_server(*host));
         model.config().has_steady_network
             && !model.is_disturbed(|host| model.is_server(host))
@@ -271,7 +271,7 @@ impl IsrStable {
 
 impl Check for IsrStable {
     fn new(config: &CheckerConfig) -> Self {
-        let recovery_time = Self::RECOVERY_TIME + config.replica_lag_time;
+        let recovery_time = Self::RECOVERY_TIME + config.broker().replica_lag_time_max;
         IsrStable { recovery_time, ..IsrStable::default() }
     }
 

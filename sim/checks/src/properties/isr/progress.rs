@@ -41,7 +41,7 @@ impl Check for HighWatermarkAdvances {
     }
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        let bound = model.config().replica_lag_time * 3 / 2
+        let bound = model.config().broker().replica_lag_time_max * 3 / 2
             + model.nodes_clock_loss()
             + model.fault_delay()
             + Self::SLACK;

@@ -358,7 +358,7 @@ impl PartitionsReassigned {
     fn bound(&self, group: &GroupSpec, model: &Model) -> Duration {
         let config = model.config();
         let rejoin = if self.has_only_new_members(group) {
-            let delays = config.settings.nodes.iter().map(|node| {
+            let delays = config.nodes().map(|node| {
                 node.group_initial_rebalance_delay.max(node.group_streams_initial_rebalance_delay)
             });
             // A second member that joins during the initial delay extends it (KIP-134).
@@ -366,7 +366,7 @@ impl PartitionsReassigned {
         } else {
             group.max_processing_time * 2
         };
-        group.session_timeout.1 * 2 + rejoin + config.max_clock_loss + model.fault_delay() + Self::SLACK
+        group.session_timeout.1 * 2 + rejoin + model.clock_loss() + model.fault_delay() + Self::SLACK
     }
 
     /// Returns whether a fault is active that can delay a rebalance.
@@ -528,7 +528,7 @@ mod tests {
     #[test]
     fn any_replica_is_expected_to_lead_if_unclean_elections_are_enabled() {
         let mut config = config();
-        let own = config.settings.topics.entry("orders".to_owned()).or_default();
+        let own = &mut config.plan.topics[0].config;
         own.insert("unclean.leader.election.enable".to_owned(), "true".to_owned());
         let mut trace = TraceBuilder::started(config);
         run_quorum(trace.elect(Some(0), 0, &[0]).crash(0, CrashMode::Process), 0..60);

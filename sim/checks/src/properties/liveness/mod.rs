@@ -71,7 +71,7 @@ fn running_host(model: &Model, node: NodeId) -> Option<HostId> {
 
 /// Returns every node that [must recover](must_recover), with its host.
 fn running_nodes(model: &Model) -> impl Iterator<Item = (HostId, NodeId)> {
-    let hosts = (0..model.config().hosts.len() as u32).map(HostId);
+    let hosts = (0..model.config().plan.hosts.len() as u32).map(HostId);
     hosts.filter(|host| must_recover(model, *host)).filter_map(|host| Some((host, model.node_of(host)?)))
 }
 

@@ -98,7 +98,7 @@ fn must_settle_without_quorum(model: &Model) -> bool {
     let mut writers = config.producers.iter().filter(|one| one.transactional_id.is_some());
     readers.any(|host| !model.needs_controller(host))
         && !writers.any(|one| model.needs_controller(one.host))
-        && config.topic_deletions.is_empty()
+        && config.deleted_topics().next().is_none()
         && !config.has_streams()
 }
 
@@ -149,11 +149,10 @@ impl Check for Liveness {
         if !end.settled && !end.is_unsettled_by_cause {
             report(format!("the cluster did not settle ({})", end.reason));
         }
-        for (topic, wanted) in
-            model.config().topics.iter().filter(|(topic, _)| !model.is_topic_deleted(topic))
-        {
+        for wanted in model.config().plan.topics.iter().filter(|topic| !model.is_topic_deleted(&topic.name)) {
+            let topic = &wanted.name;
             let exist = model.logs_of(topic).filter(|log| !log.is_deleted && log.partition.is_some()).count();
-            let defaults = model.config().settings.nodes.iter().map(|node| node.num_partitions as u32);
+            let defaults = model.config().nodes().map(|node| node.num_partitions as u32);
             let wanted = defaults.min().filter(|_| model.is_auto_created(topic)).unwrap_or(wanted.partitions);
             if exist < wanted as usize {
                 report(format!("only {exist} of {wanted} partitions of {topic} exist"));

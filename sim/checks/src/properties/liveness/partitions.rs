@@ -10,8 +10,8 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
+use plan::HostId;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use plan::{HostId, HostKind};
 use state::{EndOfRun, HashChain, LogModel, Model, Step};
 
 use super::{
@@ -334,10 +334,7 @@ impl Check for BrokersUnfenced {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        let kinds = &model.config().hosts;
-        let is_broker =
-            |index: u32| matches!(kinds.get(index as usize), Some(HostKind::Node { is_broker: true, .. }));
-        let brokers = running_nodes(model).filter(|(host, _)| is_broker(host.0));
+        let brokers = running_nodes(model).filter(|(host, _)| model.config().plan.broker_id(*host).is_some());
         let conditions = brokers.map(|(host, node)| {
             if model.is_serving(node) {
                 return Condition::met(None);

@@ -286,7 +286,7 @@ impl WaitingReader<'_> {
     fn takeover_time(&self) -> Duration {
         let Timers { session, lock, .. } = self.timers();
         // The offsets of its transaction are unstable until that is aborted (KIP-447).
-        let nodes = self.model.config().settings.nodes.iter();
+        let nodes = self.model.config().nodes();
         let interval = nodes.map(|node| node.transaction_abort_interval).max().unwrap_or_default();
         let transactional = self.producers().filter(|producer| producer.transactional_id.is_some());
         let abort = transactional.map(|producer| producer.transaction_timeout + interval).max();
@@ -296,8 +296,7 @@ impl WaitingReader<'_> {
 
     fn timers(&self) -> Timers {
         let config = self.model.config();
-        let (Some(id), Some(broker)) = (self.reader.planned.group.as_deref(), config.settings.nodes.first())
-        else {
+        let (Some(id), Some(broker)) = (self.reader.planned.group.as_deref(), config.nodes().next()) else {
             return Timers::default();
         };
         if let Some(group) = config.share_groups.get(id) {
@@ -326,7 +325,7 @@ impl WaitingReader<'_> {
         let mut bound = self.highest(&config.first_fetch_delays)
             + timers.rebalance
             + self.model.startup_latency()
-            + config.max_clock_loss
+            + self.model.clock_loss()
             + SLACK;
         if planned.is_transactional {
             bound += planned.commit_interval

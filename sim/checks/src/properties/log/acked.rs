@@ -406,9 +406,7 @@ mod tests {
         #[test]
         fn an_unclean_election_permits_the_loss_only_where_the_topic_enables_it() {
             for (unclean, expected) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
-                let mut config = config();
-                config.topics.get_mut("orders").expect("the fixture has the topic").unclean_elections =
-                    unclean;
+                let config = config().with_setting("unclean.leader.election.enable", &unclean.to_string());
                 let mut trace = TraceBuilder::started(config);
                 trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
                 trace.ack(0, values(1..4)).crash(0, CrashMode::Process);

@@ -186,24 +186,24 @@ impl TombstonesSeen {
                 }
             }
         }
-        // The topics of external clients are not in the plan.
-        let planned = model
-            .past_topic_configs(&model.log(index).id.partition.topic)
-            .iter()
-            .map(|one| one.delete_retention_ms);
-        let retention_ms = planned
-            .min()
-            .filter(|_| !model.config().has_external_clients)
-            .unwrap_or(pass.delete_retention_ms);
         for (record, status) in &step.removed {
             let (RecordKind::Tombstone { key }, RecordStatus::Latest) = (record.kind, status) else {
                 continue;
             };
             let Some(cleaned_at) = self.first_cleaned_at.get(&(index, record.offset)) else { continue };
+            // Any of these brokers may have set the delete horizon, by its own config and clock.
+            let log = model.log(index);
+            let cleaners = || model.leaders_since(log, *cleaned_at).chain([host]);
+            let configs = cleaners()
+                .flat_map(|host| model.topic_configs_on(host, &log.id.partition.topic, *cleaned_at));
+            let retention_ms = match configs.map(|config| config.delete_retention_ms).min() {
+                Some(planned) if !model.config().has_external_clients => planned,
+                _ => pass.delete_retention_ms,
+            };
+            let start_ms = cleaners().map(|host| *model.wall_clock_since(host, *cleaned_at).start()).min();
             // Brokers count whole milliseconds.
-            let early_ms = retention_ms.saturating_sub(
-                (event.at - *cleaned_at + model.config().max_clock_skew).as_millis() as i64 + 1,
-            );
+            let early_ms = retention_ms
+                .saturating_sub(model.wall_clock_since(host, pass.began).end() - start_ms.unwrap_or(0) + 1);
             if early_ms > 0 {
                 let description = format!(
                     "is a tombstone that was removed {early_ms} ms earlier than delete.retention.ms={retention_ms} allows"
@@ -276,8 +276,11 @@ impl Check for CompactionLag {
             return;
         };
         let log = model.log(index);
-        let lag_ms =
-            model.topic_configs(&log.id.partition.topic).iter().map(|one| one.min_compaction_lag_ms).min();
+        let began = log.compacted.active_passes.get(&host).map_or(event.at, |pass| pass.began);
+        let lag_ms = model
+            .topic_configs_on(host, &log.id.partition.topic, began)
+            .map(|one| one.min_compaction_lag_ms)
+            .min();
         let Some((lag_ms, replica)) = lag_ms.filter(|ms| *ms > 0).zip(log.replica(host)) else { return };
         for (record, _) in &step.removed {
             let Some(batch) = log.batch_at(&replica.chain, record.offset) else {

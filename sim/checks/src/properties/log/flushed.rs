@@ -2,7 +2,6 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
-use broker::time::Duration;
 use broker::trace::{AppendRole, BatchSummary, LeaderView, Observation};
 use plan::HostId;
 use plan::history::{Acks, HistoryEvent};
@@ -10,9 +9,6 @@ use plan::trace::{EventData, TraceEvent};
 use state::{CheckerConfig, Model, Step};
 
 use crate::{Check, Findings, Interest, Violation};
-
-/// How long after a fault a delayed background flush may still be in flight. Source: ours.
-const BACKGROUND_FLUSH_TIME: Duration = Duration::from_secs(30);
 
 /// The index of a log, and the host of one of its replicas.
 type ReplicaKey = (usize, HostId);
@@ -39,8 +35,9 @@ struct UnsyncedTail {
 
 impl FlushedBeforeAck {
     fn on_append(&mut self, replica: ReplicaKey, role: AppendRole, batch: &BatchSummary, model: &Model) {
-        let configs = model.topic_configs(&model.log(replica.0).id.partition.topic);
-        let flush_messages = configs.iter().map(|config| config.flush_messages).max().unwrap_or(i64::MAX);
+        let configs =
+            model.topic_configs_on(replica.1, &model.log(replica.0).id.partition.topic, model.now());
+        let flush_messages = configs.map(|config| config.flush_messages).max().unwrap_or(i64::MAX);
         match self.tails.get_mut(&replica) {
             Some(tail) if tail.flush_messages == flush_messages => tail.role = role,
             _ if flush_messages == i64::MAX => _ = self.tails.remove(&replica),
@@ -75,16 +72,13 @@ impl FlushedBeforeAck {
     ) {
         let Some(&UnsyncedTail { from, flush_messages, .. }) = self.tails.get(&replica) else { return };
         findings.count_comparison(1);
-        // A broker does not count the records that a background flush is syncing.
-        let (unsynced, allowed) = (end - from, (flush_messages - 1).saturating_mul(2));
+        let (unsynced, allowed) = (end - from, flush_messages - 1);
         if unsynced <= allowed {
             return;
         }
         let (log, host) = replica;
-        if allowed > 0
-            && !(model.fault_delay().is_zero() && model.is_fault_free_for(BACKGROUND_FLUSH_TIME, &[]))
-        {
-            findings.skip(1, "a fault may have delayed several background flushes");
+        if model.has_inherited_logs {
+            findings.skip(1, "an earlier run may have changed flush.messages");
         } else if self.reported.insert(log) {
             let summary = format!(
                 "{}: {} acknowledged {unsynced} unsynced record(s), expected at most {allowed} with flush.messages={flush_messages}",
@@ -111,7 +105,10 @@ fn in_sync_hosts(
 
 impl Check for FlushedBeforeAck {
     fn new(config: &CheckerConfig) -> Self {
-        FlushedBeforeAck { is_enabled: config.has_flush_messages(), ..Self::default() }
+        FlushedBeforeAck {
+            is_enabled: config.has_flush_messages() || config.has_external_clients,
+            ..Self::default()
+        }
     }
 
     fn interest(&self) -> Interest {
@@ -158,9 +155,20 @@ impl Check for FlushedBeforeAck {
 
 #[cfg(test)]
 mod tests {
+    use plan::trace::CrashMode;
+
     use super::{Acks, Observation};
     use crate::CheckResult;
     use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, log, values};
+
+    #[test]
+    fn fewer_than_flush_messages_records_are_unsynced_even_after_a_fault() {
+        for (count, expected) in [(4, CheckResult::Held), (5, CheckResult::Violated)] {
+            let mut trace = TraceBuilder::started(config().with_setting("flush.messages", "5"));
+            trace.crash(2, CrashMode::Process).write(0, &[1], batch(0, count, 0, 1)).commit(0, 0, 0, count);
+            assert_eq!(trace.outcome("flushed-before-ack"), expected, "{count} records");
+        }
+    }
 
     #[test]
     fn an_acks_1_response_needs_the_leaders_sync() {

@@ -222,7 +222,7 @@ fn remotely_expired(config: &TopicConfig, log: &LogModel, leader: &Replica, now_
 /// Returns the longest usual time of one upload or deletion, with the wait for a thread.
 fn call_time(host: HostId, model: &Model) -> Option<Duration> {
     let config = model.config();
-    let (store, broker) = (config.tiered_storage.as_ref()?, config.settings.brokers.get(&host)?);
+    let (store, broker) = (config.tiered_storage.as_ref()?, config.node(host)?);
     let threads = broker.remote_copier_threads.min(broker.remote_expiration_threads).max(1) as u64;
     let logs = model.logs().filter(|(_, log)| !log.remote.segments.is_empty()).count() as u64;
     Some(
@@ -247,13 +247,18 @@ impl TasksOnTime {
         self.replicas.retain(|(log, host), _| is_hosted(model.log(*log), *host));
         // In a compacted log, retention waits for the cleaner.
         let has_work = |config: &TopicConfig| {
-            let is_short = (0..model.config().time_limit.as_millis() as i64).contains(&config.retention_ms);
+            let is_short = (0..model.config().time_limit().as_millis() as i64).contains(&config.retention_ms);
             config.cleanup_policy.deletes
                 && !config.cleanup_policy.compacts
                 && (config.is_tiered || is_short || config.retention_bytes >= 0)
         };
-        for topic in
-            model.config().topics.keys().filter(|topic| model.topic_configs(topic).iter().any(has_work))
+        for topic in model
+            .config()
+            .plan
+            .topics
+            .iter()
+            .map(|topic| &topic.name)
+            .filter(|topic| model.topic_configs(topic).iter().any(has_work))
         {
             for log in model.logs_of(topic) {
                 for (&host, replica) in log.replicas.iter().filter(|(host, _)| is_hosted(log, **host)) {
@@ -356,7 +361,7 @@ impl TasksOnTime {
 
 /// Returns how long a broker may take for a task. `needs_roll`: local retention must first roll the active segment.
 fn time_for(task: Task, needs_roll: bool, host: HostId, model: &Model) -> Option<Duration> {
-    let broker = model.config().settings.brokers.get(&host)?;
+    let broker = model.config().node(host)?;
     let (check, interval) = (broker.retention_check_interval, broker.remote_task_interval);
     let own = match task {
         Task::Retention => check,
@@ -428,7 +433,6 @@ impl Check for TasksOnTime {
             return;
         }
         let (now, store_from) = (event.at, self.store_works_from(model));
-        let now_ms = now.as_unix_ms() - model.config().max_clock_skew.as_millis() as i64;
         for (&(index, host), segments) in self.replicas.iter_mut() {
             let log = model.log(index);
             let Some(replica) = log.replica(host) else { continue };
@@ -441,7 +445,9 @@ impl Check for TasksOnTime {
                     store_from.map(|from| from.max(log.changed_at))
                 };
                 let Some(from) = from.filter(|from| *from <= now) else { continue };
-                let Some((mut reached, due)) = segments.progress(task, log, replica, now_ms) else {
+                let Some((mut reached, due)) =
+                    segments.progress(task, log, replica, model.wall_clock_ms(host) - 1)
+                else {
                     continue;
                 };
                 // Kafka does not upload again what it had uploaded before tiered storage was turned off.

@@ -11,16 +11,14 @@ use broker::ids::{NodeId, Offset};
 use broker::time::{Duration, Instant};
 use broker::trace::{BatchSummary, MetadataEvent, Observation};
 use plan::HostId;
-use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{CheckerConfig, LogModel, Model, Step, is_throttle_config};
+use plan::trace::{EventData, TraceEvent};
+use scenarios::model::Operation;
+use state::{CheckerConfig, LOAD_TIME, LogModel, Model, Step, is_throttle_config};
 
 use crate::{Check, Findings, Interest, Violation};
 
 /// The resolution of the times from which a broker computes a rate.
 const ROUNDING: Duration = Duration::from_millis(1);
-/// The time within which a broker applies metadata that it knows to be committed. Source: ours.
-const LOAD_TIME: Duration = Duration::from_secs(1);
-
 /// Checks that a throttled, out-of-sync follower gets records only if the traffic of the last quota window is
 /// within the rate, and that the controller commits only throttle configs that were requested. Source: KIP-73,
 /// `ReplicaManager.shouldLeaderThrottle`, `RemoteLeaderEndPoint.shouldFollowerThrottle`.
@@ -34,39 +32,29 @@ pub struct ReplicationThrottled {
     reported: VecSet<Throttle>,
 }
 
-/// The metadata changes that affect throttling, and how far each broker has applied them.
+/// The metadata changes that affect throttling.
 #[derive(Debug, Default)]
 struct MetadataProgress {
     /// The offset of the last change of a throttle config.
     config_offset: Offset,
     /// The time of that change.
     config_changed_at: Instant,
-    /// When the operator last began a throttled reassignment.
-    reassigned_at: Option<Instant>,
     /// By log, the offset of the partition's last change, and its replicas before that change. In ZooKeeper
     /// mode, the new leader epoch that follows a new assignment belongs to that change.
     partitions: VecMap<usize, (Offset, Vec<NodeId>)>,
-    /// A recent high watermark of each broker's metadata log, with its time.
-    loading: VecMap<HostId, (Offset, Instant)>,
-    /// The offset below which each broker has applied the metadata.
-    applied: VecMap<HostId, Offset>,
 }
 
 impl MetadataProgress {
-    fn on_high_watermark(&mut self, host: HostId, to: Offset, now: Instant) {
-        if self.loading.get(&host).is_none_or(|(_, at)| now - *at >= LOAD_TIME)
-            && let Some((loaded, _)) = self.loading.insert(host, (to, now))
-        {
-            self.applied.insert(host, loaded);
-        }
-    }
-
     /// Returns whether brokers in ZooKeeper mode learn of changes of configs and of this log without delay:
     /// nothing but the reassignment has disturbed the cluster for one session.
     fn is_notified_at_once(&self, log: &LogModel, model: &Model) -> bool {
         let oldest = model.disturbed_for(model.config().broker_session_timeout, &[]);
-        let is_only_reassignment = self
-            .reassigned_at
+        let last = model
+            .firings
+            .requests()
+            .rfind(|(_, operation)| matches!(operation, Operation::Reassign { throttle: Some(_), .. }));
+        let is_only_reassignment = last
+            .map(|(firing, _)| firing.start.at)
             .is_some_and(|at| oldest == Some(model.now() - at) && model.fault_free_since(&[]) == Some(at));
         model.config().has_steady_network
             && model.has_zookeeper_quorum()
@@ -87,7 +75,7 @@ impl MetadataProgress {
         }
         let has_applied = |host: HostId, offset: Offset| match is_zookeeper_mode {
             true => model.now() - self.config_changed_at.max(model.log(log).changed_at) >= LOAD_TIME,
-            false => self.applied.get(&host).is_some_and(|end| *end > offset),
+            false => model.host(host).is_some_and(|host| host.applied_metadata > offset),
         };
         // A new replica gets records only once both brokers have applied the change that added it.
         let is_new = *changed > self.config_offset
@@ -162,13 +150,14 @@ impl Traffic {
 impl Throttle {
     /// Returns the throttle that applies to a broker's replica of a log on this side.
     fn of(log: usize, by: HostId, side: ThrottleSide, model: &Model) -> Option<Throttle> {
-        let in_files = model.config().settings.nodes.iter().map(|node| side.rate(node).unwrap_or(i64::MAX));
-        let rate = model.dynamic_throttle_rates(by, side, model.now()).pop().or(in_files.max())?;
-        (rate < i64::MAX && model.is_throttled_replica(log, by, side, model.now())).then_some(Throttle {
-            by,
-            side,
-            rate: rate.unsigned_abs().max(1),
-        })
+        let (partition, rate) =
+            (&model.log(log).id.partition, side.rate(model.broker_configs_on(by, model.now()).last()?)?);
+        let is_listed = side.applies_to(
+            &model.topic_config_on(by, &partition.topic)?,
+            partition.partition,
+            model.node_of(by)?,
+        );
+        (rate < i64::MAX && is_listed).then_some(Throttle { by, side, rate: rate.unsigned_abs().max(1) })
     }
 
     /// Returns the most bytes that a quota window can hold within the rate. Its oldest sample may begin before it.
@@ -260,29 +249,17 @@ impl Check for ReplicationThrottled {
     }
 
     fn interest(&self) -> Interest {
-        let all = Interest::FOLLOWER_APPENDED
-            .and(Interest::METADATA)
-            .and(Interest::LOG_OPENED)
-            .and(Interest::FAULT);
-        if self.is_enabled { all.and(Interest::QUORUM_HIGH_WATERMARK) } else { Interest::NOTHING }
+        let all = Interest::FOLLOWER_APPENDED.and(Interest::METADATA).and(Interest::LOG_OPENED);
+        if self.is_enabled { all } else { Interest::NOTHING }
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        if let EventData::World(WorldEvent::FaultFired { id, .. }) = &event.data
-            && model.config().settings.throttled_reassignments.contains_key(id)
-        {
-            self.metadata.reassigned_at = Some(event.at);
-        }
         let EventData::Node(observation) = &event.data else { return };
         match observation {
             Observation::Appended { batch, .. } => {
                 let Some(key) = step.log.zip(event.host) else { return };
                 self.check_append(key, batch.base_offset, event, model, findings);
                 self.record_append(key, batch, model);
-            }
-            Observation::HighWatermark { to, .. } => {
-                let host = event.host.filter(|host| !model.cluster().is_zookeeper_broker(*host));
-                host.into_iter().for_each(|host| self.metadata.on_high_watermark(host, *to, event.at));
             }
             // A restarted broker has an empty quota window.
             Observation::LogOpened { .. } => self.restart_measurements(),
@@ -292,8 +269,8 @@ impl Check for ReplicationThrottled {
             } if step.is_new_metadata && is_throttle_config(name) => {
                 (self.metadata.config_offset, self.metadata.config_changed_at) = (*offset, event.at);
                 self.restart_measurements();
-                let value = value.as_deref().unwrap_or_default();
-                if !model.is_throttle_requested(resource, name, value) {
+                if !model.is_config_requested(resource, name, value.as_deref()) {
+                    let value = value.as_deref().unwrap_or_default();
                     let summary = format!(
                         "{resource}: the controller committed {name}={value}, expected a value that the scenario has set"
                     );

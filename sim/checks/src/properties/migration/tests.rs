@@ -34,8 +34,8 @@ impl Run {
     /// Returns a cluster in which broker 0 leads the partition, after the takeover and before the copy.
     fn claimed() -> Run {
         let mut config = config();
-        config.hosts[SERVER as usize] = HostKind::ZooKeeper { id: 0 };
-        config.hosts.push(HostKind::Node { node_id: NodeId(3000), is_broker: false, is_controller: true });
+        config.plan.hosts.push(config.plan.hosts[CONTROLLER as usize].clone());
+        config.plan.hosts[SERVER as usize].kind = HostKind::ZooKeeper { id: 0 };
         let mut trace = TraceBuilder::with(config);
         (0..=CONSUMER).for_each(|host| _ = trace.world(host, WorldEvent::Started { incarnation: 0 }));
         let (role, leader) = (ServerRole::Leading, Some(0));

@@ -65,11 +65,10 @@ impl RejectionsLegal {
             }
             ProduceRejection::InvalidTimestamp { timestamp } => {
                 configs.peek()?;
-                let age = model.now().as_unix_ms().saturating_sub(timestamp);
-                let error = model.config().max_clock_skew.as_millis() as i64 + 1;
+                let age = model.wall_clock_ms(host).saturating_sub(timestamp);
                 let is_valid = configs.all(|config| {
-                    age.saturating_add(error) <= config.timestamp_before_max_ms
-                        && error.saturating_sub(age) <= config.timestamp_after_max_ms
+                    age < config.timestamp_before_max_ms
+                        && age.saturating_neg() < config.timestamp_after_max_ms
                 });
                 is_valid.then(|| format!("for a record that is {age} ms old, which the topic's limits allow"))
             }
@@ -121,8 +120,8 @@ pub struct RetriesLegal {
 fn can_time_out(host: HostId, sent_at: Instant, limits: &SendLimits, model: &Model) -> bool {
     let (config, client) = (model.config(), model.client(host));
     // The oldest request may be a Metadata request, or one that was sent before the disturbance began.
-    let earliest =
-        (limits.request_timeout.min(limits.delivery_timeout) / 4).saturating_sub(config.max_clock_gain);
+    let earliest = (limits.request_timeout.min(limits.delivery_timeout) / 4)
+        .saturating_sub(model.clock_drift(host, model.ago(limits.max_recovery_time)).0);
     let oldest = client.oldest_in_flight().map_or(sent_at, |other| other.min(sent_at));
     let disturbed = model.disturbed_for(limits.max_recovery_time, &[host]).unwrap_or(Duration::ZERO);
     disturbed.max(model.now() - oldest) >= earliest

@@ -179,7 +179,7 @@ impl NoDuplicates {
         // The values of external clients and of dead letters are not ids, and may be equal.
         let config = model.config();
         let is_id = |value: &Value| {
-            !(config.has_external_clients || config.settings.has_mirrored_topics || config.has_share_groups())
+            !(config.has_external_clients || config.plan.has_other_clusters() || config.has_share_groups())
                 || config.producer_of(*value).is_some()
         };
         for (offset, value) in records.filter(|(_, value)| is_id(value)) {
@@ -482,8 +482,7 @@ mod tests {
             ("producer-order", 1..2, CheckResult::Violated),
             ("producer-order", 4..5, CheckResult::Held),
         ] {
-            let mut unclean = config();
-            unclean.topics.get_mut("orders").expect("it is there").unclean_elections = true;
+            let unclean = config().with_unclean_elections();
             let mut trace = TraceBuilder::started(unclean);
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
             trace

@@ -150,8 +150,7 @@ fn keyed(end: &EndOfRun, topic: &str, model: &Model, findings: &mut Findings) ->
 fn follows_hash((key, value, partition): KeyedRecord, topic: &str, model: &Model) -> bool {
     let config = model.config();
     let Some(hash) = config.producer_of(value).and_then(|producer| producer.key_hash) else { return false };
-    let planned =
-        config.topics.get(topic).filter(|_| !config.topic_deletions.values().any(|one| one == topic));
+    let planned = config.plan.topic(topic).filter(|_| !config.plan.deletes_topic(topic));
     let fewest = planned.map_or(1, |spec| spec.partitions.max(1) as usize);
     let partial =
         model.partial_topics().get(topic).into_iter().flat_map(|partial| partial.counts.iter().copied());
@@ -208,7 +207,7 @@ impl Check for KeyOrder {
         let config = model.config();
         if let (EventData::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
             (&event.data, event.host)
-            && config.partition_additions.values().any(|topic| *partition.topic == **topic)
+            && config.grown_topics().any(|topic| *partition.topic == *topic)
         {
             self.on_poll(config.group_of(host).map_or_else(|| model.name(host), str::to_owned), records);
         }

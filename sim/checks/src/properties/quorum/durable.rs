@@ -123,7 +123,7 @@ fn check_monotone(last: &mut Option<Offset>, now: Offset, description: &str) -> 
 
 impl Check for QuorumHighWatermarkMonotone {
     fn new(config: &CheckerConfig) -> Self {
-        let reported_offsets = vec![ReportedOffsets::default(); config.hosts.len()];
+        let reported_offsets = vec![ReportedOffsets::default(); config.plan.hosts.len()];
         QuorumHighWatermarkMonotone { reported_offsets, ..QuorumHighWatermarkMonotone::default() }
     }
 

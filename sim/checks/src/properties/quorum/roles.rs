@@ -170,7 +170,7 @@ impl Check for QuorumRolesLegal {
             return;
         };
         findings.count_comparison(1);
-        let kind = model.config().hosts.get(host.0 as usize);
+        let kind = model.config().kinds().nth(host.0 as usize);
         let may_vote = !matches!(kind, Some(HostKind::Node { is_controller: false, .. }));
         let role = now.role;
         let epoch = now.epoch;
@@ -228,9 +228,10 @@ impl SingleActiveController {
     fn exceeded_bound(&self, now: Instant, model: &Model) -> Option<(Instant, String)> {
         let (since, [one, other]) = self.since?;
         let lasted = now - since;
-        (lasted > self.bound).then(|| {
+        let bound = self.bound + model.clock_drift(one, since).1 + model.clock_drift(other, since).1;
+        (lasted > bound).then(|| {
             let (one, other) = (model.name(one), model.name(other));
-            let (ms, bound) = (lasted.as_millis(), self.bound.as_millis());
+            let (ms, bound) = (lasted.as_millis(), bound.as_millis());
             let description = format!(
                 "{one} and {other} are both the active controller for {ms} ms ({bound} ms are allowed)"
             );
@@ -264,8 +265,8 @@ fn with_overlap_start(mut violation: Violation, since: Instant) -> Violation {
 
 impl Check for SingleActiveController {
     fn new(config: &CheckerConfig) -> Self {
-        let active = vec![false; config.hosts.len()];
-        let bound = config.quorum_fetch_timeout * Self::FETCH_TIMEOUTS + config.max_clock_loss;
+        let active = vec![false; config.plan.hosts.len()];
+        let bound = config.plan.first_controller_config().quorum_fetch_timeout * Self::FETCH_TIMEOUTS;
         SingleActiveController { bound, active, ..SingleActiveController::default() }
     }
 

@@ -85,8 +85,7 @@ impl DeadLetters {
         }
         // The sender may not know yet that partitions were added.
         let most = model.partition_count(&target.topic) as i32;
-        let fewest =
-            config.topics.get(&*target.topic).map_or(most, |topic| most.min(topic.partitions as i32));
+        let fewest = config.plan.topic(&target.topic).map_or(most, |topic| most.min(topic.partitions as i32));
         let topic = group.dead_letter_topic().unwrap_or("no topic");
         let number = source.id.partition.partition;
         if *target.topic != *topic

@@ -35,7 +35,7 @@ pub struct Sessions {
 
 /// Returns a group's session timeout, heartbeat interval and assignment interval on a coordinator.
 fn timers(group: &PlannedShareGroup, coordinator: HostId, model: &Model) -> Option<[Duration; 3]> {
-    let broker = model.config().settings.brokers.get(&coordinator)?;
+    let broker = model.config().node(coordinator)?;
     Some([
         group.duration("share.session.timeout.ms", broker.group_share_session_timeout),
         group.duration("share.heartbeat.interval.ms", broker.group_share_heartbeat_interval),
@@ -71,14 +71,15 @@ impl Sessions {
             return None;
         }
         // A new coordinator starts the session again.
-        let within = (session + RECOVERY) * 2 + config.max_clock_loss;
+        let within = (session + RECOVERY) * 2 + model.clock_loss();
         let crashes = self.crashes.get(id).into_iter().flatten().map(|at| model.now() - *at);
         let silence = crashes
             .filter(|ago| *ago <= within)
             .chain(model.disturbed_for(within, &hosts(group)))
             .max()
             .unwrap_or_default();
-        (silence + heartbeat * 2 + model.round_trip() * 2 + model.nodes_clock_gain() + config.max_clock_loss < session).then(|| format!(
+        let error = model.session_clock_error(coordinator, &hosts(group), model.ago(within));
+        (silence + heartbeat * 2 + model.round_trip() * 2 + error < session).then(|| format!(
             "share group {id}: a session expired at most {} ms after its heartbeats can have stopped, expected it to last share.session.timeout.ms={}",
             silence.as_millis(), session.as_millis()))
     }
@@ -115,7 +116,7 @@ impl Sessions {
             changes.fold(since, Instant::max)
                 + heartbeat * 3
                 + assignment
-                + model.config().max_clock_loss
+                + model.clock_loss()
                 + model.fault_delay()
                 + SLACK,
         )

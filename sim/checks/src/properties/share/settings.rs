@@ -3,7 +3,7 @@
 use broker::config::BrokerConfig;
 use broker::ids::Offset;
 use broker::share::ShareChange;
-use broker::time::Duration;
+use broker::time::{Duration, Instant};
 use broker::wire::share::AcquiredRecords;
 use plan::PlannedShareGroup;
 use plan::trace::TraceEvent;
@@ -70,13 +70,14 @@ fn exceeded_window(changed: &Changed<'_>, records: &[AcquiredRecords], limit: i6
 /// Returns the lowest and the highest offset at which the first record that is at most this old can be.
 fn offsets_of_age(changed: &Changed<'_>, leader: &Replica, age: Duration) -> (Offset, Offset) {
     let (log, end) = (changed.log(), leader.high_watermark.max(leader.start));
-    let since_ms = changed.event.at.as_unix_ms().saturating_sub(age.as_millis() as i64);
-    let skew_ms = changed.model.config().max_clock_skew.as_millis() as i64;
+    let (gain, loss) = changed.model.clock_drift(changed.broker, Instant::ZERO);
+    let since_ms =
+        (changed.event.at + gain).as_unix_ms().saturating_sub(age.saturating_add(loss).as_millis() as i64);
     let batches = || log.batches(&leader.chain, leader.start..end);
-    let lowest = batches().find(|batch| batch.max_timestamp >= since_ms - skew_ms);
+    let lowest = batches().find(|batch| batch.max_timestamp >= since_ms - 1);
     // The newest record of a batch may have been deleted or compacted away.
     let highest = batches().find(|batch| {
-        batch.max_timestamp >= since_ms + skew_ms
+        batch.max_timestamp >= since_ms
             && log.readable_between(batch.base.max(leader.start), batch.end(), false)
                 == u64::from(batch.records)
     });
@@ -104,7 +105,7 @@ impl Check for SettingsApplied {
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(changed) = Changed::of(event, model) else { return };
         let Some(group) = changed.planned() else { return };
-        let Some(broker) = model.config().settings.brokers.get(&changed.broker) else { return };
+        let Some(broker) = model.config().node(changed.broker) else { return };
         let problem = match changed.change {
             ShareChange::Acquired { records, max_record_locks, .. } => {
                 exceeded_window(&changed, records, *max_record_locks)

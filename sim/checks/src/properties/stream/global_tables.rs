@@ -50,7 +50,10 @@ impl Check for GlobalTablesRestored {
                 let logs = model.logs().filter(|(_, log)| {
                     let partition = &log.id.partition;
                     spec.is_global(&partition.topic)
-                        && (partition.partition as u32) < config.topics[&*partition.topic].partitions
+                        && config
+                            .plan
+                            .topic(&partition.topic)
+                            .is_some_and(|topic| (partition.partition as u32) < topic.partitions)
                 });
                 let start = |log: &LogModel| Restoration {
                     restored: 0,

@@ -36,7 +36,7 @@ pub struct PullQueryResults {
 impl PullQueryResults {
     /// Returns whether a client sends pull queries.
     pub fn applies(config: &CheckerConfig) -> bool {
-        !config.pull_clients.is_empty()
+        !config.plan.pull_clients.is_empty()
     }
 
     fn on_opened(&mut self, name: &str, thread: HostId, task: TaskId, model: &Model) {

@@ -88,9 +88,13 @@ impl PullTracker {
         if let EventData::World(WorldEvent::FaultFired { .. }) = event.data {
             self.first_fault_at.get_or_insert(event.at);
         }
-        let Some(host) = event.host.filter(|_| !config.pull_clients.is_empty()) else { return };
+        let Some(host) = event.host.filter(|_| !config.plan.pull_clients.is_empty()) else { return };
         let is_input = |partition: &TopicPartition| {
-            config.pull_clients.values().any(|name| config.groups[name].subscribes_to(&partition.topic))
+            config
+                .plan
+                .pull_clients
+                .iter()
+                .any(|client| config.groups[&client.application].subscribes_to(&partition.topic))
         };
         match (&event.data, config.stream_of(event)) {
             (EventData::Node(Observation::HighWatermark { log, to, leader: Some(_), .. }), _)
@@ -163,8 +167,12 @@ impl PullTracker {
             _ => return,
         };
         let sent_at = Instant::ZERO + (at - Instant::ZERO).saturating_sub(waited);
-        if let Some(name) = model.config().pull_clients.get(&host) {
-            self.queries.entry(name.clone()).or_default().push(Query { index, sent_at, result });
+        if let Some(client) = model.config().plan.pull_clients.iter().find(|client| client.host == host) {
+            self.queries.entry(client.application.clone()).or_default().push(Query {
+                index,
+                sent_at,
+                result,
+            });
         }
     }
 

@@ -27,8 +27,7 @@ impl Check for StandbysConfigured {
         };
         let config = model.config();
         let Some(((name, _), host)) = config.stream_of(event).zip(event.host) else { return };
-        let allows_standbys =
-            config.settings.nodes.iter().any(|node| node.group_streams_standby_replicas > 0);
+        let allows_standbys = config.nodes().any(|node| node.group_streams_standby_replicas > 0);
         if config.has_external_clients
             || allows_standbys
             || config.groups[name].feature != Some(STREAMS_VERSION)
@@ -48,14 +47,13 @@ impl Check for StandbysConfigured {
 
 #[cfg(test)]
 mod tests {
-    use broker::config::BrokerConfig;
     use broker::time::Duration;
     use plan::HostId;
     use state::{GroupSpec, StreamSpec};
 
     use super::*;
     use crate::CheckResult::{Held, Vacuous, Violated};
-    use crate::fixture::{CONSUMER, TraceBuilder, config, partition};
+    use crate::fixture::{CONSUMER, ConfigEdits, TraceBuilder, config, partition};
 
     #[test]
     fn a_standby_needs_the_setting() {
@@ -71,8 +69,7 @@ mod tests {
             };
             config.groups.insert("app".to_owned(), group);
             config.streams.insert("app".to_owned(), stream);
-            config.settings.nodes =
-                vec![BrokerConfig { group_streams_standby_replicas: configured, ..BrokerConfig::default() }];
+            config = config.with_node_setting("group.streams.num.standby.replicas", &configured.to_string());
             let mut trace = TraceBuilder::with(config);
             let holds = StreamEvent::Holds { changelog: partition(), offset: 0, digest: 0, is_standby };
             trace.client(CONSUMER, HistoryEvent::Stream(holds));

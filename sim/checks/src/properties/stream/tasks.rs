@@ -172,7 +172,7 @@ impl Check for TasksBalanced {
         for (name, spec) in config.streams.iter().filter(|_| end.settled) {
             let instances =
                 || config.groups[name].members.iter().filter_map(|member| self.instances.0.get(member));
-            let grace_period = spec.probing_interval + config.max_clock_loss + Duration::from_secs(1);
+            let grace_period = spec.probing_interval + model.clock_loss() + Duration::from_secs(1);
             let waits = instances()
                 .any(|one| one.warming_since.is_some_and(|since| end.at < since + grace_period))
                 || self

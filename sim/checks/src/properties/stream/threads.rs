@@ -20,7 +20,7 @@ pub struct TaskLockedOnce {
 impl TaskLockedOnce {
     /// Returns whether an instance has several stream threads.
     pub fn applies(config: &CheckerConfig) -> bool {
-        config.threads.keys().any(|thread| config.group_of(*thread).is_some())
+        config.plan.threads.keys().any(|thread| config.group_of(*thread).is_some())
     }
 }
 

@@ -382,7 +382,7 @@ mod tests {
     use plan::history::{Acks, HistoryEvent, PositionReason};
     use plan::trace::{CrashMode, EventData, WorldEvent};
     use reports::model::Anomaly;
-    use scenarios::model::FaultType;
+    use scenarios::model::{FaultType, Operation};
     use state::CheckerConfig;
 
     use crate::CheckResult;
@@ -540,7 +540,8 @@ mod tests {
             (false, Some(true), CheckResult::Violated),
         ] {
             let mut config = transform_config();
-            config.topic_deletions.insert(DELETE_TOPIC.to_owned(), "copies".to_owned());
+            config =
+                config.with_operation(DELETE_TOPIC, Operation::RecreateTopic { topic: "copies".to_owned() });
             let mut trace = copied(config);
             trace.create("copies", NEW, 3).poll_output(0, values(1..3));
             if is_written {
@@ -603,7 +604,6 @@ mod tests {
             (false, 1, CheckResult::Violated),
         ] {
             let mut config = transform_config();
-            config.topic_deletions.insert("drop".to_owned(), "orders".to_owned());
             config.groups.values_mut().for_each(|group| {
                 group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION)
             });
@@ -633,8 +633,7 @@ mod tests {
     #[test]
     fn the_leader_of_a_deleted_topic_may_send_an_application_back_in_the_new_one() {
         for (back_to, wanted) in [(1, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
-            let mut config = transform_config();
-            config.topic_deletions.insert("drop".to_owned(), "orders".to_owned());
+            let config = transform_config();
             let mut trace = copied(config);
             let (id, kind, description) =
                 ("drop".to_owned(), FaultType::Admin, "delete topic orders".to_owned());

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, ProducerEpoch, ProducerId};
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use broker::trace::{Observation, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::HostId;
@@ -52,13 +52,6 @@ fn is_valid_transition(before: TransactionState, state: TransactionState) -> boo
     }
 }
 
-/// Returns the shortest time after which a broker, whatever happens to its clock, may expire an idle
-/// transactional id.
-fn shortest_expiration(transactional_id: &str, model: &Model) -> Duration {
-    let configured = model.config().settings.nodes.iter().map(|node| node.transactional_id_expiration).min();
-    configured.unwrap_or_default().saturating_sub(measurement_error(transactional_id, model))
-}
-
 /// Returns whether a change aborts an open transaction in an epoch that its producer did not request.
 fn is_fencing_abort(
     before: &Reported,
@@ -101,8 +94,9 @@ fn check_transition(
             after.state
         ));
     }
-    let idle = model.now() - before.written_after.filter(|_| after.state == TransactionState::Dead)?;
-    (idle < shortest_expiration(transactional_id, model)).then(|| {
+    let since = before.written_after.filter(|_| after.state == TransactionState::Dead)?;
+    let (idle, error) = (model.now() - since, measurement_error(transactional_id, since, model));
+    model.config().nodes().all(|node| idle + error < node.transactional_id_expiration).then(|| {
         format!(
             "expired at most {} ms after its last change, earlier than transactional.id.expiration.ms \
              allows",
@@ -160,13 +154,12 @@ impl Check for TransactionStates {
 
 #[cfg(test)]
 mod tests {
-    use broker::config::BrokerConfig;
     use state::GroupSpec;
 
     use super::TransactionState::*;
     use super::*;
     use crate::CheckResult::{self, Held, Violated};
-    use crate::fixture::{TraceBuilder, config};
+    use crate::fixture::{ConfigEdits, TraceBuilder, config};
 
     /// Runs the check on these changes, each given as coordinator epoch, producer epoch, state and the
     /// milliseconds that pass before it.
@@ -184,8 +177,7 @@ mod tests {
             .groups
             .insert("copy".to_owned(), GroupSpec { members, keeps_producer_epoch, ..GroupSpec::default() });
         config.producers[0].transactional_id = Some("copy-0".to_owned());
-        let transactional_id_expiration = Duration::from_secs(10);
-        config.settings.nodes = vec![BrokerConfig { transactional_id_expiration, ..BrokerConfig::default() }];
+        config = config.with_node_setting("transactional.id.expiration.ms", "10000");
         let mut trace = TraceBuilder::with(config);
         for &(coordinator_epoch, producer_epoch, state, ms) in changes {
             let change = Observation::TransactionChanged {

@@ -53,13 +53,10 @@ fn timeouts<'a>(transactional_id: &'a str, model: &'a Model) -> impl Iterator<It
     model.config().producers_with_id(transactional_id).map(|producer| producer.transaction_timeout)
 }
 
-/// Returns by how much clock faults and rounding can change a time that a transaction coordinator measures.
-pub(super) fn measurement_error(transactional_id: &str, model: &Model) -> Duration {
-    let config = model.config();
-    let max_error =
-        config.max_clock_gain.saturating_add(config.max_clock_loss).saturating_add(config.max_clock_skew);
-    let error = model.coordinator_clock_error(TRANSACTION_STATE_TOPIC, transactional_id, max_error);
-    error.saturating_add(Duration::from_millis(1))
+/// Returns by how much clock faults and rounding can change a time that a transaction coordinator measures
+/// since an instant.
+pub(super) fn measurement_error(transactional_id: &str, since: Instant, model: &Model) -> Duration {
+    model.coordinator_clock_error(TRANSACTION_STATE_TOPIC, transactional_id, since) + Duration::from_millis(1)
 }
 
 fn violation(event: &TraceEvent, transactional_id: &str, description: &str, model: &Model) -> Violation {
@@ -90,7 +87,7 @@ impl TransactionTimeouts {
         let after =
             self.reported.get(&key).filter(|reported| reported.is_open).and_then(|reported| reported.after);
         let Some((after, timeout)) = after.zip(timeouts(&key.1, model).min()) else { return };
-        let error = measurement_error(&key.1, model);
+        let error = measurement_error(&key.1, after, model);
         findings.count_comparison(1);
         if (event.at - after).saturating_add(error) < timeout {
             let description = format!(
@@ -151,14 +148,8 @@ impl Check for TransactionTimeouts {
             else {
                 continue;
             };
-            let scan = config
-                .settings
-                .nodes
-                .iter()
-                .map(|node| node.transaction_abort_interval)
-                .max()
-                .unwrap_or_default();
-            let error = measurement_error(id, model);
+            let scan = config.nodes().map(|node| node.transaction_abort_interval).max().unwrap_or_default();
+            let error = measurement_error(id, reported.after.unwrap_or_default(), model);
             let expired_at = reported.since + timeout + error;
             let working_since = fault_free_since.max(log.changed_at).max(log.resumed_at);
             findings.count_comparison(1);

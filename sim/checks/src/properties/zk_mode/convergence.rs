@@ -55,7 +55,7 @@ impl<G: Goal> Check for Converges<G> {
         let since =
             self.last.take().filter(|(last, _)| *last == problem).map_or(event.at, |(_, since)| since);
         let (config, fault_free) = (model.config(), event.at - one.max(other));
-        let request_timeout = config.settings.nodes.iter().map(|node| node.request_timeout).max();
+        let request_timeout = config.nodes().map(|node| node.request_timeout).max();
         let bound =
             config.broker_session_timeout + request_timeout.unwrap_or_default() + model.nodes_clock_loss();
         if fault_free > bound + PERSISTENT && event.at - since > PERSISTENT && !self.is_reported {

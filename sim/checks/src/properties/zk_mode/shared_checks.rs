@@ -248,8 +248,7 @@ fn a_high_watermark_falls_within_an_epoch_only_after_a_restart_and_only_below_th
 
 #[test]
 fn a_session_expires_no_earlier_than_one_ping_interval_before_its_timeout() {
-    let session =
-        config().settings.nodes[0].zookeeper_session_timeout.min(config().broker_session_timeout * 3 / 2);
+    let session = config().broker().zookeeper_session_timeout.min(config().broker_session_timeout * 3 / 2);
     let earliest_ms = session.as_millis() as u64 * 2 / 3;
     for (ms, expected) in [(earliest_ms + 100, Held), (earliest_ms - 100, Violated)] {
         let mut trace = started();

@@ -17,7 +17,7 @@ use crate::fixture::*;
 const SERVER: u32 = CONTROLLER;
 
 pub(crate) fn started_with(mut config: CheckerConfig) -> TraceBuilder {
-    config.hosts[SERVER as usize] = HostKind::ZooKeeper { id: 0 };
+    config.plan.hosts[SERVER as usize].kind = HostKind::ZooKeeper { id: 0 };
     let mut trace = TraceBuilder::with(config);
     for host in 0..=CONSUMER {
         trace.world(host, WorldEvent::Started { incarnation: 0 });

@@ -6,16 +6,19 @@ use plan::HostKind;
 use plan::trace::{CrashMode, WorldEvent};
 
 use crate::CheckResult::{self, Held, Violated};
-use crate::fixture::{TraceBuilder, config};
+use crate::fixture::{TraceBuilder, config, planned_host};
 
 /// The host of server 0. The other two follow it.
 fn first_server() -> u32 {
-    config().hosts.len() as u32
+    config().plan.hosts.len() as u32
 }
 
 fn trace(events: &[(u32, ZooKeeperEvent)]) -> TraceBuilder {
     let mut config = config();
-    config.hosts.extend((0..3).map(|id| HostKind::ZooKeeper { id }));
+    config
+        .plan
+        .hosts
+        .extend((0..3).map(|id| planned_host(&format!("zookeeper-{id}"), HostKind::ZooKeeper { id })));
     let mut trace = TraceBuilder::with(config);
     (0..3)
         .for_each(|server| _ = trace.world(first_server() + server, WorldEvent::Started { incarnation: 0 }));

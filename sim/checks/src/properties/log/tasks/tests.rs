@@ -13,16 +13,15 @@ const TIERED: (&str, &str) = ("remote.storage.enable", "true");
 /// Returns a trace in which the leader has committed two records of one segment each. Its tasks run every second.
 fn written(settings: &[(&str, &str)]) -> TraceBuilder {
     let mut config = config();
-    (config.tiered_storage, config.time_limit) = (Some(Default::default()), Duration::from_secs(600));
+    (config.tiered_storage, config.plan.time_limit_us) = (Some(Default::default()), 600_000_000);
     let own = settings
         .iter()
         .chain(&[("segment.bytes", "150")])
         .map(|(name, value)| (name.to_string(), value.to_string()));
-    config.settings.topics.entry("orders".to_owned()).or_default().extend(own);
-    for broker in config.settings.brokers.values_mut() {
-        (broker.retention_check_interval, broker.remote_task_interval) =
-            (Duration::from_secs(1), Duration::from_secs(1));
-    }
+    config.plan.topics[0].config.extend(own);
+    let config = config
+        .with_node_setting("log.retention.check.interval.ms", "1000")
+        .with_node_setting("remote.log.manager.task.interval.ms", "1000");
     let mut trace = TraceBuilder::started(config);
     run_quorum(trace.create(REMOTE_METADATA_TOPIC, TopicId::from_u128(405), 1), 0..1);
     trace.write(0, &[1, 2], batch(0, 1, 0, 1)).write(0, &[1, 2], batch(1, 1, 0, 2)).commit(0, 0, 0, 2);

@@ -1,0 +1,122 @@
+//! The faults that have fired, and when each has ended.
+
+use std::sync::Arc;
+
+use broker::time::{Duration, Instant};
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, TraceEvent, WorldEvent};
+use plan::{HostId, Plan, PlannedFault};
+use scenarios::model::{FaultAction, FaultType, Operation, PartitionShape};
+
+use crate::ContributingEvent;
+
+/// One firing of a fault.
+#[derive(Debug, Clone)]
+pub struct Firing {
+    /// The id of the fault.
+    pub id: String,
+    /// The number of this firing, from 1.
+    pub n: u32,
+    /// The type of the fault.
+    pub kind: FaultType,
+    /// The hosts that it has hit.
+    pub targets: Vec<HostId>,
+    /// The fault in the plan, unless a rerun leaves it out or the simulator adds it, as for a liveness probe.
+    pub planned: Option<Arc<PlannedFault>>,
+    /// The event of the firing.
+    pub start: ContributingEvent,
+    /// The event at which it was healed, the operator got its response, or a host that it had crashed started.
+    pub end: Option<u64>,
+    /// When it was healed.
+    pub healed_at: Option<Instant>,
+    /// The most that it delays one message, if it is an [active](crate::Model::active_faults) minor fault.
+    pub size: Option<Duration>,
+}
+
+impl Firing {
+    /// Returns what the plan says that the fault does.
+    pub fn action(&self) -> Option<&FaultAction> {
+        Some(&self.planned.as_ref()?.action)
+    }
+
+    /// Returns the operator's request, if the fault is one.
+    pub fn operation(&self) -> Option<&Operation> {
+        self.planned.as_ref()?.operation()
+    }
+
+    /// Returns the hosts whose links, disks or clocks it affects; none if it can affect any.
+    pub fn reach(&self) -> &[HostId] {
+        match self.action() {
+            Some(FaultAction::Partition { shape: PartitionShape::Bridge { .. }, .. }) => &[],
+            _ => &self.targets,
+        }
+    }
+
+    /// Returns whether it can keep one of the selected hosts from working in time.
+    pub fn disturbs(&self, is_needed: impl Fn(HostId) -> bool) -> bool {
+        self.size.is_none() && (self.reach().is_empty() || self.reach().iter().any(|host| is_needed(*host)))
+    }
+}
+
+/// Every firing so far, oldest first.
+#[derive(Debug, Clone, Default)]
+pub struct Firings(pub Vec<Firing>);
+
+impl Firings {
+    /// Processes one event. Returns the firing that it has begun or healed.
+    pub fn observe(&mut self, event: &TraceEvent, plan: &Plan) -> Option<&Firing> {
+        match (&event.data, event.host) {
+            (EventData::World(WorldEvent::FaultFired { id, n, kind, what, targets }), _) => {
+                let planned = if *kind == FaultType::Suppressed { None } else { plan.fault(id) };
+                self.0.push(Firing {
+                    id: id.clone(),
+                    n: *n,
+                    kind: *kind,
+                    targets: targets.clone(),
+                    planned: planned.cloned().map(Arc::new),
+                    start: ContributingEvent::fault(event, id, *n, what),
+                    end: None,
+                    healed_at: None,
+                    size: None,
+                });
+                return self.0.last();
+            }
+            (EventData::World(WorldEvent::FaultHealed { id, n }), _) => {
+                let firing = self.end(id, *n, event)?;
+                firing.healed_at = Some(event.at);
+                return Some(firing);
+            }
+            (EventData::Client(HistoryEvent::Operated { fault, n, .. }), _) => _ = self.end(fault, *n, event),
+            (EventData::World(WorldEvent::Started { .. }), Some(host)) => {
+                for firing in &mut self.0 {
+                    if firing.kind == FaultType::Crash && firing.targets.contains(&host) {
+                        firing.end.get_or_insert(event.event);
+                    }
+                }
+            }
+            _ => {}
+        }
+        None
+    }
+
+    fn end(&mut self, id: &str, n: u32, event: &TraceEvent) -> Option<&mut Firing> {
+        let firing = self.0.iter_mut().rfind(|firing| firing.id == id && firing.n == n)?;
+        firing.end.get_or_insert(event.event);
+        Some(firing)
+    }
+
+    /// Returns those that have hit a host.
+    pub fn of(&self, host: HostId) -> impl DoubleEndedIterator<Item = &Firing> {
+        self.0.iter().filter(move |firing| firing.targets.contains(&host))
+    }
+
+    /// Returns the operator's requests.
+    pub fn requests(&self) -> impl DoubleEndedIterator<Item = (&Firing, &Operation)> {
+        self.0.iter().filter_map(|firing| Some((firing, firing.operation()?)))
+    }
+
+    /// Returns when a fault of this host was last healed.
+    pub fn healed_at(&self, host: HostId) -> Option<Instant> {
+        self.of(host).filter_map(|firing| firing.healed_at).max()
+    }
+}
