@@ -149,7 +149,7 @@ impl Recorder {
     fn record(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
         let number = self.fingerprint.event(at, host, &data);
         self.line(number, at, host, || format!("{data:?}"));
-        self.view.observe(host, &data);
+        self.view.state.observe(host, &data);
         self.nemesis.observe(&self.view, at, host, &data);
         if let Some(mut strategy) = self.strategy.take() {
             strategy.observe(&self.run_state(at), host, &data);
@@ -230,7 +230,7 @@ impl Recorder {
             self.check_pending();
             let blocked = self.checker.blocked();
             self.is_any_blocked = blocked[0] != Default::default();
-            self.view.set_blocked(blocked);
+            self.view.state.set_blocked(blocked);
         }
     }
 
@@ -280,8 +280,8 @@ impl Recorder {
                 }
                 self.record(at, event_host(&data), EventData::World(data));
             }
-            self.view.refresh_host_states(control);
-            change = self.view.take_change();
+            self.view.state.refresh_host_states(|host| control.state(host));
+            change = self.view.state.take_change();
         }
     }
 
@@ -373,7 +373,7 @@ impl Observer for Recorder {
 
     fn after_step(&mut self, control: &mut dyn Control) {
         self.update_blocked(control.now());
-        let change = self.view.take_change();
+        let change = self.view.state.take_change();
         self.step_nemesis(change, control);
         self.stop_if_requested(control);
     }
@@ -391,7 +391,7 @@ impl Observer for Recorder {
     }
 
     fn alarm(&mut self, control: &mut dyn Control) {
-        let change = self.view.take_change().union(Change::TIME);
+        let change = self.view.state.take_change().union(Change::TIME);
         self.step_nemesis(change, control);
         self.stop_if_requested(control);
     }

@@ -80,7 +80,7 @@ impl Recorder {
     }
 
     fn observe(&mut self, event: &TraceEvent) {
-        self.view.observe(event.host, &event.data);
+        self.view.state.observe(event.host, &event.data);
         match (&event.data, event.host) {
             (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) => {
                 self.metadata(event, data);

@@ -11,6 +11,7 @@ use broker::trace::{
 use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 use reports::model::Step;
+use state::cluster::{Commit, CommittedMetadata};
 
 use crate::diagnosis::record_name;
 use crate::history::{
@@ -18,8 +19,8 @@ use crate::history::{
 };
 use crate::plan::{HostId, NodeMode, Plan};
 use crate::trace::{
-    Commit, CommittedMetadata, CrashMode, EventData, StopKind, TraceEvent, WorldEvent, describe_share,
-    describe_share_member, describe_tiered,
+    CrashMode, EventData, StopKind, TraceEvent, WorldEvent, describe_share, describe_share_member,
+    describe_tiered,
 };
 
 /// How much of a trace is printed.

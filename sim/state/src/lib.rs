@@ -5,6 +5,8 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | [`cluster`] | hosts, brokers and controllers; the model and the run state each own an instance |
+//! | [`run_state`] | what faults and phases wait for: offsets and counts, without the contents of any log |
 //! | `model/` | [`Model`]: hosts, faults, logs and clients; [`Step`]: the effect of one event on them |
 //! | `config.rs`, `stream_spec.rs`, [`outline`] | [`CheckerConfig`]: the settings, which come from the plan |
 //! | `firings.rs` | [`Firings`]: the faults that have fired, and their ends |
@@ -12,6 +14,7 @@
 //! | `end_of_run.rs` | [`EndOfRun`]: how the run ended, and the final logs |
 //! | [`ranges`] | sets and maps of offsets, stored as ranges |
 
+pub mod cluster;
 mod config;
 mod end_of_run;
 mod firings;
@@ -19,6 +22,7 @@ pub mod ledger;
 mod model;
 pub mod outline;
 pub mod ranges;
+pub mod run_state;
 mod stream_spec;
 
 pub use config::{

@@ -1,9 +1,10 @@
 //! `metadata-lost`: the quorum lacks committed metadata, or a migration to KRaft has broken down.
 
-use plan::trace::{CrashMode, EventData, MigrationBreakdown, StopKind, WorldEvent};
+use plan::trace::{CrashMode, EventData, StopKind, WorldEvent};
 use plan::{HostId, MetadataQuorum};
 use reports::model::CauseKind;
 use state::ContributingEvent;
+use state::cluster::MigrationBreakdown;
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{CauseDescription, Explains, LOST, text};

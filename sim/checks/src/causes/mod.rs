@@ -46,8 +46,9 @@ pub mod weak_ack;
 
 use broker::defects::TieringDefect;
 use plan::history::Acks;
-use plan::trace::{Blocked, EventData, MigrationBreakdown, TraceEvent};
+use plan::trace::{Blocked, EventData, TraceEvent};
 use reports::model::{CauseKind, OutageCause};
+use state::cluster::MigrationBreakdown;
 use state::{CheckerConfig, EndOfRun, Model, Step};
 
 use crate::anomaly::{AnomalyKind, QueryRule};

@@ -3,9 +3,9 @@
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use plan::MetadataQuorum;
-use plan::trace::Cluster;
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
+use state::cluster::Cluster;
 
 /// Returns the notice that the replicas of a partition diverged.
 pub(crate) fn of_divergence(at: Instant, partition: &TopicPartition, offset: Offset) -> Notice {

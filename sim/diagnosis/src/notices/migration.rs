@@ -4,9 +4,10 @@ use broker::time::Instant;
 use broker::trace::Observation;
 use broker::zk::ZkModeEvent;
 use broker::zk::migration::MigrationEvent;
-use plan::trace::{EventData, MigrationBreakdown, TraceEvent};
+use plan::trace::{EventData, TraceEvent};
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
+use state::cluster::MigrationBreakdown;
 use state::{ElectionBlock, Model};
 
 /// The collector of the notices about a migration. It keeps the first of each kind.

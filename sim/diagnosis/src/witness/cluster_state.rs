@@ -1,17 +1,17 @@
 //! Tracks the state of one partition's replicas while the trace is replayed for an explanation.
 
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, Offset, PartitionEpoch, TopicPartition};
+use broker::ids::{LeaderEpoch, PartitionEpoch, TopicPartition};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
 use plan::HostId;
-use plan::trace::{Commit, CommittedMetadata, EventData, TraceEvent};
+use plan::trace::{EventData, TraceEvent};
 use state::StepState;
+use state::cluster::{Commit, CommittedMetadata, ReplicaOffsets};
 
 /// The state of one replica, as reported by its node.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct ReplicaState {
-    pub high_watermark: Offset,
-    pub log_end: Offset,
+    pub offsets: ReplicaOffsets,
     leader_epoch: Option<LeaderEpoch>,
     partition_epoch: Option<PartitionEpoch>,
 }
@@ -50,22 +50,10 @@ impl PartitionState {
 
     fn replica(&mut self, host: HostId, observation: &Observation) {
         let replica = self.replicas.entry(host).or_default();
+        replica.offsets.observe(observation);
         match observation {
-            Observation::LogOpened { log_end, high_watermark, .. } => {
-                *replica = ReplicaState {
-                    log_end: *log_end,
-                    high_watermark: *high_watermark,
-                    ..ReplicaState::default()
-                };
-            }
-            Observation::LogCreated { .. } => *replica = ReplicaState::default(),
-            Observation::Appended { batch, .. } => replica.log_end = batch.last_offset + 1,
-            Observation::Truncated { to, .. } => {
-                replica.log_end = *to;
-                replica.high_watermark = replica.high_watermark.min(*to);
-            }
-            Observation::HighWatermark { to, log_end, .. } => {
-                (replica.high_watermark, replica.log_end) = (*to, *log_end);
+            Observation::LogOpened { .. } | Observation::LogCreated { .. } => {
+                (replica.leader_epoch, replica.partition_epoch) = (None, None)
             }
             Observation::BecameLeader { leader_epoch, partition_epoch, .. } => {
                 replica.leader_epoch = Some(*leader_epoch);
@@ -86,8 +74,8 @@ impl PartitionState {
         self.replicas.get(&host).map_or_else(StepState::default, |replica| StepState {
             leader_epoch: replica.leader_epoch,
             partition_epoch: replica.partition_epoch,
-            high_watermark: Some(replica.high_watermark),
-            log_end: Some(replica.log_end),
+            high_watermark: Some(replica.offsets.high_watermark),
+            log_end: Some(replica.offsets.log_end),
             offset: None,
         })
     }

@@ -515,7 +515,7 @@ impl<'a> Selector<'a> {
         };
         let Observation::LogOpened { log, log_end, high_watermark, .. } = observation else { return };
         let Some((first, last)) = self.query.offsets else { return };
-        let previous_end = self.state.replicas.get(host).map_or(0, |replica| replica.log_end);
+        let previous_end = self.state.replicas.get(host).map_or(0, |replica| replica.offsets.log_end);
         let is_lost = log.partition == *partition && previous_end > first && *log_end <= last;
         if !is_lost || at < self.window.start || !self.wants(EvidenceKind::Lost) {
             return;
@@ -549,7 +549,7 @@ impl<'a> Selector<'a> {
         let leader = self.state.registration.as_ref().and_then(|state| state.leader);
         let step_state =
             leader.and_then(|leader| self.plan.node(leader)).map(|host| self.state.step_state(host));
-        let holders = self.state.replicas.iter().filter(|(_, replica)| replica.log_end > offset);
+        let holders = self.state.replicas.iter().filter(|(_, replica)| replica.offsets.log_end > offset);
         let holders: Vec<&str> = holders.map(|(host, _)| self.plan.host_name(*host)).collect();
         let description = self.describe.ack(data, offset, &holders);
         self.pick(

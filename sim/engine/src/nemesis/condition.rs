@@ -4,6 +4,7 @@ use broker::ids::TopicPartition;
 use broker::time::Instant;
 use plan::{HostId, Plan, PlannedPoint};
 use scenarios::model::{Compare, Condition, Measure, NodeState, Operand, PartitionRef, Target};
+use state::run_state::ClusterState;
 
 use super::target::{Bindings, partitions, resolve};
 use super::{Change, ClusterView};
@@ -142,11 +143,11 @@ impl ConditionContext<'_> {
             Measure::LeaderEpoch(p) => {
                 self.each(p, |v, p| Some(OperandValue::Int(i64::from(v.partition(p)?.leader_epoch))))
             }
-            Measure::HighWatermark(p, node) => self.offsets(p, node.as_ref(), ClusterView::high_watermark),
+            Measure::HighWatermark(p, node) => self.offsets(p, node.as_ref(), ClusterState::high_watermark),
             Measure::LastStableOffset(p, node) => {
-                self.offsets(p, node.as_ref(), ClusterView::last_stable_offset)
+                self.offsets(p, node.as_ref(), ClusterState::last_stable_offset)
             }
-            Measure::LogEndOffset(p, node) => self.offsets(p, node.as_ref(), ClusterView::log_end),
+            Measure::LogEndOffset(p, node) => self.offsets(p, node.as_ref(), ClusterState::log_end),
             Measure::State(target) => {
                 let states = self.hosts(target).into_iter().map(|host| self.view.state(host));
                 Some(states.map(|state: NodeState| OperandValue::State(state.name())).collect())
@@ -181,7 +182,7 @@ impl ConditionContext<'_> {
         &self,
         reference: &PartitionRef,
         node: Option<&Target>,
-        read: impl Fn(&ClusterView, &TopicPartition, Option<HostId>) -> Option<i64>,
+        read: impl Fn(&ClusterState, &TopicPartition, Option<HostId>) -> Option<i64>,
     ) -> Option<Vec<OperandValue>> {
         let hosts = match node {
             None => vec![None],

@@ -6,8 +6,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `view.rs` | [`ClusterView`]: the cluster state for conditions and targets, built from events |
-//! | `change.rs` | [`Change`]: categories of state change |
+//! | `view/` | [`ClusterView`]: the queries for conditions and targets |
 //! | `target.rs` | resolves target expressions to hosts |
 //! | `condition.rs` | evaluates conditions |
 //! | `director.rs` | [`Director`]: runs phases and injects due faults |
@@ -27,7 +26,6 @@
 //! module, and a match arm in `injection.rs`; the compiler points out each place.
 
 mod active_faults;
-mod change;
 mod cluster;
 mod condition;
 mod director;
@@ -58,13 +56,13 @@ mod fake;
 mod tests;
 
 pub use active_faults::ActiveFaults;
-pub use change::Change;
 pub use condition::ConditionContext;
 pub use director::{Director, FaultStatus};
 pub use injection::SuppressedFaults;
 pub use network::random_sides;
 pub use points::{POINTS, TRANSITION_POINTS, point_of, target_of};
 pub use record::PhaseRecord;
+pub use state::run_state::{Change, GroupState};
 pub use target::{Bindings, resolve};
-pub use view::{ClusterView, GroupState};
+pub use view::ClusterView;
 pub use zookeeper::requested_expiry;

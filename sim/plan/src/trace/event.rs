@@ -170,3 +170,24 @@ impl TraceEvent {
         matches!(&self.data, EventData::World(WorldEvent::PhaseStarted { name }) if name == "settle")
     }
 }
+
+/// The run state of a machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum HostState {
+    /// Running.
+    Up,
+    /// Paused: the process exists but does not run.
+    Paused,
+    /// Started but still booting. Only fault injection sees this state; in the trace the machine is still
+    /// down.
+    Starting,
+    /// No process is running.
+    Down,
+}
+
+impl HostState {
+    /// Returns whether the process is running or starting, so that a signal would reach it.
+    pub fn is_running(self) -> bool {
+        matches!(self, HostState::Up | HostState::Starting)
+    }
+}

@@ -11,8 +11,8 @@ use broker::zk::{ZkModeEvent, ZnodeWrite};
 use broker::zookeeper::Zxid;
 use engine::nemesis::requested_expiry;
 use engine::world::{Boot, Machine, Outputs, Program, StartError};
-use plan::trace::first_offset_of;
 use plan::{HostId, Plan, ZOOKEEPER_TICK};
+use state::cluster::first_offset_of;
 use zookeeper::{Change, DataTree, Server, ServerConfig};
 
 struct ServerProgram {

@@ -173,7 +173,7 @@ pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &Outcome) 
     let (mut view, begin) = (ClusterView::new(&outcome.plan), clients_start_event(outcome));
     let mut points: Vec<(u64, Point)> = Vec::new();
     for event in outcome.trace.iter().flatten().take_while(|event| event.event < firing.event) {
-        view.observe(event.host, &event.data);
+        view.state.observe(event.host, &event.data);
         if let (EventData::Node(data), Some(host), true) = (&event.data, event.host, event.event > begin)
             && let Some(point) = point_of(names, host, data, &outcome.plan, &view)
         {

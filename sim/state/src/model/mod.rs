@@ -15,8 +15,10 @@ use broker::time::{Duration, Instant};
 use broker::trace::ConfigResource;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::history::HistoryEvent;
-use plan::trace::{Cluster, EventData, HostState, TraceEvent, WorldEvent};
+use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use plan::{HostId, MetadataQuorum};
+
+use crate::cluster::Cluster;
 
 mod aborted;
 mod acks;
@@ -523,7 +525,7 @@ impl Model {
                 self.cluster.noticed_broker(host, observation).filter(|_| self.cluster.is_zookeeper_mode());
         }
         step.commit = self.cluster.observe(event.host, &event.data);
-        step.is_new_metadata = step.commit == plan::trace::Commit::Valid;
+        step.is_new_metadata = step.commit == crate::cluster::Commit::Valid;
         if self.cluster.migrates() {
             self.track_migration(event, step);
         }

@@ -98,7 +98,7 @@ pub struct Step {
     /// The log that the event is about.
     pub log: Option<usize>,
     /// What the event means, if it reports a committed metadata record.
-    pub commit: plan::trace::Commit,
+    pub commit: crate::cluster::Commit,
     /// Whether the event is the first report of a change of the cluster's metadata.
     pub is_new_metadata: bool,
     /// The partition change that the event committed.

@@ -12,7 +12,8 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset};
 use broker::trace::{Election, Observation, PartitionSnapshot};
 use plan::HostId;
-use plan::trace::{Cluster, EventData, HostState, TraceEvent};
+use plan::trace::{EventData, HostState, TraceEvent};
+use state::cluster::Cluster;
 use state::{HashChain, LogModel, Model, PartitionStep, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};

@@ -4,7 +4,7 @@ use broker::collections::VecSet;
 use broker::ids::NodeId;
 use broker::time::Duration;
 use broker::trace::{MetadataEvent, Observation, QuorumRole};
-use plan::trace::{EventData, TraceEvent, WorldEvent};
+use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use plan::{HostId, MetadataQuorum};
 use scenarios::model::FaultType;
 use state::{Model, Step};
@@ -25,9 +25,6 @@ pub struct FencingLegal {
     /// In ZooKeeper mode, the processes that are shutting down. One whose session expires meanwhile registers
     /// again.
     stopping: VecSet<HostId>,
-    /// The processes that have not completed their startup. In ZooKeeper mode they close their session at once when
-    /// they are shut down.
-    starting: VecSet<HostId>,
 }
 
 /// After a disturbance, the time for a broker to find the controller again.
@@ -74,7 +71,7 @@ impl FencingLegal {
     /// broker has not completed its startup in this one.
     fn is_session_of_earlier_run(&self, broker: NodeId, model: &Model) -> bool {
         model.config().has_external_clients
-            && model.host_of(broker).is_some_and(|host| self.starting.contains(&host))
+            && model.host_of(broker).is_some_and(|host| is_starting(host, model))
     }
 }
 
@@ -91,17 +88,13 @@ impl Check for FencingLegal {
             }
             EventData::World(WorldEvent::Started { .. }) => {
                 self.stopping.retain(|host| Some(*host) != event.host);
-                self.starting.extend(event.host);
-            }
-            EventData::Node(Observation::BrokerState { state: "running" }) => {
-                self.starting.retain(|host| Some(*host) != event.host)
             }
             EventData::World(WorldEvent::FaultFired { kind, targets, .. })
                 if matches!(kind, FaultType::Shutdown | FaultType::RollingRestart)
                     && model.cluster().is_zookeeper_mode() =>
             {
                 let closing =
-                    Vec::from_iter(targets.iter().copied().filter(|host| self.starting.contains(host)));
+                    Vec::from_iter(targets.iter().copied().filter(|host| is_starting(*host, model)));
                 self.active.retain(|node| model.host_of(*node).is_none_or(|host| !closing.contains(&host)));
                 self.stopping.extend(closing);
             }
@@ -140,6 +133,11 @@ impl Check for FencingLegal {
             _ => {}
         }
     }
+}
+
+/// Returns whether a broker's process runs and has not completed its startup.
+fn is_starting(host: HostId, model: &Model) -> bool {
+    model.cluster().state(host) != HostState::Down && !model.cluster().has_started(host)
 }
 
 #[cfg(test)]

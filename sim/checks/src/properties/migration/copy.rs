@@ -5,7 +5,8 @@ use broker::ids::LogId;
 use broker::metadata::ZkMigrationState;
 use broker::time::Instant;
 use broker::trace::{ConfigResource, MetadataEvent, Observation, PartitionSnapshot};
-use plan::trace::{Commit, EventData, TraceEvent};
+use plan::trace::{EventData, TraceEvent};
+use state::cluster::Commit;
 use state::{Model, Step};
 
 use crate::{Check, Findings, Interest, Violation};

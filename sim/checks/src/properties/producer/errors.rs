@@ -20,7 +20,6 @@ use crate::{Check, Findings, Interest, Violation};
 /// KIP-937, `Partition.appendRecordsToLeader`.
 #[derive(Debug, Default)]
 pub struct RejectionsLegal {
-    shutting_down: VecSet<HostId>,
     reported: VecSet<usize>,
 }
 
@@ -41,10 +40,10 @@ impl RejectionsLegal {
             .filter(|_| !model.config().has_external_clients)
             .peekable();
         match rejection {
-            ProduceRejection::NotLeader => {
-                (replica.led_until == u64::MAX && !replica.is_offline && !self.shutting_down.contains(&host))
-                    .then(|| "although it is the leader".to_owned())
-            }
+            ProduceRejection::NotLeader => (replica.led_until == u64::MAX
+                && !replica.is_offline
+                && !model.cluster().is_shutting_down(host))
+            .then(|| "although it is the leader".to_owned()),
             ProduceRejection::NotEnoughReplicas { acks: -1 } => {
                 let needed =
                     configs.map(|config| config.min_insync_replicas as usize).max()?.min(log.most_replicas);
@@ -83,23 +82,16 @@ impl Check for RejectionsLegal {
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let (EventData::Node(data), Some(host)) = (&event.data, event.host) else { return };
-        match (data, step.log) {
-            (Observation::BrokerState { state: broker::node::SHUTTING_DOWN }, _) => {
-                _ = self.shutting_down.insert(host)
+        if let (Observation::ProduceRejected { log, rejection }, Some(index)) = (data, step.log) {
+            findings.count_comparison(1);
+            if let Some(reason) = self
+                .check_rejection(host, model.log(index), *rejection, model)
+                .filter(|_| self.reported.insert(index))
+            {
+                let summary =
+                    format!("{log}: {} returns {} {reason}", model.name(host), rejection.error_name());
+                findings.violation(Violation::detected_at(event, model, Some(index), summary));
             }
-            (Observation::BrokerState { .. }, _) => _ = self.shutting_down.remove(&host),
-            (Observation::ProduceRejected { log, rejection }, Some(index)) => {
-                findings.count_comparison(1);
-                if let Some(reason) = self
-                    .check_rejection(host, model.log(index), *rejection, model)
-                    .filter(|_| self.reported.insert(index))
-                {
-                    let summary =
-                        format!("{log}: {} returns {} {reason}", model.name(host), rejection.error_name());
-                    findings.violation(Violation::detected_at(event, model, Some(index), summary));
-                }
-            }
-            _ => {}
         }
     }
 }

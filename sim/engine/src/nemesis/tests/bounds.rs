@@ -192,7 +192,7 @@ fn only_an_unwritable_partition_of_its_own_keeps_the_transaction_of_a_mirror_fro
         (0..2).for_each(|partition| fixture.lead_in(TRANSACTION_STATE_TOPIC, partition, 1, &[1]));
         let mut blocked = plan::trace::Blocked::default();
         blocked.unwritable.insert(TopicPartition::new(topic, unwritable));
-        fixture.view.set_blocked([blocked.clone(), blocked]);
+        fixture.view.state.set_blocked([blocked.clone(), blocked]);
         let data = Observation::TransactionChanged {
             transactional_id: plan::config::MirrorConfig::transactional_id("a", 0).into(),
             producer_id: 1,
@@ -223,7 +223,7 @@ fn is_explained_if_healthy_before_the_end(seconds: u64) -> bool {
         });
         let mut blocked = plan::trace::Blocked::default();
         blocked.clients.insert(HostId(4));
-        fixture.view.set_blocked([Default::default(), blocked]);
+        fixture.view.state.set_blocked([Default::default(), blocked]);
         fixture.has_controller();
         fixture.lead(0, 0, &[0, 1]);
         fixture

@@ -142,22 +142,22 @@ impl Fixture {
     }
 
     fn observe(&mut self, host: Option<HostId>, data: EventData) {
-        self.view.observe(host, &data);
+        self.view.state.observe(host, &data);
         self.director.observe(&self.view, self.world.now(), host, &data);
         self.settle_down();
     }
 
     fn settle_down(&mut self) {
         loop {
-            let change = self.view.take_change();
+            let change = self.view.state.take_change();
             let events = self.director.step(&self.view, change, &mut self.world);
             for data in &events {
-                self.view.observe(None, &EventData::World(data.clone()));
+                self.view.state.observe(None, &EventData::World(data.clone()));
             }
             if events.is_empty() {
                 return;
             }
-            self.view.refresh_host_states(&self.world);
+            self.view.state.refresh_host_states(|host| self.world.state(host));
             self.events.extend(events);
         }
     }

@@ -100,7 +100,7 @@ fn a_standby_broker_stays_down_until_a_fault_starts_it() {
         let mut fixture = Fixture::with_standby(faults, HostId(2));
         fixture.wait(125);
         assert_eq!(fixture.world.state(HostId(2)), state);
-        fixture.view.refresh_host_states(&fixture.world);
+        fixture.view.state.refresh_host_states(|host| fixture.world.state(host));
         let is_new = if state == HostState::Up { NodeState::Fenced } else { NodeState::Down };
         assert_eq!(fixture.view.state(HostId(2)), is_new, "in the very event of its start");
         fixture.observe(Some(HostId(2)), EventData::World(WorldEvent::Started { incarnation: 0 }));

@@ -1,8 +1,9 @@
 //! Estimates how close a cluster is to losing committed records.
 
 use broker::trace::PartitionSnapshot;
+use state::cluster::ReplicaOffsets;
 
-use super::{ClusterView, Replica};
+use super::ClusterView;
 
 /// The properties of a replica that determine whether it can lead, and with what data.
 #[derive(Debug, Clone, Copy)]
@@ -26,7 +27,7 @@ impl ClusterView {
     }
 
     /// Returns the state of each replica of a partition.
-    fn replica_statuses(&self, state: &PartitionSnapshot, replicas: &[Replica]) -> Vec<ReplicaStatus> {
+    fn replica_statuses(&self, state: &PartitionSnapshot, replicas: &[ReplicaOffsets]) -> Vec<ReplicaStatus> {
         let committed = replicas.iter().map(|replica| replica.committed).max().unwrap_or(0);
         let replica_statuses = state.replicas.iter().filter_map(|node| {
             let host = self.host_of(*node)?;

@@ -1,7 +1,6 @@
 //! Decides whether the cluster is healthy and all records have been read. Evaluated after every change.
 
 use std::cell::{Cell, RefCell};
-use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::group::OFFSETS_TOPIC;
@@ -9,9 +8,9 @@ use broker::ids::{NodeId, Offset, TopicPartition};
 use plan::HostId;
 use plan::trace::Blocked;
 use scenarios::model::NodeState;
+use state::run_state::GroupReads;
 
-use super::{ClusterView, GroupReads};
-use crate::nemesis::Change;
+use super::ClusterView;
 
 /// The first item that failed each check last time (ISR, high watermark, consumers, each group), to be
 /// checked first next time.
@@ -105,15 +104,6 @@ impl ClusterView {
             self.cluster.nodes().any(|node| is_removed_leader(partition, &state.replicas, node))
         });
         affected.map(|(partition, _)| partition.clone()).collect()
-    }
-
-    /// Sets the clients, groups and partitions that the end of the run does not wait for: those blocked
-    /// permanently (index 0), and those blocked at present (index 1).
-    pub fn set_blocked(&mut self, blocked: [Blocked; 2]) {
-        if self.blocked != blocked {
-            self.blocked = blocked;
-            self.change = self.change.union(Change::CLIENTS);
-        }
     }
 
     /// Returns whether any client is blocked at present.
@@ -229,32 +219,9 @@ impl ClusterView {
         self.partitions.keys().any(|partition| *partition.topic == *OFFSETS_TOPIC)
     }
 
-    /// Returns the clients that have records or a transaction in flight and are not blocked.
-    fn busy_clients(&self, blocked: &Blocked) -> impl Iterator<Item = HostId> {
-        let busy =
-            self.in_flight.iter().filter(|(host, records)| **records > 0 && !blocked.clients.contains(host));
-        busy.map(|(host, _)| *host)
-    }
-
     /// Returns whether a client has unacknowledged records and is not blocked, for example by its quota.
     pub(in crate::nemesis) fn is_delivering(&self, host: HostId) -> bool {
         self.busy_clients(&self.blocked[1]).any(|busy| busy == host)
-    }
-
-    /// Returns the transactions that will complete and have not yet.
-    fn incomplete_transactions(&self, blocked: &Blocked) -> impl Iterator<Item = &Arc<str>> {
-        self.transactions.keys().filter(|id| !self.is_transaction_blocked(id, blocked))
-    }
-
-    /// Returns whether a consumer must read its partitions to their end before the run can end.
-    fn is_awaited(&self, reader: HostId, blocked: &Blocked) -> bool {
-        let is_global_thread =
-            || self.reads.iter().any(|reads| reads.host == reader && reads.is_global_thread);
-        !(blocked.clients.contains(&reader) || self.state(reader) == NodeState::Down && is_global_thread())
-    }
-
-    fn name(&self, host: HostId) -> &str {
-        &self.names[host.0 as usize]
     }
 
     /// Returns the reasons why the cluster is not drained and healthy, one line each.
@@ -294,12 +261,7 @@ impl ClusterView {
             unfinished.map(|(id, one)| format!("share group {id}: {one} is not acknowledged to its end")),
         );
         for host in self.busy_clients(blocked) {
-            let is_member = self
-                .share_groups
-                .values()
-                .flat_map(|group| &group.planned.members)
-                .any(|one| one.host == host);
-            let what = if is_member { "records to process" } else { "writes in flight" };
+            let what = if self.is_share_member(host) { "records to process" } else { "writes in flight" };
             lines.push(format!("{} still has {what}", self.name(host)));
         }
         lines.extend(

@@ -7,8 +7,7 @@ use plan::history::ShareMemberEvent;
 use plan::trace::Blocked;
 use plan::{HostId, PlannedShareGroup};
 
-use super::ClusterView;
-use crate::nemesis::Change;
+use super::{Change, ClusterState};
 
 /// A share group. One of external clients has no planned members.
 #[derive(Debug, Clone, Default)]
@@ -18,7 +17,7 @@ pub(super) struct ShareProgress {
     pub starts: VecMap<LogId, VecMap<HostId, Offset>>,
 }
 
-impl ClusterView {
+impl ClusterState {
     pub(super) fn on_share_event(&mut self, broker: HostId, event: &ShareEvent) -> Change {
         let (ShareChange::Loaded { start_offset: start, .. }
         | ShareChange::StartAdvanced { complete_to: start, .. }
@@ -55,6 +54,11 @@ impl ClusterView {
         Change::CLIENTS
     }
 
+    /// Returns whether a host runs a member of a share group.
+    pub fn is_share_member(&self, host: HostId) -> bool {
+        self.share_groups.values().flat_map(|group| &group.planned.members).any(|member| member.host == host)
+    }
+
     /// Returns whether a share group has yet to fetch for the first time. That takes two heartbeats, with nothing in between.
     pub fn awaits_share_fetch(&self) -> bool {
         self.share_groups.values().any(|group| group.starts.is_empty())
@@ -73,10 +77,7 @@ impl ClusterView {
     }
 
     /// Returns the partitions in which a share group has records left, unless it is blocked there.
-    pub(super) fn unfinished_shares(
-        &self,
-        blocked: &Blocked,
-    ) -> impl Iterator<Item = (&String, &TopicPartition)> {
+    pub fn unfinished_shares(&self, blocked: &Blocked) -> impl Iterator<Item = (&String, &TopicPartition)> {
         self.share_groups.iter().flat_map(move |(id, group)| {
             let awaited = self.expected.keys().filter(move |partition| {
                 group.planned.subscribes_to(&partition.topic)

@@ -8,9 +8,10 @@ use broker::trace::{MetadataEvent, Observation};
 use broker::zk::migration::{Failure, MigrationEvent};
 use broker::zk::{ZkModeEvent, ZnodeWrite};
 use broker::zookeeper::Zxid;
+use plan::trace::{EventData, MigrationStep, WorldEvent};
+use plan::{HostId, NodeMode};
 
-use super::{Commit, EventData, MigrationStep, WorldEvent};
-use crate::{HostId, NodeMode};
+use super::Commit;
 
 /// A failure of a migration after which neither ZooKeeper nor the quorum has metadata that all nodes follow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,13 +5,14 @@ use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::trace::PartitionSnapshot;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use plan::trace::{Ensemble, HostState};
+use plan::trace::HostState;
 use plan::{HostId, MetadataQuorum, Plan};
 use scenarios::model::NodeState;
 
-use super::{ClusterView, Replica};
+use super::ClusterState;
+use crate::cluster::{Ensemble, ReplicaOffsets};
 
-impl ClusterView {
+impl ClusterState {
     /// Returns the node on a host, if it is not a client.
     pub fn node_of(&self, host: HostId) -> Option<NodeId> {
         self.cluster.node_of(host)
@@ -61,7 +62,7 @@ impl ClusterView {
         let is_informed = |host| {
             !plan.is_zookeeper_mode() || declared().all(|one| self.cached.contains(&(host, one.clone())))
         };
-        brokers.all(|host| self.serving.contains(&host) && self.is_in_service(host) && is_informed(host))
+        brokers.all(|host| self.cluster.has_started(host) && self.is_in_service(host) && is_informed(host))
             && declared().all(|partition| is_led(partition) && is_in_sync(partition))
     }
 
@@ -152,7 +153,7 @@ impl ClusterView {
         !self.no_eligible_leader.is_empty()
     }
 
-    fn replica_at(&self, partition: &TopicPartition, host: HostId) -> Option<Replica> {
+    fn replica_at(&self, partition: &TopicPartition, host: HostId) -> Option<ReplicaOffsets> {
         self.replicas.get(partition)?.get(host.0 as usize).copied()
     }
 
@@ -162,7 +163,7 @@ impl ClusterView {
 
     /// Returns the leader's log state, once the broker has become leader in the committed epoch. Until then
     /// its log contents are unknown.
-    pub(super) fn leader_replica(&self, partition: &TopicPartition) -> Option<Replica> {
+    pub fn leader_replica(&self, partition: &TopicPartition) -> Option<ReplicaOffsets> {
         let epoch = self.partition(partition)?.leader_epoch;
         self.replica_at(partition, self.leader_host(partition)?)
             .filter(|replica| replica.leads == Some(epoch))
@@ -224,7 +225,7 @@ impl ClusterView {
 
     /// Returns whether any broker is requesting controlled shutdown.
     pub fn has_broker_shutting_down(&self) -> bool {
-        !self.shutting_down.is_empty()
+        self.cluster.nodes().any(|(_, host)| self.cluster.is_shutting_down(host))
     }
 
     /// Returns whether the machine is in standby and has never booted, or is not provisioned.

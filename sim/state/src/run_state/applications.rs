@@ -6,8 +6,7 @@ use plan::history::{ExternalEvent, HistoryEvent};
 use plan::trace::{Blocked, EventData, StopKind, WorldEvent};
 use plan::{HostId, PlannedApplication};
 
-use super::ClusterView;
-use crate::nemesis::Change;
+use super::{Change, ClusterState};
 
 /// The state of one instance of an application.
 #[derive(Debug, Clone)]
@@ -45,7 +44,7 @@ impl Instance {
     }
 }
 
-impl ClusterView {
+impl ClusterState {
     pub(super) fn observe_application(&mut self, host: HostId, data: &EventData) -> Change {
         let Some(instance) = self.applications.iter_mut().find(|one| one.planned.host == host) else {
             return Change::NONE;
@@ -74,7 +73,7 @@ impl ClusterView {
     }
 
     /// Returns what the applications have left to do, one line each.
-    pub(super) fn unfinished_applications(&self, blocked: &Blocked) -> impl Iterator<Item = String> {
+    pub fn unfinished_applications(&self, blocked: &Blocked) -> impl Iterator<Item = String> {
         let processes = self.applications.iter().filter_map(|one| {
             let name = &self.names[one.planned.host.0 as usize];
             let exit = one.error.as_ref().map(|error| format!("{name} has exited: {error}"));

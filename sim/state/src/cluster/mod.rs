@@ -2,6 +2,16 @@
 //! committed. The nemesis and the checker each keep a copy, because the checker receives events slightly
 //! later.
 
+mod committed;
+mod ensemble;
+mod migration;
+mod offsets;
+
+pub use committed::{Commit, CommittedMetadata};
+pub use ensemble::{Ensemble, first_offset_of};
+pub use migration::{Migration, MigrationBreakdown};
+pub use offsets::ReplicaOffsets;
+
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
@@ -9,32 +19,8 @@ use broker::node::SHUTTING_DOWN;
 use broker::trace::{MetadataEvent, Observation};
 use broker::zk::ZkModeEvent;
 use broker::zk::migration::MigrationEvent;
-
-use super::{
-    Commit, CommittedMetadata, CrashMode, Ensemble, EventData, Migration, MigrationStep, StopKind, WorldEvent,
-};
-use crate::{HostId, HostKind, MetadataQuorum, NodeMode};
-
-/// The run state of a machine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum HostState {
-    /// Running.
-    Up,
-    /// Paused: the process exists but does not run.
-    Paused,
-    /// Started but still booting. Only fault injection sees this state; in the trace the machine is still
-    /// down.
-    Starting,
-    /// No process is running.
-    Down,
-}
-
-impl HostState {
-    /// Returns whether the process is running or starting, so that a signal would reach it.
-    pub fn is_running(self) -> bool {
-        matches!(self, HostState::Up | HostState::Starting)
-    }
-}
+use plan::trace::{CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
+use plan::{HostId, HostKind, MetadataQuorum, NodeMode};
 
 /// The last committed state of one broker.
 #[derive(Debug, Clone, Default)]
@@ -57,12 +43,23 @@ struct Host {
     incarnation: Option<u32>,
     /// See [`Cluster::needs_restart`].
     needs_restart: bool,
+    /// Whether its broker process has completed its startup.
+    has_started: bool,
+    /// Whether that process has begun a controlled shutdown.
+    is_shutting_down: bool,
     /// The newest quorum epoch in which the node has persisted a vote.
     voted: Option<LeaderEpoch>,
 }
 
 impl Host {
-    const NEW: Host = Host { state: HostState::Down, incarnation: None, needs_restart: false, voted: None };
+    const NEW: Host = Host {
+        state: HostState::Down,
+        incarnation: None,
+        needs_restart: false,
+        has_started: false,
+        is_shutting_down: false,
+        voted: None,
+    };
 }
 
 /// The brokers and the active controller of ZooKeeper or of the KRaft quorum. A migration has both.
@@ -189,8 +186,10 @@ impl Cluster {
                 let incarnation = Some(self.incarnation(host));
                 self.zookeeper.change(broker, |one| one.incarnation = incarnation);
             }
-            // ZooKeeper does not record a controlled shutdown.
+            Observation::BrokerState { state: "running" } => self.hosts[host.0 as usize].has_started = true,
             Observation::BrokerState { state: SHUTTING_DOWN } => {
+                self.hosts[host.0 as usize].is_shutting_down = true;
+                // ZooKeeper does not record a controlled shutdown.
                 let broker = self.node_of(host).and_then(|node| self.zookeeper.brokers.get_mut(&node));
                 broker.into_iter().for_each(|broker| broker.is_shutting_down = true);
             }
@@ -272,8 +271,10 @@ impl Cluster {
 
     /// Sets the run state of a machine.
     pub fn set_state(&mut self, host: HostId, state: HostState) {
-        self.hosts[host.0 as usize].state = state;
+        let own = &mut self.hosts[host.0 as usize];
+        own.state = state;
         if state == HostState::Down {
+            (own.has_started, own.is_shutting_down) = (false, false);
             self.ensemble.on_host_down(host);
             self.kraft.depose(host);
             self.zookeeper.depose(host);
@@ -387,6 +388,16 @@ impl Cluster {
     /// Returns the run state of a machine.
     pub fn state(&self, host: HostId) -> HostState {
         self.hosts[host.0 as usize].state
+    }
+
+    /// Returns whether a broker's current process has completed its startup.
+    pub fn has_started(&self, host: HostId) -> bool {
+        self.hosts[host.0 as usize].has_started
+    }
+
+    /// Returns whether a broker has begun a controlled shutdown and not exited yet.
+    pub fn is_shutting_down(&self, host: HostId) -> bool {
+        self.hosts[host.0 as usize].is_shutting_down
     }
 
     /// Returns whether the machine has ever booted.

@@ -5,7 +5,7 @@ use plan::config::MirrorConfig;
 use plan::trace::Blocked;
 use plan::{HostId, Plan};
 
-use super::ClusterView;
+use super::ClusterState;
 
 /// One member of a group or one transactional producer, with one topic that it writes.
 #[derive(Debug, Clone)]
@@ -44,7 +44,7 @@ impl Writer {
     }
 }
 
-impl ClusterView {
+impl ClusterState {
     /// Returns whether the application on this host writes what it has read.
     pub(super) fn is_transforming(&self, host: HostId) -> bool {
         self.writers.iter().any(|one| one.host == host)

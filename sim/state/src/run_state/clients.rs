@@ -1,14 +1,17 @@
 //! What clients have sent and read.
 
+use std::sync::Arc;
+
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{ExternalEvent, HistoryEvent, StreamEvent};
+use plan::trace::Blocked;
+use scenarios::model::NodeState;
 
-use super::{ClusterView, OperatorResult};
-use crate::nemesis::Change;
+use super::{Change, ClusterState, OperatorResult};
 
-impl ClusterView {
+impl ClusterState {
     /// Returns whether an external client has sent a request with this `client.id`.
     pub fn has_external_client(&self, client_id: &str) -> bool {
         self.external_clients.contains(client_id)
@@ -114,6 +117,39 @@ impl ClusterView {
             | HistoryEvent::EndOffset { .. } => return Change::NONE,
         }
         Change::CLIENTS
+    }
+
+    /// Sets the clients, groups and partitions that the end of the run does not wait for: those blocked
+    /// permanently (index 0), and those blocked at present (index 1).
+    pub fn set_blocked(&mut self, blocked: [Blocked; 2]) {
+        if self.blocked != blocked {
+            self.blocked = blocked;
+            self.change = self.change.union(Change::CLIENTS);
+        }
+    }
+
+    /// Returns the clients that have records or a transaction in flight and are not blocked.
+    pub fn busy_clients(&self, blocked: &Blocked) -> impl Iterator<Item = HostId> {
+        let busy =
+            self.in_flight.iter().filter(|(host, records)| **records > 0 && !blocked.clients.contains(host));
+        busy.map(|(host, _)| *host)
+    }
+
+    /// Returns the transactions that will complete and have not yet.
+    pub fn incomplete_transactions(&self, blocked: &Blocked) -> impl Iterator<Item = &Arc<str>> {
+        self.transactions.keys().filter(|id| !self.is_transaction_blocked(id, blocked))
+    }
+
+    /// Returns whether a consumer must read its partitions to their end before the run can end.
+    pub fn is_awaited(&self, reader: HostId, blocked: &Blocked) -> bool {
+        let is_global_thread =
+            || self.reads.iter().any(|reads| reads.host == reader && reads.is_global_thread);
+        !(blocked.clients.contains(&reader) || self.state(reader) == NodeState::Down && is_global_thread())
+    }
+
+    /// Returns the name of a host.
+    pub fn name(&self, host: HostId) -> &str {
+        &self.names[host.0 as usize]
     }
 
     fn count_sent(&mut self, host: HostId, records: u64) {

@@ -10,8 +10,7 @@ use plan::history::{ExternalEvent, HistoryEvent};
 use plan::trace::EventData;
 use scenarios::model::Measure;
 
-use super::ClusterView;
-use crate::nemesis::Change;
+use super::{Change, ClusterState};
 
 /// The state of one group, as its coordinator has committed it and its clients have seen it.
 #[derive(Debug, Clone, Default)]
@@ -162,14 +161,14 @@ impl GroupStates {
     }
 }
 
-impl ClusterView {
+impl ClusterState {
     /// Returns every group with its id. There are none unless the plan has external clients or a condition on a
     /// group.
     pub fn groups(&self) -> impl Iterator<Item = (&Arc<str>, &GroupState)> {
         self.group_states.iter().flat_map(|all| &all.groups)
     }
 
-    /// Returns one of [`ClusterView::groups`].
+    /// Returns one of [`ClusterState::groups`].
     pub fn group(&self, id: &str) -> Option<&GroupState> {
         self.group_states.as_ref()?.groups.get(id)
     }

@@ -1,23 +1,21 @@
 //! The progress of a migration to KRaft, as an operator sees it in logs and metrics.
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::VecMap;
 use broker::ids::NodeId;
 use broker::metadata::ZkMigrationState;
 use broker::trace::Observation;
 use broker::zk::ZkModeEvent;
 use broker::zk::migration::{DriverState, MigrationEvent};
-use plan::trace::{EventData, Migration, StopKind, WorldEvent};
+use plan::trace::{EventData, StopKind, WorldEvent};
 use plan::{HostId, Plan};
 
-use super::ClusterView;
-use crate::nemesis::Change;
+use super::{Change, ClusterState};
+use crate::cluster::Migration;
 
 /// What the processes of a migration have logged. It stays empty in a run without one.
 #[derive(Debug, Clone, Default)]
 pub(super) struct MigrationLogs {
     controllers: Vec<HostId>,
-    /// The brokers whose process has completed its startup.
-    started: VecSet<HostId>,
     drivers: VecMap<HostId, DriverState>,
     awaited_brokers: Vec<NodeId>,
 }
@@ -32,10 +30,9 @@ impl MigrationLogs {
             EventData::Node(Observation::ZkMode(ZkModeEvent::TopicIdRefused { .. })) => {}
             _ if self.controllers.is_empty() => return Change::NONE,
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
-                self.started.remove(&host);
                 self.drivers.remove(&host);
             }
-            EventData::Node(Observation::BrokerState { state: "running" }) => _ = self.started.insert(host),
+            EventData::Node(Observation::BrokerState { state: "running" }) => {}
             EventData::Node(Observation::ZkMode(ZkModeEvent::Migration(event))) => match event {
                 MigrationEvent::State(state) => _ = self.drivers.insert(host, *state),
                 MigrationEvent::WaitsForBrokers(brokers) => self.awaited_brokers.clone_from(brokers),
@@ -48,7 +45,7 @@ impl MigrationLogs {
     }
 }
 
-impl ClusterView {
+impl ClusterState {
     /// Returns the state of the migration.
     pub fn migration(&self) -> &Migration {
         self.cluster.migration()
@@ -56,7 +53,7 @@ impl ClusterView {
 
     /// Returns whether a node of a migration has completed its startup. A controller has none to complete.
     pub fn has_started(&self, host: HostId) -> bool {
-        self.migration_logs.started.contains(&host) || self.migration_logs.controllers.contains(&host)
+        self.cluster.has_started(host) || self.migration_logs.controllers.contains(&host)
     }
 
     /// Returns whether a host is a controller of a migration that is not provisioned.

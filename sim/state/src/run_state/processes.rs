@@ -6,18 +6,13 @@ use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::HostState;
 
-use super::ClusterView;
+use super::ClusterState;
 
 fn is_completing_reassignment(state: &PartitionSnapshot) -> bool {
     !(state.adding.is_empty() && state.removing.is_empty()) && state.has_targets_in_sync()
 }
 
-impl ClusterView {
-    /// Returns whether a broker has begun a controlled shutdown and not exited yet.
-    pub fn is_shutting_down(&self, host: HostId) -> bool {
-        self.shutting_down.contains(&host)
-    }
-
+impl ClusterState {
     /// Returns whether a broker is in the ISR of all its partitions, or a member has joined its group.
     pub fn is_ready(&self, host: HostId) -> bool {
         match self.node_of(host) {
@@ -91,7 +86,7 @@ impl ClusterView {
 
     /// Returns whether a partition has a leader and its ISR is as complete as the nodes that are out of service
     /// allow. `replicas` is the expected replica count. Also true if the partition can never have a leader.
-    pub(super) fn has_best_isr(
+    pub fn has_best_isr(
         &self,
         partition: &TopicPartition,
         state: &PartitionSnapshot,

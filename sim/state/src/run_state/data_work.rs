@@ -5,11 +5,11 @@ use broker::trace::{Load, Observation};
 use plan::HostId;
 use plan::trace::{EventData, WorldEvent};
 
-use crate::nemesis::Change;
+use super::Change;
 
 /// The loads in progress, and the use of replication throttles.
 #[derive(Debug, Clone, Default)]
-pub(in crate::nemesis) struct DataWork {
+pub struct DataWork {
     loads: VecSet<(HostId, Load)>,
     /// How often each broker has reported that it throttles a replica.
     pub throttled: VecMap<HostId, u64>,

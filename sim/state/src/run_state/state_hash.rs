@@ -2,14 +2,15 @@
 
 use std::hash::{Hash, Hasher};
 
+use broker::collections::VecSet;
 use plan::HostId;
 
-use super::ClusterView;
+use super::ClusterState;
 
 /// The cap on record counts and lags in the state hash; larger values hash the same.
 const MAX_COUNT: i64 = 3;
 
-impl ClusterView {
+impl ClusterState {
     /// Hashes the state that determines what can happen next: machine states, leaders, ISRs and the lag of
     /// each replica, consumer and share group, but no absolute offset, epoch or time. Messages in flight
     /// (`Control::in_flight_messages`) and unsynced data are excluded, so states with equal hashes may still
@@ -22,7 +23,8 @@ impl ClusterView {
         for (node, _) in self.cluster.nodes() {
             (self.cluster.is_fenced(node), self.cluster.has_stale_registration(node)).hash(hasher);
         }
-        self.shutting_down.hash(hasher);
+        let hosts = self.cluster.nodes().map(|(_, host)| host);
+        VecSet::from_iter(hosts.filter(|host| self.cluster.is_shutting_down(*host))).hash(hasher);
         self.recovering.hash(hasher);
         self.cluster.controller().hash(hasher);
         self.voters.1.hash(hasher);

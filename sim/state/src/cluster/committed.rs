@@ -2,9 +2,10 @@
 
 use broker::ids::Offset;
 use broker::trace::Observation;
+use plan::HostId;
+use plan::trace::EventData;
 
-use super::{EventData, Migration};
-use crate::HostId;
+use super::Migration;
 
 /// What a report of a committed metadata record means.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

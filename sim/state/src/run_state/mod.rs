@@ -4,25 +4,22 @@
 //! |---|---|
 //! | `applications.rs` | what applications with their own code have left to do |
 //! | `clients.rs` | what clients have sent and read |
-//! | `distance.rs` | how close the cluster is to losing committed records |
 //! | `groups.rs` | the members, committed offsets and lag of groups |
 //! | `migration.rs` | the progress of a migration to KRaft |
 //! | `processes.rs` | hosts that stay out of service, and the work that clients have left |
 //! | `queries.rs` | queries |
-//! | `settled.rs` | whether the cluster is healthy and all records are read |
 //! | `shares.rs` | how far share groups have got |
 //! | `state_hash.rs` | a hash of the state that ignores absolute offsets, epochs and times |
 //! | `writers.rs` | the read-process-write applications and transactional producers |
 
 mod applications;
+mod change;
 mod clients;
 mod data_work;
-mod distance;
 mod groups;
 mod migration;
 mod processes;
 mod queries;
-mod settled;
 mod shares;
 mod state_hash;
 mod writers;
@@ -43,38 +40,22 @@ use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 use scenarios::model::FaultType;
 
+use crate::cluster::ReplicaOffsets;
+
+pub use self::change::Change;
 pub use self::groups::GroupState;
-use plan::trace::{
-    Blocked, Cluster, Commit, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent,
-};
+use plan::trace::{Blocked, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
 use plan::{HostId, Plan};
 
 use self::migration::MigrationLogs;
-use self::settled::LastUnsettled;
 use self::writers::Writer;
-use super::Change;
-use crate::world::Control;
+use crate::cluster::{Cluster, Commit};
 
 /// The committed state of one partition.
 #[derive(Debug, Clone)]
-struct Partition {
-    log: LogId,
-    state: PartitionSnapshot,
-}
-
-/// One replica's log.
-#[derive(Debug, Clone, Copy, Default, Hash)]
-struct Replica {
-    high_watermark: Offset,
-    log_end: Offset,
-    /// The offset up to which the log was last flushed.
-    flushed: Offset,
-    /// The highest high watermark that the replica ever had.
-    committed: Offset,
-    /// The first offset of an open transaction.
-    first_unstable_offset: Option<Offset>,
-    /// The epoch in which the replica believes that it is the leader.
-    leads: Option<LeaderEpoch>,
+pub struct Partition {
+    pub log: LogId,
+    pub state: PartitionSnapshot,
 }
 
 /// The result of one operator task.
@@ -100,29 +81,32 @@ struct ConsumerReads {
 
 /// A consumer group. A partition counts as read when any member has read it.
 #[derive(Debug, Clone)]
-struct GroupReads {
-    name: String,
-    members: VecSet<HostId>,
-    topics: VecSet<String>,
+pub struct GroupReads {
+    pub name: String,
+    pub members: VecSet<HostId>,
+    pub topics: VecSet<String>,
 }
 
 /// The cluster state that conditions and targets refer to. Metadata is what the quorum has committed.
 #[derive(Debug, Clone)]
-pub struct ClusterView {
+pub struct ClusterState {
     /// The remote segments of each tiered log.
     pub remote_segments: VecMap<LogId, RemoteSegments>,
     /// The host names.
     names: Vec<String>,
-    cluster: Cluster,
+    /// The hosts, brokers and controllers.
+    pub cluster: Cluster,
     migration_logs: MigrationLogs,
     /// Whether the last event was the first report of a committed metadata record.
     is_new_metadata: bool,
     /// The expected partitions and their replica counts: those of the plan, as changed by the operator since.
-    expected: VecMap<TopicPartition, usize>,
+    pub expected: VecMap<TopicPartition, usize>,
     topics: VecSet<String>,
     reads: Vec<ConsumerReads>,
-    readers: Vec<(HostId, TopicPartition)>,
-    groups: Vec<GroupReads>,
+    /// Each consumer without a group, with each partition that it must read.
+    pub readers: Vec<(HostId, TopicPartition)>,
+    /// The consumer groups of the plan.
+    pub groups: Vec<GroupReads>,
     share_groups: BTreeMap<String, shares::ShareProgress>,
     group_states: Option<groups::GroupStates>,
     /// Whether topics that the plan lacks must be healthy too, because external clients or MirrorMaker can create them.
@@ -131,8 +115,6 @@ pub struct ClusterView {
     has_mirrors: bool,
     /// The `client.id`s with which external clients have sent a request.
     external_clients: VecSet<Arc<str>>,
-    /// The brokers that have reported since their start that they serve clients.
-    serving: VecSet<HostId>,
     /// The partitions in each broker's metadata cache, in ZooKeeper mode and if there are external clients.
     cached: VecSet<(HostId, TopicPartition)>,
     writers: Vec<Writer>,
@@ -148,9 +130,8 @@ pub struct ClusterView {
     /// The number of records that each producer with a `records` limit has passed to `send`, unless a fault has
     /// shut it down.
     sent: VecMap<HostId, u64>,
-    partitions: VecMap<TopicPartition, Partition>,
-    /// Brokers that are requesting controlled shutdown.
-    shutting_down: VecSet<HostId>,
+    /// The committed state of each partition.
+    pub partitions: VecMap<TopicPartition, Partition>,
     /// The newest epoch of the metadata quorum that any node is in.
     quorum_epoch: LeaderEpoch,
     /// Whether a quorum leader lacks committed metadata, in which case there is nothing left to wait for.
@@ -162,7 +143,8 @@ pub struct ClusterView {
     voters: (Offset, Vec<NodeId>),
     /// The voter set that each node knows, which may not be committed yet.
     known_voters: VecMap<HostId, (Offset, Vec<NodeId>)>,
-    replicas: VecMap<TopicPartition, Vec<Replica>>,
+    /// The replicas of each partition, indexed by host.
+    pub replicas: VecMap<TopicPartition, Vec<ReplicaOffsets>>,
     acked: VecMap<String, u64>,
     acked_total: u64,
     acked_at_fault: VecMap<String, u64>,
@@ -171,12 +153,12 @@ pub struct ClusterView {
     in_flight: VecMap<HostId, u64>,
     /// The clients, groups and partitions that cannot make progress for a known cause: permanently (index 0),
     /// and at present (index 1).
-    blocked: [Blocked; 2],
+    pub blocked: [Blocked; 2],
     /// Transactions that are open, or whose markers are not all written, each with the partitions that get a marker
     /// once its outcome is decided.
     transactions: VecMap<Arc<str>, Vec<TopicPartition>>,
     /// For each partition, the offset at which each consumer last caught up.
-    caught_up: BTreeMap<TopicPartition, VecMap<HostId, Offset>>,
+    pub caught_up: BTreeMap<TopicPartition, VecMap<HostId, Offset>>,
     /// The topic id that each client associates with each topic name.
     known: VecMap<HostId, VecMap<String, TopicId>>,
     /// The current assignment of each group member.
@@ -184,7 +166,7 @@ pub struct ClusterView {
     /// Whether each group member has received an assignment, which may be empty, since it started.
     has_joined: VecMap<HostId, bool>,
     /// The last error with which the coordinator refused each member that kept trying to join.
-    pub(super) refusals: VecMap<HostId, String>,
+    pub refusals: VecMap<HostId, String>,
     /// The group members whose applications take simulated time to process records.
     workers: VecSet<HostId>,
     /// The `workers` that have not finished the records of their last poll.
@@ -193,10 +175,8 @@ pub struct ClusterView {
     farthest: VecMap<TopicPartition, VecMap<HostId, Offset>>,
     /// A progress counter: increases when records are newly processed, written, read or replicated.
     progress_count: u64,
-    pub(super) data_work: data_work::DataWork,
-    /// The partitions and consumers that last kept the cluster from being healthy and fully read. They are
-    /// checked first, because among thousands of partitions the same one usually fails again.
-    last_unsettled: LastUnsettled,
+    /// The loads and throttles of brokers.
+    pub data_work: data_work::DataWork,
     change: Change,
 }
 
@@ -252,9 +232,9 @@ fn groups_of(plan: &Plan) -> Vec<GroupReads> {
     groups
 }
 
-impl ClusterView {
+impl ClusterState {
     /// Creates the view of a world in which nothing has happened yet.
-    pub fn new(plan: &Plan) -> ClusterView {
+    pub fn new(plan: &Plan) -> ClusterState {
         let mut expected = VecMap::new();
         for topic in &plan.topics {
             for partition in 0..topic.partitions {
@@ -280,7 +260,7 @@ impl ClusterView {
             readers.extend(of_it.map(|partition| (own.host, partition.clone())));
         }
         let groups = groups_of(plan);
-        ClusterView {
+        ClusterState {
             names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
             cluster: Cluster::new(plan.hosts.iter().map(|host| &host.kind)),
             migration_logs: MigrationLogs::new(plan),
@@ -290,7 +270,6 @@ impl ClusterView {
             reads,
             readers,
             remote_segments: VecMap::new(),
-            last_unsettled: LastUnsettled::new(groups.len()),
             groups,
             share_groups: plan
                 .share_groups
@@ -303,7 +282,6 @@ impl ClusterView {
             expects_all_topics: !plan.external_hosts.is_empty() || plan.has_other_clusters(),
             has_mirrors: plan.has_other_clusters(),
             external_clients: VecSet::new(),
-            serving: VecSet::new(),
             cached: VecSet::new(),
             writers: Writer::members(plan),
             transactional_producers: Writer::standalone(plan),
@@ -320,7 +298,6 @@ impl ClusterView {
                 .map(|one| (one.host, 0))
                 .collect(),
             partitions: VecMap::new(),
-            shutting_down: VecSet::new(),
             quorum_epoch: 0,
             is_metadata_lost: false,
             recovering: VecMap::new(),
@@ -378,9 +355,10 @@ impl ClusterView {
         self.change = self.change.union(change).union(work).union(logs).union(groups);
     }
 
-    fn replica(&mut self, host: HostId, log: &LogId) -> &mut Replica {
+    fn replica(&mut self, host: HostId, log: &LogId) -> &mut ReplicaOffsets {
         let hosts = self.names.len();
-        let replicas = self.replicas.get_or_insert_with(&log.partition, || vec![Replica::default(); hosts]);
+        let replicas =
+            self.replicas.get_or_insert_with(&log.partition, || vec![ReplicaOffsets::default(); hosts]);
         &mut replicas[host.0 as usize]
     }
 
@@ -391,23 +369,15 @@ impl ClusterView {
             Observation::LogOpened { log, .. } | Observation::LogDeleted { log } if self.is_replaced(log) => {
                 return Change::NONE;
             }
-            Observation::LogOpened { log, log_end, high_watermark, .. } => {
-                let (replica, high_watermark) = (self.replica(host, log), *high_watermark);
-                *replica = Replica {
-                    high_watermark,
-                    log_end: *log_end,
-                    first_unstable_offset: None,
-                    leads: None,
-                    ..*replica
-                };
-            }
-            Observation::LogCreated { log } | Observation::LogDeleted { log } => {
-                let replica = self.replica(host, log);
-                *replica = Replica { committed: replica.committed, ..Replica::default() };
-            }
-            Observation::BrokerState { state: SHUTTING_DOWN } => _ = self.shutting_down.insert(host),
+            Observation::LogOpened { log, .. }
+            | Observation::LogCreated { log }
+            | Observation::LogDeleted { log }
+            | Observation::BecameLeader { log, .. }
+            | Observation::Appended { log, .. }
+            | Observation::Truncated { log, .. }
+            | Observation::FirstUndecided { log, .. } => self.replica(host, log).observe(observation),
+            Observation::BrokerState { state: SHUTTING_DOWN } => {}
             Observation::BrokerState { state: "running" } => {
-                self.serving.insert(host);
                 // Only a served cluster waits for this.
                 return if self.expects_all_topics { Change::HOSTS } else { Change::NONE };
             }
@@ -420,33 +390,18 @@ impl ClusterView {
                 }
                 self.is_metadata_lost |= self.lacks_committed(host, &LogId::metadata());
             }
-            Observation::BecameLeader { log, leader_epoch, .. } => {
-                self.replica(host, log).leads = Some(*leader_epoch);
-            }
-            Observation::Appended { log, batch, .. } => {
-                self.replica(host, log).log_end = batch.last_offset + 1
-            }
-            Observation::Truncated { log, to, .. } => {
+            Observation::HighWatermark { log, to, leader, .. } => {
                 let replica = self.replica(host, log);
-                replica.log_end = *to;
-                replica.high_watermark = replica.high_watermark.min(*to);
-            }
-            Observation::HighWatermark { log, to, log_end, leader, .. } => {
-                let replica = self.replica(host, log);
-                (replica.high_watermark, replica.log_end) = (*to, *log_end);
                 let is_further = replica.committed < *to;
-                replica.committed = replica.committed.max(*to);
+                replica.observe(observation);
                 self.progress_count += u64::from(is_further && leader.is_none() && self.is_finite(log));
                 if log.is_metadata() {
                     return Change::OFFSETS.union(self.commit_voters(host, *to));
                 }
             }
-            Observation::Flushed { log, up_to } => {
-                self.replica(host, log).flushed = *up_to;
+            Observation::Flushed { log, .. } => {
+                self.replica(host, log).observe(observation);
                 return Change::NONE;
-            }
-            Observation::FirstUndecided { log, offset } => {
-                self.replica(host, log).first_unstable_offset = *offset
             }
             Observation::VotersChanged { offset, voters } => {
                 self.known_voters.insert(host, (*offset, voters.clone()));
@@ -543,16 +498,7 @@ impl ClusterView {
                 let lost: Vec<TopicPartition> = lost.map(|(partition, _)| partition.clone()).collect();
                 lost.iter().for_each(|partition| self.mark_no_eligible_leader(partition));
             }
-            MetadataEvent::FeatureChanged { .. }
-            | MetadataEvent::BrokerRegistered { .. }
-            | MetadataEvent::BrokerUnregistered { .. }
-            | MetadataEvent::BrokerFenced { .. }
-            | MetadataEvent::BrokerUnfenced { .. }
-            | MetadataEvent::TopicCreated { .. }
-            | MetadataEvent::ProducerIdsAllocated { .. }
-            | MetadataEvent::MigrationStateChanged { .. }
-            | MetadataEvent::BrokerShuttingDown { .. }
-            | MetadataEvent::ConfigChanged { .. } => {}
+            _ => {}
         }
         Change::METADATA
     }
@@ -572,7 +518,7 @@ impl ClusterView {
 
     /// Forgets the crashes of brokers that have fully recovered.
     fn forget_recovered(&mut self) {
-        let is_recovered = |view: &ClusterView, node: NodeId| {
+        let is_recovered = |view: &ClusterState, node: NodeId| {
             let is_in =
                 |state: &PartitionSnapshot| !state.replicas.contains(&node) || state.isr.contains(&node);
             view.host_of(node)
@@ -634,7 +580,7 @@ impl ClusterView {
     }
 
     /// Returns the offset at which a consumer last caught up with a partition.
-    fn caught_up_offset(&self, host: HostId, partition: &TopicPartition) -> Offset {
+    pub fn caught_up_offset(&self, host: HostId, partition: &TopicPartition) -> Offset {
         self.caught_up.get(partition).and_then(|readers| readers.get(&host)).copied().unwrap_or(0)
     }
 
@@ -725,7 +671,6 @@ impl ClusterView {
     const HOST_CHANGE: Change = Change::HOSTS.union(Change::METADATA).union(Change::CLIENTS);
 
     fn on_host_down(&mut self, host: HostId) {
-        self.shutting_down.remove(&host);
         self.busy_workers.remove(&host);
         self.has_joined.get_mut(&host).into_iter().for_each(|has_joined| *has_joined = false);
         // Stop waiting for the records that a dead client had in flight.
@@ -735,9 +680,9 @@ impl ClusterView {
 
     /// Reads the machine states directly. Faults take effect before their events arrive, and a fault that
     /// fires in the same event must not treat a crashed leader as running.
-    pub fn refresh_host_states(&mut self, control: &dyn Control) {
+    pub fn refresh_host_states(&mut self, state_of: impl Fn(HostId) -> HostState) {
         for host in (0..self.names.len()).map(|index| HostId(index as u32)) {
-            let state = control.state(host);
+            let state = state_of(host);
             if state == self.cluster.state(host) {
                 continue;
             }

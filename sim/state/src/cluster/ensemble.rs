@@ -4,8 +4,7 @@
 use broker::collections::{VecMap, VecSet};
 use broker::ids::Offset;
 use broker::zookeeper::{ServerRole, SessionId, ZooKeeperEvent, Zxid};
-
-use crate::HostId;
+use plan::HostId;
 
 /// Returns the offset of the first committed metadata record of a ZooKeeper transaction. Offsets are unique
 /// for up to 65,536 records in each transaction, and 2^28 transactions in each epoch.
