@@ -16,6 +16,7 @@ use crate::log::LogDir;
 use crate::tiered::ObjectStore;
 use crate::time::Duration;
 use crate::trace::Observation;
+use crate::wire::ClientError;
 
 /// A connection as one side sees it. The two ends use different ids for the same connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -172,7 +173,7 @@ pub enum Effect {
 }
 
 /// The reason why a broker, controller or client process exits.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExitReason {
     /// The process was asked to stop, and shut down cleanly.
     ControlledShutdown,
@@ -180,7 +181,13 @@ pub enum ExitReason {
     ShutdownDuringStartup,
     /// The broker was asked to stop, and could not close the logs of a failed directory. The shutdown is not clean.
     ShutdownWithFailedLogDir,
-    /// A fatal error, such as the name of a Kafka error code, with an optional explanation.
+    /// A client of Kafka or ZooKeeper has reported this error; with an optional explanation.
+    Client { error: ClientError, detail: Option<&'static str> },
+    /// The application exits when an offset commit fails, as one has with this error.
+    FailedCommit(ClientError),
+    /// A stream application cannot run, because a topic is missing, or else has the wrong partition count.
+    InvalidTopics { is_missing: bool, message: String },
+    /// Any other fatal error, with an optional explanation.
     Fatal { error: String, detail: Option<String> },
     /// An operation of a node, such as an append to a log, failed with this error.
     Failed { operation: String, error: String },
@@ -197,24 +204,36 @@ impl ExitReason {
         ExitReason::Failed { operation: operation.into(), error: error.to_string() }
     }
 
-    /// Returns the error that ended the process; `None` if it stopped on request.
-    pub fn error(&self) -> Option<&str> {
+    /// Returns an [`ExitReason::Client`] without an explanation.
+    pub fn client(error: impl Into<ClientError>) -> ExitReason {
+        ExitReason::Client { error: error.into(), detail: None }
+    }
+
+    /// Returns the error of a client that ended the process, if one did.
+    pub fn client_error(&self) -> Option<ClientError> {
         match self {
-            ExitReason::Fatal { error, .. } | ExitReason::Failed { error, .. } => Some(error),
-            ExitReason::ControlledShutdown
-            | ExitReason::ShutdownDuringStartup
-            | ExitReason::ShutdownWithFailedLogDir => None,
+            ExitReason::Client { error, .. } | ExitReason::FailedCommit(error) => Some(*error),
+            _ => None,
+        }
+    }
+
+    /// Describes the error that ended the process; `None` if it stopped on request.
+    pub fn error(&self) -> Option<String> {
+        match self {
+            ExitReason::Fatal { error, .. } | ExitReason::Failed { error, .. } => Some(error.clone()),
+            ExitReason::InvalidTopics { message, .. } => Some(message.clone()),
+            _ => self.client_error().map(|error| error.to_string()),
         }
     }
 
     /// Returns the explanation of the error, or the operation that failed.
     pub fn detail(&self) -> Option<&str> {
         match self {
+            ExitReason::Client { detail, .. } => *detail,
+            ExitReason::FailedCommit(_) => Some("an offset commit failed"),
             ExitReason::Fatal { detail, .. } => detail.as_deref(),
             ExitReason::Failed { operation, .. } => Some(operation),
-            ExitReason::ControlledShutdown
-            | ExitReason::ShutdownDuringStartup
-            | ExitReason::ShutdownWithFailedLogDir => None,
+            _ => None,
         }
     }
 }
@@ -225,9 +244,11 @@ impl fmt::Display for ExitReason {
             ExitReason::ControlledShutdown => f.write_str("controlled shutdown"),
             ExitReason::ShutdownDuringStartup => f.write_str("shutdown requested during startup"),
             ExitReason::ShutdownWithFailedLogDir => f.write_str("shutdown with a failed log directory"),
-            ExitReason::Fatal { error, detail: None } => f.write_str(error),
-            ExitReason::Fatal { error, detail: Some(detail) } => write!(f, "{error}: {detail}"),
             ExitReason::Failed { operation, error } => write!(f, "{operation}: {error}"),
+            _ => {
+                f.write_str(&self.error().unwrap_or_default())?;
+                self.detail().map_or(Ok(()), |detail| write!(f, ": {detail}"))
+            }
         }
     }
 }

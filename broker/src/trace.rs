@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::config::ThrottleSide;
 use crate::ids::*;
+use crate::io::ConnectionId;
 use crate::metadata::ResourceType;
 use crate::time::Duration;
 
@@ -322,6 +323,8 @@ pub enum QuorumRole {
 pub struct MemberSnapshot {
     /// The member id.
     pub member: Arc<str>,
+    /// Its `group.instance.id`, if it is a static member (KIP-345).
+    pub instance: Option<Arc<str>>,
     /// The member epoch, or `None` if the member has left or was removed.
     pub epoch: Option<i32>,
     /// The member's assigned partitions and those pending revocation, limited to topics that exist. A streams
@@ -621,4 +624,9 @@ pub enum Observation {
     /// The leader of a topic that accepts dead letters has appended these batches (KIP-1191). It follows their
     /// [`Observation::Appended`].
     DeadLettersAppended { log: LogId, batches: bytes::Bytes },
+
+    // ---- producer epochs ----
+    /// The coordinator has appended this epoch for the InitProducerId request on a connection. It is not committed yet.
+    /// `is_abort`: it aborts the open transaction, and the producer must ask again (TXN-3).
+    ProducerInitialized { connection: ConnectionId, producer: (ProducerId, ProducerEpoch), is_abort: bool },
 }

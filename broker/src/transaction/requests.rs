@@ -9,6 +9,7 @@ use crate::collections::VecSet;
 use crate::group::{OFFSETS_TOPIC, partition_in, partition_of};
 use crate::ids::TopicPartition;
 use crate::rpc::ReplyTo;
+use crate::trace::Observation;
 use crate::wire::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
 };
@@ -82,13 +83,16 @@ impl TransactionCoordinator {
                     // An open transaction must be aborted first, so the client has to retry.
                     _ => init_failed(client.response, ErrorCode::ConcurrentTransactions),
                 };
-                self.write(
-                    coordinator_partition,
-                    id,
-                    Some(value),
-                    Some(PendingResponse { response: done, ..client }),
-                    context,
-                );
+                let (producer, is_abort) =
+                    ((value.producer.id, value.producer.epoch), value.state != TransactionState::Empty);
+                let client = PendingResponse { response: done, ..client };
+                if self.write(coordinator_partition, id, Some(value), Some(client), context) {
+                    context.out.emit(Observation::ProducerInitialized {
+                        connection: to.connection,
+                        producer,
+                        is_abort,
+                    });
+                }
             }
         }
     }

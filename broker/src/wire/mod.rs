@@ -24,8 +24,10 @@
 mod body;
 mod bounded;
 mod capacity;
+mod client_error;
 pub mod control;
 mod error_response;
+mod first_error;
 mod frame;
 mod newer;
 mod operations;
@@ -34,7 +36,9 @@ pub mod streams;
 mod topic_ids;
 mod versioned;
 
+pub use client_error::{ClientError, REJECTIONS, error_name};
 pub use error_response::{REJECTABLE, error_response};
+pub use first_error::first_error;
 pub use frame::{
     RequestHead, WireError, decode_request, decode_response, encode_body, encode_request, encode_response,
     frame_body, unsupported_version_response,

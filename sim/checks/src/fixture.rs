@@ -11,6 +11,7 @@ use broker::trace::{
     AppendRole, BatchSummary, Election, ExpiredSegment, LeaderView, MetadataEvent, Observation,
     PartitionSnapshot, TruncationReason,
 };
+use broker::wire::{ClientError, ErrorCode};
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, HostKind, Plan, PlannedFault, PlannedHost, Seed};
@@ -512,8 +513,8 @@ impl TraceBuilder {
     }
 
     /// Makes the producer report these records as failed.
-    pub fn fail(&mut self, error: &str, values: Vec<Value>) -> &mut TraceBuilder {
-        let (partition, error) = (partition(), error.to_owned());
+    pub fn fail(&mut self, error: ClientError, values: Vec<Value>) -> &mut TraceBuilder {
+        let partition = partition();
         self.client(
             PRODUCER,
             HistoryEvent::Failed { partition, is_definite: false, error, setting: None, values },
@@ -521,8 +522,8 @@ impl TraceBuilder {
     }
 
     /// Makes a client exit with this error.
-    pub fn halt(&mut self, host: u32, error: &str) -> &mut TraceBuilder {
-        self.exit(host, ExitReason::fatal(error))
+    pub fn halt(&mut self, host: u32, error: impl Into<ClientError>) -> &mut TraceBuilder {
+        self.exit(host, ExitReason::client(error))
     }
 
     /// Records that a host's process exits.
@@ -686,7 +687,7 @@ impl TraceBuilder {
     }
 
     pub fn retry(&mut self, values: Vec<Value>) -> &mut TraceBuilder {
-        let (records, error) = ((values[0], values[values.len() - 1]), "REQUEST_TIMED_OUT".to_owned());
+        let (records, error) = ((values[0], values[values.len() - 1]), ErrorCode::RequestTimedOut.into());
         self.client(PRODUCER, HistoryEvent::Retried { partition: partition(), records, error })
     }
 

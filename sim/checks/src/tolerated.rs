@@ -101,11 +101,11 @@ impl ExplainedAnomalies {
         self.causes.insert(cause.kind());
         self.is_notable |= !anomaly.kind.is_routine();
         let Some(harm) = part.harm else { return };
-        let text = part.taint.text();
+        let reason = part.taint.text();
         let mut responsible: Vec<ContributingEvent> =
             part.taint.responsible.iter().chain(&anomaly.evidence).cloned().collect();
         if responsible.is_empty() && harm == Harm::Lost {
-            responsible.push(ContributingEvent::event(event, text.reason.clone()));
+            responsible.push(ContributingEvent::event(event, reason.clone()));
         }
         sort_by_key(&mut responsible, |one| one.event);
         let of_log = || anomaly.log.map(|log| model.log(log).id.partition.clone());
@@ -126,7 +126,7 @@ impl ExplainedAnomalies {
             records,
             event: event.event,
             at: event.at,
-            reason: text.reason + &anomaly.detail,
+            reason: reason + &anomaly.detail,
             group: cause.group().or(owner).map(str::to_owned),
             responsible,
         });

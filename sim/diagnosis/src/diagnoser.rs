@@ -5,6 +5,7 @@ use checks::measure::readers::{Reader, Stalled};
 use checks::measure::{Meter, MeterObserver, changed_log, mirrors};
 use checks::{CheckResults, Checker, Measurements, PermittedLoss};
 use reports::model::WITHIN_LIMITS;
+use reports::time::seconds;
 use state::{EndOfRun, Model};
 
 use crate::measure::{groups, recreated, shares, streams, tiered};
@@ -95,7 +96,7 @@ impl Diagnoser {
         chooser.review_stalls(measured, &mut symptoms);
         let outages = chooser.explain_outages(measured, &mut symptoms);
         let exits = exits::explain(checker.causes(), measured, &mut symptoms, model);
-        add_reasons_to_limits(results);
+        add_reason_to_limit(results, model);
         Diagnosis { remedies, outages, exits, symptoms }
     }
 
@@ -125,25 +126,21 @@ impl Diagnoser {
     }
 }
 
-/// Adds the reason for a stall to the message of the limit that it has exceeded.
-fn add_reasons_to_limits(CheckResults { findings, measurements, .. }: &mut CheckResults) {
-    let limits = findings.iter_mut().filter(|finding| finding.check == WITHIN_LIMITS);
-    for violation in limits.flat_map(|finding| &mut finding.violations) {
-        let Some(id) = &violation.group else { continue };
-        let of_share_group = measurements.share_groups.get(id).map(|group| &group.stalls);
-        let Some(stalls) = of_share_group.or(measurements.groups.get(id).map(|group| &group.stalls)) else {
-            continue;
-        };
-        for bare in measurements.readers.iter().flat_map(|reader| &reader.stalls) {
-            let explained = stalls.iter().find(|stall| {
-                (stall.kind, stall.from_us, stall.to_us) == (bare.kind, bare.from_us, bare.to_us)
-            });
-            if let Some(explained) = explained
-                && let Some(rest) = violation.summary.strip_prefix(&bare.describe(id))
-            {
-                violation.summary = explained.describe(id) + rest;
-                break;
-            }
-        }
-    }
+/// Adds the reason for a group's longest stall to the message, if that has exceeded `max_unavailable`.
+fn add_reason_to_limit(
+    CheckResults { findings, measurements, .. }: &mut CheckResults,
+    model: &Model,
+) -> Option<()> {
+    let limit = model.config().bound(WITHIN_LIMITS, "max_unavailable")?;
+    // That limit is checked first.
+    let violation =
+        findings.iter_mut().find(|finding| finding.check == WITHIN_LIMITS)?.violations.first_mut()?;
+    let id = violation.group.as_ref()?;
+    let of_share_group = measurements.share_groups.get(id).map(|group| &group.stalls);
+    let stalls = of_share_group.or(measurements.groups.get(id).map(|group| &group.stalls))?;
+    let longest = measurements.longest_outage_us();
+    let stall = stalls.iter().rfind(|stall| stall.duration_us() == longest && longest > limit)?;
+    violation.summary =
+        format!("{}, expected at most {} (max_unavailable)", stall.describe(id), seconds(limit));
+    Some(())
 }

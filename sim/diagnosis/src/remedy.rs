@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use plan::ReplicationKeys;
+use plan::{ClientNames, ReplicationKeys};
 use reports::model::{Advice, OutageCause};
 
 use crate::Suggestion;
@@ -165,7 +165,8 @@ impl Change {
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Change::Clients(name, value) | Change::Topics(name, value) | Change::Brokers(name, value) => {
+            Change::Clients(name, value) => f.write_str(&ClientNames::describe(name, value)),
+            Change::Topics(name, value) | Change::Brokers(name, value) => {
                 write!(f, "{name}={value}")
             }
             Change::Mirrors(name, value) => write!(f, "{name}={value} in MirrorMaker"),

@@ -4,7 +4,7 @@
 use std::fmt;
 
 use broker::time::Duration;
-use plan::Fix;
+use plan::{ClientRole, Fix};
 use state::Model;
 
 use crate::Change;
@@ -90,9 +90,15 @@ impl Timer {
 
     /// Returns a `request.timeout.ms` just above the default time to fence a broker, within which every fetch
     /// of the plan returns. Source: ours.
-    pub fn request(model: &Model) -> Timer {
+    pub fn request(role: ClientRole, model: &Model) -> Timer {
         let fetch = model.config().outline.fetch_waits.values().max().copied().unwrap_or_default();
-        Timer::new("request.timeout.ms", Change::Clients, 10_000).at_least(fetch * 2)
+        Timer::new(model.config().outline.names.response_timeout(role), Change::Clients, 10_000)
+            .at_least(fetch * 2)
+    }
+
+    /// Returns the same config under the name that the plan's clients have for it.
+    pub fn of_clients(self, model: &Model) -> Timer {
+        Timer { name: model.config().outline.names.name(self.name), ..self }
     }
 
     /// Returns the same config with a value of at least `min`.

@@ -1,6 +1,7 @@
 //! Tests of remedies on hand-written traces.
 
 use broker::time::Duration;
+use broker::wire::ClientError;
 use checks::fixture::{ConfigEdits, TraceBuilder, batch, config, values};
 use checks::{Checker, Measurements};
 use plan::history::Acks;
@@ -60,7 +61,7 @@ fn a_longer_timeout_is_no_remedy_for_a_deleted_topic() {
         if is_deleted {
             trace.delete_topic();
         }
-        trace.wait(5_000).fail("TimeoutException", values(3..5));
+        trace.wait(5_000).fail(ClientError::Timeout, values(3..5));
         assert_eq!(first_remedy(&trace).as_deref(), remedy);
     }
 }

@@ -63,6 +63,9 @@ impl Plan {
     /// Fails if the sampled values are inconsistent or a config is invalid.
     pub fn build(parsed: &Parsed, seed: Seed) -> Result<Plan, PlanError> {
         let mut plan = Plan::from_scenario(&parsed.scenario, &parsed.source_digest, seed)?;
+        if plan.uses_librdkafka() {
+            plan.java_names = crate::client_names::java_names(parsed);
+        }
         let every = parsed.language.checks.iter();
         plan.checks =
             btree_map(every.map(|check| (check.id.to_owned(), parsed.scenario.checks.level(check.id))));
@@ -135,6 +138,7 @@ impl Plan {
             seed,
             scenario: scenario.name.clone(),
             variant: scenario.variant.clone(),
+            java_names: Vec::new(),
             source_digest: source_digest.to_owned(),
             defects: defects(scenario)?,
             hosts,

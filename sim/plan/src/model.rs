@@ -25,6 +25,9 @@ pub struct Plan {
     pub scenario: String,
     /// The name of the scenario variant (a named set of overrides) that was applied, if any.
     pub variant: Option<String>,
+    /// The configs that a scenario with librdkafka clients sets under Java's names. Reports then use those.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub java_names: Vec<String>,
     /// Digest of the scenario's source text.
     pub source_digest: String,
     /// Names of the injected defects, sorted.

@@ -9,8 +9,8 @@ use checks::{CheckResults, Checker};
 use diagnosis::{Diagnoser, Diagnosis};
 use engine::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
 use engine::workload::{
-    consumer_misconfiguration, group_misconfiguration, possible_refusals, quorum_misconfiguration, slow_poll,
-    slow_transaction,
+    consumer_misconfiguration, group_misconfiguration, max_group_size, possible_refusals,
+    quorum_misconfiguration, slow_poll, slow_transaction,
 };
 use plan::history::Value;
 use plan::trace::{Blocked, TraceEvent};
@@ -181,6 +181,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         let group = groups.entry(member.group.clone()).or_default();
         group.add_member(member.host, &member.topics);
         group.is_static |= member.is_static;
+        group.max_size = max_group_size(plan, member) as usize;
         group.refusals.extend(possible_refusals(plan, member).into_iter().map(|error| (member.host, error)));
         // A transform has processed a record only once its transaction commits.
         group.has_processing_time = member.processing.is_some() && member.transform.is_none();

@@ -188,7 +188,6 @@ fn produce(plan: &Plan, producer: &PlannedProducer) -> ProduceLoad {
         resends: producer.resends,
         exit: producer.exit,
         transactions: producer.transactions,
-        shares_transactional_id: plan.shared_transactional_id(producer).is_some(),
         checkpoint: Default::default(),
         start_at: Instant::ZERO,
         gauge: Gauge::default(),

@@ -91,7 +91,7 @@ impl RunStats {
         other
             .errors
             .iter()
-            .for_each(|(error, count)| *self.errors.entry(error.clone()).or_default() += count);
+            .for_each(|(error, count)| *self.errors.entry(error.to_string()).or_default() += count);
     }
 
     /// Returns the delays of a run that ended at `end`, in chronological order.
@@ -200,13 +200,13 @@ impl RunStats {
                     true => self.failed += values.len() as u64,
                     false => self.unknown.extend(values),
                 }
-                *self.errors.entry(error.clone()).or_default() += values.len() as u64;
+                *self.errors.entry(error.to_string()).or_default() += values.len() as u64;
             }
             HistoryEvent::Blocked { time } => self.blocked += *time,
             HistoryEvent::Refused { error, .. } => {
                 self.produced += 1;
                 self.failed += 1;
-                *self.errors.entry(error.clone()).or_default() += 1;
+                *self.errors.entry(error.to_string()).or_default() += 1;
             }
             HistoryEvent::Polled { records, .. }
             | HistoryEvent::Share(ShareMemberEvent::Polled { records, .. }) => {
@@ -235,10 +235,7 @@ impl RunStats {
             | HistoryEvent::TransactionCheckpointed
             | HistoryEvent::Bootstrap { .. }
             | HistoryEvent::BrokersKnown { .. }
-            | HistoryEvent::EpochRequested
-            | HistoryEvent::EpochRequestTimedOut
             | HistoryEvent::ProducerReplaced { .. }
-            | HistoryEvent::EpochReceived { .. }
             | HistoryEvent::JoinRefused { .. }
             | HistoryEvent::CommitFailed { .. }
             | HistoryEvent::AutoCommitStarted { .. }

@@ -6,7 +6,7 @@ use super::Failure;
 use super::batch::Item;
 use super::screen::Screen;
 use crate::remedies::{self, AdvisedSettings};
-use crate::report::{OwnNames, ScenarioSource, report};
+use crate::report::{ScenarioSource, report};
 use crate::run::{RunOptions, RunSetup, simulate};
 
 /// The number of reruns without `--reruns`.
@@ -29,16 +29,12 @@ pub(super) fn print(
     screen: &Screen,
 ) -> Result<(), Failure> {
     let (style, mut tried) = (screen.style(false), 0);
-    let names = OwnNames::of(&item.origin.parsed, &item.plan);
     for AdvisedSettings { text, changes } in advice.iter().take(limit) {
         let Ok((parsed, plan)) = remedies::apply(&item.origin.parsed, &item.plan, changes) else { continue };
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
-        let mut rerun =
-            report(&outcome, &ScenarioSource { parsed, path: item.origin.path.clone(), until: None });
-        names.translate(&mut rerun);
+        let rerun = report(&outcome, &ScenarioSource { parsed, path: item.origin.path.clone(), until: None });
         let separator = if tried == 0 { "\n" } else { "" };
-        screen
-            .print(&format!("{separator}{}", render::rerun(&names.text(text), &rerun, original, &style)))?;
+        screen.print(&format!("{separator}{}", render::rerun(text, &rerun, original, &style)))?;
         tried += 1;
     }
     if limit > 0 && advice.len() > limit {

@@ -108,7 +108,7 @@ impl<'a> Recorder<'a> {
                 }
             }
             HistoryEvent::Failed { partition, is_definite, error, values, .. } => {
-                let line = json!({"ty": if is_definite { "fail" } else { "info" }, "err": error});
+                let line = json!({"ty": if is_definite { "fail" } else { "info" }, "err": error.to_string()});
                 values.into_iter().for_each(|value| {
                     self.on_send_result(&process_name, &planned(&partition), None, value, line.clone())
                 });

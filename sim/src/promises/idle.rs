@@ -28,7 +28,11 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "may expire while the producer waits on dropped idle connections, even without a fault",
         setting: |log| {
             let (dropped, config) = (log.writer.dropped_connections.as_ref()?, &log.writer.config);
-            let limit = format!("delivery.timeout.ms={} with ", config.delivery_timeout.as_millis());
+            let limit = format!(
+                "{}={} with ",
+                log.writer.names.name("delivery.timeout.ms"),
+                config.delivery_timeout.as_millis()
+            );
             (config.acks != Acks::None && config.delivery_timeout <= dropped.wait)
                 .then(|| dropped.setting(&limit))
         },

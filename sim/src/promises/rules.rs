@@ -523,6 +523,7 @@ fn resent_after_timeout(log: &Log) -> Option<Setting> {
     let (own, default) = (log.writer.config.delivery_timeout, ProducerConfig::default().delivery_timeout);
     let ms = own.as_micros() / 1_000;
     let is_early = log.writer.resends && own < default;
-    let because = format!("delivery.timeout.ms={ms} in an application that resends failed records");
-    is_early.then(|| with_remedy(because, format!("delivery.timeout.ms={}", default.as_micros() / 1_000)))
+    let name = log.writer.names.name("delivery.timeout.ms");
+    let because = format!("{name}={ms} in an application that resends failed records");
+    is_early.then(|| with_remedy(because, format!("{name}={}", default.as_micros() / 1_000)))
 }

@@ -5,6 +5,7 @@ use broker::group::OFFSETS_TOPIC;
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, find_feature};
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use plan::ClientNames;
 use scenarios::model::{ConfigMap, DiskMode, FaultAction, OnFailure};
 
 use super::idle::DroppedConnections;
@@ -26,6 +27,8 @@ pub(super) struct Writer {
     pub config: ProducerConfig,
     /// Whether the application resends records whose delivery failed.
     pub resends: bool,
+    /// The names of its configs.
+    pub names: ClientNames,
     /// `transactional.id`, if another producer has it too.
     pub shared_transactional_id: Option<String>,
     /// `transaction.timeout.ms`, if a checkpointed transaction can time out during a failover.
@@ -49,6 +52,7 @@ impl Writer {
                 // An invalid config is rejected when the client is created.
                 config: producer.config.typed().clone(),
                 resends: producer.resends,
+                names: ClientNames::of(plan),
                 shared_transactional_id: plan.shared_transactional_id(producer).map(str::to_owned),
                 short_transaction_timeout: recovery::short_transaction_timeout(plan, producer),
                 raisable_transaction_timeout: recovery::raisable_transaction_timeout(plan, producer),

@@ -104,9 +104,9 @@ impl<'a> Editor<'a> {
 
     fn apply(&mut self, change: &Change) {
         match change {
-            Change::Clients(name @ "request.timeout.ms", value) => {
+            Change::Clients("request.timeout.ms" | "socket.timeout.ms", value) => {
                 // librdkafka waits for a response for `socket.timeout.ms`.
-                [*name, "socket.timeout.ms"]
+                ["request.timeout.ms", "socket.timeout.ms"]
                     .iter()
                     .for_each(|one| self.set_in_all(&CLIENT_TABLES, one, &typed(value)))
             }

@@ -29,7 +29,6 @@ use scenarios::catalogue::Section;
 use scenarios::model::ExpectedVerdict;
 
 pub(crate) use findings::{node, step};
-pub(crate) use librdkafka::OwnNames;
 pub use origin::ScenarioSource;
 pub(crate) use trace::metadata_record;
 pub use trace::{TraceLevel, TracePrinter};
@@ -85,7 +84,7 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.clients = clients(outcome);
     report.coverage = findings::coverage(outcome);
     report.config = config(origin);
-    let names = OwnNames::of(&origin.parsed, plan).translate(&mut report);
+    let names = librdkafka::own_names(outcome);
     report.warnings = names.into_iter().chain(warnings::of(outcome, origin)).collect();
     if !report.fingerprint.last.is_empty() {
         report.reproduce = origin.reproduce(seed, stop_event(&report));

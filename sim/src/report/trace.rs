@@ -10,6 +10,7 @@ use broker::trace::{
 };
 use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
+use plan::trace::CoordinatorError;
 use reports::model::Step;
 use state::cluster::{Commit, CommittedMetadata};
 
@@ -124,7 +125,7 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
         WorldEvent::MessageDropped { fault, message, from, to } => {
             format!("fault {fault} drops: {message}, {} -> {}", plan.host_name(*from), plan.host_name(*to))
         }
-        WorldEvent::ErrorInjected { fault, api, error, is_applied, broker } => {
+        WorldEvent::ErrorInjected { fault, api, error, is_applied, broker, .. } => {
             let (broker, applied) =
                 (plan.host_name(*broker), if *is_applied { "applied" } else { "not applied" });
             format!("fault {fault} answers {api:?} with {error}; {applied} by {broker}")
@@ -134,8 +135,14 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
             plan.host_name(*broker)
         ),
         WorldEvent::DroppedConnectionClosed { .. } => "closes the dropped connection".to_owned(),
-        WorldEvent::LateInitProducerId { broker, .. } => {
-            format!("its InitProducerId request on a closed connection reaches {}", plan.host_name(*broker))
+        WorldEvent::InitProducerIdArrived { transactional_id, broker, .. } => {
+            return (
+                Debug,
+                format!("its InitProducerId for {transactional_id} reaches {}", plan.host_name(*broker)),
+            );
+        }
+        WorldEvent::ErrorReceived(CoordinatorError { broker, api, error, .. }) => {
+            return (Debug, format!("{} answers {api:?} with {error}", plan.host_name(*broker)));
         }
         WorldEvent::FaultHealed { id, n } => format!("fault {id}#{n} ends"),
         WorldEvent::OutOfService { .. } => "stays out of service".to_owned(),
@@ -282,6 +289,9 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         }
         Observation::SessionExpired { group } => {
             (Debug, format!("group {group}: a member's session expired"))
+        }
+        Observation::ProducerInitialized { producer: (id, epoch), .. } => {
+            (Debug, format!("initialises producer {id} in epoch {epoch}"))
         }
         Observation::TransactionTimedOut { transactional_id } => {
             (Info, format!("transaction {transactional_id} exceeded transaction.timeout.ms"))
@@ -538,14 +548,9 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
             (Info, format!("knows only brokers {}", ids.join(", ")))
         }
         HistoryEvent::Bootstrap { is_done: false } => (Info, "falls back to bootstrap.servers".to_owned()),
-        HistoryEvent::EpochRequested => (Info, "initialises its shared transactional.id".to_owned()),
         HistoryEvent::ProducerReplaced { error } => (Info, format!("creates a new producer after {error}")),
         HistoryEvent::ProducerIdAssigned { producer_id } => (Debug, format!("has producer id {producer_id}")),
         HistoryEvent::AutoCommitStarted { .. } => (Debug, "starts an automatic commit".to_owned()),
-        HistoryEvent::EpochRequestTimedOut => (Info, "gets no response to InitProducerId".to_owned()),
-        HistoryEvent::EpochReceived { producer_id, producer_epoch } => {
-            (Info, format!("is producer {producer_id} in epoch {producer_epoch}"))
-        }
         HistoryEvent::LeftPaused { partition } => {
             (Info, format!("is assigned {partition} again, still paused"))
         }

@@ -28,7 +28,6 @@ pub fn regression(shrinker: &Shrinker, name: &str) -> String {
         let has_bounds = case.draft.get(&path).is_some_and(|part| !part.is_leaf);
         case.draft.set(&if has_bounds { format!("{path}.level") } else { path }, &quoted("warn"));
     }
-    case.draft.set("tags", "[\"regression\"]");
     case.draft.set("expect", &format!("{{ verdict = \"{verdict}\", check = \"{check}\" }}"));
     if !rest.is_empty() {
         case.draft.set("expect.seeds", &quoted("some"));
@@ -36,7 +35,7 @@ pub fn regression(shrinker: &Shrinker, name: &str) -> String {
     if !case.outcome.unfired.is_empty() {
         case.draft.set("expect.unfired", &quoted("accepted"));
     }
-    case.file(name, &shrinker.seeds)
+    case.file(name, &["regression"], &shrinker.seeds)
 }
 
 /// The current status of a regression scenario.
@@ -78,8 +77,7 @@ impl RegressionStatus {
             match outcome.conclusion.outcome {
                 Word::AsExpected if expects_no_failure => return Ok(RegressionStatus::Passes),
                 Word::AsExpected if has_another_reason(&parsed.scenario, &outcome) => {
-                    problem =
-                        problem.or(Some(format!("reproduces, but not for the reason in `about`; {why}")));
+                    problem = problem.or(Some(format!("reproduces, but not for the cause in `tags`; {why}")));
                 }
                 Word::AsExpected => {
                     return Ok(if seed == own {
@@ -108,9 +106,9 @@ fn still_violated(outcome: &Outcome) -> Option<String> {
     ))
 }
 
-/// Returns whether the symptom has another reason than the one in a shrunk file's `about`. The expectation
+/// Returns whether the symptom has another cause than the one in a shrunk file's `tags`. The expectation
 /// itself names only the check.
 fn has_another_reason(scenario: &Scenario, outcome: &Outcome) -> bool {
-    let has_reason = scenario.about.split(':').next() == scenario.expect.check.as_deref();
-    has_reason && !Symptom::all(outcome).iter().any(|one| one.is_described_by(&scenario.about))
+    let has_reason = scenario.expect.check.as_ref().is_some_and(|check| scenario.tags.contains(check));
+    has_reason && !Symptom::all(outcome).iter().any(|one| one.is_named_by(scenario))
 }

@@ -45,24 +45,25 @@ impl Symptom {
         all
     }
 
-    /// Returns a run's main violation or anomaly: the one that the scenario's `about` describes, else the
+    /// Returns a run's main violation or anomaly: the one that the scenario's `tags` name, else the
     /// expected one, else the most significant.
     pub fn main(scenario: &Scenario, outcome: &Outcome) -> Option<Symptom> {
         let is_expected = |one: &Symptom| scenario.expect.check.as_deref() == Some(one.check);
-        let rank = |one: &Symptom| {
-            (one.anomaly().is_some(), !one.is_described_by(&scenario.about), !is_expected(one))
-        };
+        let rank = |one: &Symptom| (one.anomaly().is_some(), !one.is_named_by(scenario), !is_expected(one));
         Symptom::all(outcome).into_iter().min_by_key(rank)
     }
 
-    /// Returns the description with which the `about` of a shrunk file begins.
-    pub(super) fn about(&self) -> String {
-        format!("{}: {}.", self.check, self.summary())
+    /// Returns the tags by which a shrunk file names its symptom: the check, and the cause of a permitted anomaly.
+    pub(super) fn tags(&self) -> Vec<String> {
+        match &self.seen {
+            SymptomKind::Violated(_) => vec![self.check.to_owned()],
+            SymptomKind::Permitted(loss) => vec![self.check.to_owned(), loss.cause.kind().to_string()],
+        }
     }
 
-    /// Returns whether this `about` text names the same check and reason.
-    pub(super) fn is_described_by(&self, about: &str) -> bool {
-        normalize(about).starts_with(&normalize(&self.about()))
+    /// Returns whether a scenario has the [tags](Self::tags) of this symptom.
+    pub(super) fn is_named_by(&self, scenario: &Scenario) -> bool {
+        self.tags().iter().all(|tag| scenario.tags.contains(tag))
     }
 
     /// Returns the remedy that prevents a permitted anomaly.
@@ -200,29 +201,5 @@ impl Symptom {
                 (Violated(a), Violated(b)) => a.rule == b.rule,
                 _ => false,
             }
-    }
-}
-
-/// Normalises a sentence by removing numbers, names that contain a digit, and words that inflect with a
-/// count. Settings keep their values.
-fn normalize(summary: &str) -> Vec<&str> {
-    const INFLECTED: [&str; 12] =
-        ["is", "are", "was", "were", "has", "have", "its", "their", "copy", "copies", "to", "and"];
-    let words =
-        summary.split([' ', ',', ':', ';']).filter(|word| !word.is_empty() && !INFLECTED.contains(word));
-    let general = words.filter(|word| word.contains('=') || !word.contains(|c: char| c.is_ascii_digit()));
-    general.map(|word| word.trim_end_matches(['s', '.'])).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::normalize;
-
-    #[test]
-    fn a_reason_does_not_depend_on_hosts_or_counts() {
-        let one = normalize("1 acknowledged record is not in the log of broker-1: orders/0@100");
-        assert_eq!(one, normalize("20 acknowledged records are not in the log of broker-0: t/3@1 to @20"));
-        assert_ne!(one, normalize("1 acknowledged record is twice in the log of broker-1: orders/0@100"));
-        assert_ne!(normalize("acks=0"), normalize("acks=1"));
     }
 }

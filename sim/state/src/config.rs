@@ -7,7 +7,8 @@ use broker::config::BrokerConfig;
 use broker::ids::{Offset, TopicPartition};
 use broker::metadata::STREAMS_VERSION;
 use broker::time::Duration;
-use plan::history::{Acks, UNCOUNTED_ERRORS, Value, error_name};
+use broker::wire::{ClientError, ErrorCode};
+use plan::history::{Acks, UNCOUNTED_ERRORS, Value};
 use plan::trace::TraceEvent;
 use plan::{
     HostId, HostKind, KeyHash, MetadataQuorum, Misconfiguration, Plan, PlannedShareGroup, PlannedTransactions,
@@ -54,8 +55,8 @@ pub struct SendLimits {
 
 impl SendLimits {
     /// Returns whether a retry after this error counts towards `retries`.
-    pub fn counts_retry(&self, error: &str) -> bool {
-        !self.is_librdkafka || UNCOUNTED_ERRORS.iter().all(|code| error_name(*code) != error)
+    pub fn counts_retry(&self, error: ClientError) -> bool {
+        !self.is_librdkafka || UNCOUNTED_ERRORS.iter().all(|code| error != *code)
     }
 }
 
@@ -237,7 +238,9 @@ pub struct GroupSpec {
     /// A setting that stops the group from ever finishing a record, and the change that would fix it.
     pub blocking_setting: Option<Misconfiguration>,
     /// The errors with which a coordinator may refuse each member because of a config.
-    pub refusals: Vec<(HostId, String)>,
+    pub refusals: Vec<(HostId, ErrorCode)>,
+    /// The highest number of members that the coordinator allows, unless the group is a classic one.
+    pub max_size: usize,
     /// The output topic, if the members run a transactional consume-transform-produce loop.
     pub output_topic: Option<String>,
     /// Whether its members exit when their producer is fenced, as with librdkafka.
@@ -616,9 +619,13 @@ impl CheckerConfig {
     }
 
     /// Returns whether a producer shares its `transactional.id`, and this is an error of a fenced send.
-    pub fn is_fenced_send(&self, host: HostId, error: &str) -> bool {
-        matches!(error, "INVALID_PRODUCER_EPOCH" | "ProducerFencedException" | "TransactionAbortedException")
-            && self.has_shared_id(host)
+    pub fn is_fenced_send(&self, host: HostId, error: ClientError) -> bool {
+        matches!(
+            error,
+            ClientError::Code(ErrorCode::InvalidProducerEpoch)
+                | ClientError::Fenced
+                | ClientError::TransactionAborted
+        ) && self.has_shared_id(host)
     }
 
     /// Returns whether the producer on this host shares its `transactional.id`.

@@ -6,7 +6,7 @@ use std::fmt;
 use broker::collections::{VecMap, VecSet};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Duration;
-use plan::{HostId, Plan, PlannedFault, PlannedMember, PlannedTrigger, ProducerExit};
+use plan::{ClientNames, HostId, Plan, PlannedFault, PlannedMember, PlannedTrigger, ProducerExit};
 use scenarios::model::{
     DiskMode, FaultAction, FaultType, Links, Operation, PartitionIndex, PartitionShape, RollingMode, Target,
 };
@@ -17,6 +17,8 @@ const RECORD_OVERHEAD_BYTES: u64 = 100;
 /// The load and the kinds of faults of a plan. Only advice depends on it, and no verdict.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct PlanOutline {
+    /// The names of client configs in texts.
+    pub names: ClientNames,
     /// The replication factors of `__consumer_offsets` and `__transaction_state`.
     pub internal_replication: (i32, i32),
     /// The bytes per second that producers write, by topic.
@@ -175,6 +177,7 @@ impl PlanOutline {
     pub fn of(plan: &Plan) -> PlanOutline {
         let mut outline = PlanOutline { targets_all_nodes: !plan.standby.is_empty(), ..Default::default() };
         let broker = plan.first_broker_config();
+        outline.names = ClientNames::of(plan);
         outline.internal_replication =
             (broker.offsets_topic_replication_factor, broker.transaction_topic_replication_factor);
         for producer in &plan.producers {

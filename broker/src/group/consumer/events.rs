@@ -86,6 +86,7 @@ pub fn accepted_heartbeat(id: &Arc<str>, member: &Arc<str>, epoch: i32, current:
 pub fn downgrade_event(id: &Arc<str>, group: &ConsumerGroup, removed: &[Arc<str>]) -> Observation {
     let removed = removed.iter().map(|member| MemberSnapshot {
         member: member.clone(),
+        instance: None,
         epoch: None,
         partitions: Vec::new(),
     });
@@ -104,6 +105,7 @@ fn members<'a>(
         let current = group.members.get(member).map(|known| &known.current);
         MemberSnapshot {
             member: member.clone(),
+            instance: group.members.get(member).and_then(|known| known.subscription.instance_id.clone()),
             epoch: current.map(|current| current.epoch),
             partitions: current.map(|current| logs(current.held(), image)).unwrap_or_default(),
         }

@@ -214,6 +214,7 @@ impl StreamsGroup {
                 .input_partitions(current.into_iter().flat_map(|current| current.assignment_epochs.keys()));
             MemberSnapshot {
                 member: member.clone(),
+                instance: self.members.get(member).and_then(|known| known.metadata.instance_id.clone()),
                 epoch: current.map(|current| current.epoch),
                 partitions: read
                     .into_iter()

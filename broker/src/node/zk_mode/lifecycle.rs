@@ -19,6 +19,7 @@ use crate::node::control_plane::{Context, exit_reason};
 use crate::rpc::{CallResult, Outbox};
 use crate::time::Instant;
 use crate::trace::Observation;
+use crate::wire::ClientError;
 use crate::zk::znodes::BrokerInfo;
 use crate::zk::{Task, Zk, ZkModeEvent, ZkResult, join_cluster, register};
 use crate::zookeeper::{KeeperError, SessionId};
@@ -158,7 +159,9 @@ impl Lifecycle {
             Ok(epoch) => self.on_registered(epoch, cx),
             Err(KeeperError::NodeExists) if matches!(self.state, State::Registering) => {
                 let detail = "its znode belongs to another session, which has not expired yet";
-                self.state = fail("NodeExistsException", detail.to_owned());
+                let reason = ExitReason::Client { error: ClientError::NodeExists, detail: Some(detail) };
+                // It has opened its logs, and closes them cleanly.
+                self.state = State::ClosingLogs(Some(reason));
                 broker.replica.shutdown(cx.disk, cx.out);
             }
             // A running broker stays unregistered until its next session.
@@ -190,9 +193,9 @@ impl Lifecycle {
     ) -> Option<State> {
         Some(match &mut self.state {
             State::Connecting(_) if self.zk.session() != 0 => self.join(broker, cx),
-            State::Connecting(until) if *until <= cx.now => State::ClosingSession(ExitReason::Fatal {
-                error: "ZooKeeperClientTimeoutException".to_owned(),
-                detail: Some("it could not connect to ZooKeeper at startup".to_owned()),
+            State::Connecting(until) if *until <= cx.now => State::ClosingSession(ExitReason::Client {
+                error: ClientError::ZooKeeperTimeout,
+                detail: Some("it could not connect to ZooKeeper at startup"),
             }),
             State::Joining(task) => match task.poll()? {
                 Ok(cluster_id) => check_cluster_id(cluster_id, broker, cx),
@@ -228,11 +231,6 @@ impl Lifecycle {
             _ => None,
         }
     }
-}
-
-/// Returns the state of a broker whose start has failed after it has opened its logs. It closes them cleanly.
-fn fail(error: &str, detail: String) -> State {
-    State::ClosingLogs(Some(ExitReason::Fatal { error: error.to_owned(), detail: Some(detail) }))
 }
 
 fn stored_cluster_id(cx: &Context<'_>) -> Option<Bytes> {

@@ -245,7 +245,7 @@ impl Harness {
     pub fn states(&self) -> Vec<TransactionState> {
         let state = |observation: &Observation| match observation {
             Observation::TransactionChanged { state, .. } => Some(*state),
-            Observation::TransactionTimedOut { .. } => None,
+            Observation::TransactionTimedOut { .. } | Observation::ProducerInitialized { .. } => None,
             other => panic!("{other:?}"),
         };
         self.events.iter().filter_map(state).collect()

@@ -21,8 +21,8 @@ pub trait Behaviour: PartialEq {
     /// Returns the kinds of anomaly that it can produce.
     fn explains(&self) -> Explains;
 
-    /// Returns its description for reports.
-    fn text(&self) -> CauseDescription;
+    /// Describes the setting or event that allows the anomaly.
+    fn text(&self) -> String;
 
     /// Returns whether an occurrence in another run is the same behaviour. Hosts, partitions, counts and the values of
     /// limits may differ.
@@ -47,25 +47,6 @@ pub struct CauseRow {
     pub explains: &'static str,
     /// The KIPs, issues or classes of Kafka that document the behaviour; may be empty.
     pub source: &'static str,
-}
-
-/// The description of a cause, for reports.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CauseDescription {
-    /// The setting or event that allows the anomaly.
-    pub reason: String,
-    /// What to try if no setting is known to prevent the anomaly.
-    pub suggestion: Option<String>,
-}
-
-/// Returns a description with a suggestion.
-pub fn text(reason: impl Into<String>, suggestion: impl Into<String>) -> CauseDescription {
-    CauseDescription { reason: reason.into(), suggestion: Some(suggestion.into()) }
-}
-
-/// Returns a description without a suggestion.
-pub fn plain(reason: impl Into<String>) -> CauseDescription {
-    CauseDescription { reason: reason.into(), suggestion: None }
 }
 
 /// Returns whether two values of an enum are the same variant.

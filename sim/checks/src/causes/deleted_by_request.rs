@@ -13,7 +13,7 @@ use scenarios::model::{Operation, PartitionIndex};
 use state::{ContributingEvent, Firing, LogModel, LogStartAdvance, Model, TopicDeletion};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, LOST, plain, same_variant};
+use crate::causes::behaviour::{Explains, LOST, same_variant};
 use crate::causes::client_setting::resets::RECOVERY_TIME;
 use crate::causes::retention::record_retention;
 use crate::causes::shares::ShareCause;
@@ -207,13 +207,13 @@ impl Behaviour for DeletionTarget {
         ]
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         match self {
-            DeletionTarget::Records => plain("deletion of records by a DeleteRecords request"),
-            DeletionTarget::External => plain("deletion of records by an external client"),
-            DeletionTarget::Topic(topic) => plain(format!("deletion of {topic} by request")),
+            DeletionTarget::Records => "deletion of records by a DeleteRecords request".to_owned(),
+            DeletionTarget::External => "deletion of records by an external client".to_owned(),
+            DeletionTarget::Topic(topic) => format!("deletion of {topic} by request"),
             DeletionTarget::RemoteSegments => {
-                plain("an operator turned tiered storage off with remote.log.delete.on.disable=true")
+                "an operator turned tiered storage off with remote.log.delete.on.disable=true".to_owned()
             }
         }
     }

@@ -5,9 +5,9 @@ use broker::ids::Offset;
 use plan::trace::TraceEvent;
 use state::{CheckerConfig, EndOfRun, GroupPartition, Model, Step};
 
-use crate::causes::blocked::oversized::OversizedBatches;
+use crate::causes::blocked::fencing::Fencings;
 use crate::causes::blocked::quotas::Quotas;
-use crate::causes::blocked::shared_ids::SharedIds;
+use crate::causes::blocked::refused_members::Refusals;
 use crate::causes::committed_suffix_lost::forks::Forks;
 use crate::causes::deleted_by_request::DeletedTopic;
 use crate::causes::outages::Outages;
@@ -52,8 +52,8 @@ pub struct Context {
     pub failure: Option<Cause>,
     pub outages: Outages,
     pub quotas: Quotas,
-    pub shared_ids: SharedIds,
-    pub oversized: OversizedBatches,
+    pub fencings: Fencings,
+    pub refusals: Refusals,
     /// The topics that an operator has deleted, by name.
     pub deleted_topics: VecMap<String, DeletedTopic>,
 }
@@ -63,8 +63,8 @@ impl Context {
     pub fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) {
         let Observed { event, step, .. } = observed;
         self.quotas.observe(observed);
-        self.shared_ids.observe(observed);
-        self.oversized.observe(observed);
+        self.fencings.observe(observed);
+        self.refusals.observe(observed);
         self.branch = self.forks.observe(observed, taints);
         self.failure = self.sends.observe(observed, &self.quotas, &self.outages, taints);
         if let Some(deletion) = &step.topic_deletion

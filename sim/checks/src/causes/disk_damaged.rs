@@ -4,7 +4,7 @@ use plan::trace::{EventData, WorldEvent};
 use reports::model::{Anomaly as Harm, CauseKind};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, plain};
+use crate::causes::behaviour::Explains;
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// A batch was damaged in a closed segment.
@@ -30,10 +30,8 @@ impl Behaviour for DamagedBatch {
         &[&[(Damaged, Some(Harm::Damaged))]]
     }
 
-    fn text(&self) -> CauseDescription {
-        plain(
-            "Kafka would serve this corrupt batch, because it does not validate closed segments; the simulator truncates it",
-        )
+    fn text(&self) -> String {
+        "Kafka would serve this corrupt batch, because it does not validate closed segments; the simulator truncates it".to_owned()
     }
 }
 

@@ -1,13 +1,13 @@
 //! A fault answers a batch with `DUPLICATE_SEQUENCE_NUMBER`, which a producer takes for an acknowledgement.
 
 use broker::collections::VecMap;
-use plan::HostId;
-use plan::history::{DUPLICATE_SEQUENCE, HistoryEvent};
-use plan::trace::{EventData, WorldEvent};
+use broker::wire::ErrorCode;
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, RequestPart, WorldEvent};
 use reports::model::CauseKind;
 use state::ContributingEvent;
 
-use super::behaviour::{CauseDescription, Explains, LOST, plain};
+use super::behaviour::{Explains, LOST};
 use super::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 use crate::anomaly::{AnomalyKind, Subject};
 
@@ -19,7 +19,7 @@ impl Behaviour for FalseDuplicate {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::SendFailed,
         recorded_when: "A fault answers a Produce request with `DUPLICATE_SEQUENCE_NUMBER` instead of the broker.",
-        scope: "The records in flight then that the producer reports as acknowledged without an offset.",
+        scope: "The records of that request that the producer reports as acknowledged without an offset.",
         closes: "Never.",
         explains: "Lost records",
         source: "`Sender.completeBatch`",
@@ -33,28 +33,27 @@ impl Behaviour for FalseDuplicate {
         &[&[(AnomalyKind::Lost, LOST)]]
     }
 
-    fn text(&self) -> CauseDescription {
-        plain(format!("the producer took {DUPLICATE_SEQUENCE} (injected by a fault) for an acknowledgement"))
+    fn text(&self) -> String {
+        "the producer took DUPLICATE_SEQUENCE_NUMBER (injected by a fault) for an acknowledgement".to_owned()
     }
 }
 
-/// The last such response to each client.
+/// Such responses, by the batch that each is for.
 #[derive(Debug, Default)]
-pub struct FalseDuplicates(VecMap<HostId, ContributingEvent>);
+pub struct FalseDuplicates(VecMap<RequestPart, ContributingEvent>);
 
 impl Detector for FalseDuplicates {
-    fn observe(&mut self, Observed { event, step, model }: Observed<'_>, _: &Context, taints: &mut Taints) {
-        let process = || event.host.map(|host| model.config().process_of(host));
+    fn observe(&mut self, Observed { event, .. }: Observed<'_>, _: &Context, taints: &mut Taints) {
         match &event.data {
-            EventData::World(WorldEvent::ErrorInjected { error, is_applied: false, fault, .. })
-                if error == DUPLICATE_SEQUENCE =>
-            {
+            EventData::World(WorldEvent::ErrorInjected {
+                error, is_applied: false, fault, parts, ..
+            }) if *error == ErrorCode::DuplicateSequenceNumber => {
                 let response = ContributingEvent::event(event, format!("fault {fault} answers with {error}"));
-                self.0.extend(process().map(|host| (host, response)));
+                self.0.extend(parts.iter().map(|batch| (*batch, response.clone())));
             }
             EventData::Client(HistoryEvent::Acked { base_offset: None, values, .. }) => {
-                let response = process().and_then(|host| self.0.get(&host));
-                let Some(response) = response.filter(|response| Some(response.at) >= step.sent_at) else {
+                let Some(response) = values.last().and_then(|last| self.0.remove(&RequestPart::Batch(*last)))
+                else {
                     return;
                 };
                 for value in values {

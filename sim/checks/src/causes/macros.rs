@@ -31,7 +31,7 @@ macro_rules! causes {
             }
 
             /// See [`Behaviour::text`].
-            pub fn text(&self) -> CauseDescription {
+            pub fn text(&self) -> String {
                 match self { $(Cause::$variant(details) => details.text(),)+ }
             }
 

@@ -7,7 +7,7 @@ use state::ContributingEvent;
 use state::cluster::MigrationBreakdown;
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, LOST, text};
+use crate::causes::behaviour::{Explains, LOST};
 use crate::causes::{Behaviour, Cause, CauseRow, Observed, Taint};
 
 /// `lost` of `controllers` voters had their disks replaced; `lost` is 0 if an operator had left a single voter.
@@ -38,21 +38,15 @@ impl Behaviour for ReplacedDisks {
         &[&[(Lost, LOST), (Incomplete, None)]]
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         match self {
-            ReplacedDisks { lost: 0, .. } => {
-                text("the disk of the only voter was replaced", "a quorum of 3 controllers")
+            ReplacedDisks { lost: 0, .. } => "the disk of the only voter was replaced".to_owned(),
+            ReplacedDisks { lost, controllers, quorum: MetadataQuorum::ZooKeeper } => {
+                format!("the disks of {lost} of {controllers} ZooKeeper servers were replaced or restored")
             }
-            ReplacedDisks { lost, controllers, quorum: MetadataQuorum::ZooKeeper } => CauseDescription {
-                reason: format!(
-                    "the disks of {lost} of {controllers} ZooKeeper servers were replaced or restored"
-                ),
-                suggestion: (*controllers == 1).then(|| "an ensemble of 3 ZooKeeper servers".to_owned()),
-            },
-            ReplacedDisks { lost, controllers, .. } => CauseDescription {
-                reason: format!("the disks of {lost} of {controllers} controllers were replaced"),
-                suggestion: (*controllers == 1).then(|| "a quorum of 3 controllers".to_owned()),
-            },
+            ReplacedDisks { lost, controllers, .. } => {
+                format!("the disks of {lost} of {controllers} controllers were replaced")
+            }
         }
     }
 
@@ -109,34 +103,26 @@ impl Behaviour for MigrationBreakdown {
         &[&[(Lost, LOST), (Incomplete, None)]]
     }
 
-    fn text(&self) -> CauseDescription {
-        let (reason, suggestion) = match self {
-            MigrationBreakdown::StaleZnode => (
-                "/migration was left from an earlier attempt, so the new quorum took over without copying (KAFKA-17146)",
-                "deleting /migration in the rollback",
-            ),
-            MigrationBreakdown::CopyNotRecorded => (
-                "the active controller changed after it had committed the copy and before it recorded that in /migration",
-                "a rollback, and then another attempt",
-            ),
-            MigrationBreakdown::ZnodeDeleted => (
-                "/migration was deleted while the KRaft quorum was running",
-                "stopping the quorum before /migration is deleted",
-            ),
-            MigrationBreakdown::TwoControllers => (
-                "/controller was deleted while the KRaft quorum was running",
-                "stopping the quorum before /controller is deleted",
-            ),
-            MigrationBreakdown::ChangesDiscarded => (
-                "the rollback discarded changes that the KRaft quorum had not written to ZooKeeper",
-                "waiting until ZkWriteBehindLag is 0 before the quorum is stopped",
-            ),
-            MigrationBreakdown::DeletionUndone => (
-                "a broker accepted the deletion of a topic after the KRaft controller had read the topics from ZooKeeper",
-                "deleting no topic until the metadata is copied",
-            ),
+    fn text(&self) -> String {
+        let reason = match self {
+            MigrationBreakdown::StaleZnode => {
+                "/migration was left from an earlier attempt, so the new quorum took over without copying (KAFKA-17146)"
+            }
+            MigrationBreakdown::CopyNotRecorded => {
+                "the active controller changed after it had committed the copy and before it recorded that in /migration"
+            }
+            MigrationBreakdown::ZnodeDeleted => "/migration was deleted while the KRaft quorum was running",
+            MigrationBreakdown::TwoControllers => {
+                "/controller was deleted while the KRaft quorum was running"
+            }
+            MigrationBreakdown::ChangesDiscarded => {
+                "the rollback discarded changes that the KRaft quorum had not written to ZooKeeper"
+            }
+            MigrationBreakdown::DeletionUndone => {
+                "a broker accepted the deletion of a topic after the KRaft controller had read the topics from ZooKeeper"
+            }
         };
-        text(reason, suggestion)
+        reason.to_owned()
     }
 }
 

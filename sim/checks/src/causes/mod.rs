@@ -59,7 +59,7 @@ use crate::causes::blocked::stream_timeouts::StreamTimeouts;
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::send_failed::Delay;
 pub use behaviour::{Behaviour, CauseRow};
-use behaviour::{CauseDescription, Entry, Explains};
+use behaviour::{Entry, Explains};
 pub use blocked::exits::ExplainedExit;
 pub use detector::{Context, Detector, Observed};
 pub use taint::{Blocking, ExplainedPart, Taint, Taints};
@@ -136,7 +136,7 @@ impl Cause {
     /// Returns the name of the producer config whose limit made a send fail, if this is such a failure.
     pub fn exceeded_config(&self) -> Option<&'static str> {
         let Cause::SendFailed(failure) = self else { return None };
-        failure.limit.producer_config().map(|(name, _)| name)
+        failure.exceeded().map(|(name, _)| name)
     }
 
     /// Returns the group whose subscription or processing is the cause, if any.

@@ -4,7 +4,7 @@ use reports::model::CauseKind;
 use state::{LogModel, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, LOST, NO_PROGRESS, text};
+use crate::causes::behaviour::{Explains, LOST, NO_PROGRESS};
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// The eligible leader replicas were cleared when `setting` changed.
@@ -34,13 +34,10 @@ impl Behaviour for ClearedElr {
         &[&[(Lost, LOST), (OutputNotDelivered, None)], NO_PROGRESS]
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         let ClearedElr { setting, had_no_leader } = self;
         let state = if *had_no_leader { "the partition had no leader" } else { "the ISR was empty" };
-        text(
-            format!("{setting} changed while {state}"),
-            "postponing the config change until the ISR has recovered",
-        )
+        format!("{setting} changed while {state}")
     }
 }
 

@@ -11,9 +11,7 @@ use scenarios::model::{OnFailure, ResetTo};
 use state::{GroupRequest, OffsetMove};
 
 use crate::anomaly::{AnomalyKind, Reader, Scope, Subject};
-use crate::causes::behaviour::{
-    CauseDescription, DUPLICATED, Explains, LOST, OFFSETS_REMOVED, UNREAD, plain, same_variant,
-};
+use crate::causes::behaviour::{DUPLICATED, Explains, LOST, OFFSETS_REMOVED, UNREAD, same_variant};
 use crate::causes::blocked::BlockReason;
 use crate::causes::taint::TaintId;
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
@@ -135,9 +133,9 @@ impl Behaviour for ResetGroup {
         }
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         let ResetGroup(group, change) = self;
-        plain(match change {
+        match change {
             OffsetChange::Reset(to) => format!("an operator reset the offsets of group {group} {to}"),
             OffsetChange::GroupDeleted { reset_policy: None } => {
                 format!("an operator deleted group {group}")
@@ -145,7 +143,7 @@ impl Behaviour for ResetGroup {
             OffsetChange::GroupDeleted { reset_policy: Some(setting) } => {
                 format!("an operator deleted group {group}, and {setting}")
             }
-        })
+        }
     }
 
     fn is_similar_to(&self, other: &Self) -> bool {

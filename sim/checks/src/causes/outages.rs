@@ -53,7 +53,7 @@ pub enum RootCause {
     NoTransactionCoordinator,
     ProducerPaused,
     /// The producer waits for a former leader, with this `request.timeout.ms`.
-    FormerLeader(Duration),
+    FormerLeader(&'static str, Duration),
     /// The producer writes to a former leader that has lost its ZooKeeper session and does not know it.
     ZombieLeader,
     /// The ZooKeeper controller has not recognised its own write of the partition's state.
@@ -109,7 +109,7 @@ impl RootCause {
             RootCause::ProducerIsolated => OutageCause::ProducerIsolated,
             RootCause::NoTransactionCoordinator => OutageCause::NoTransactionCoordinator,
             RootCause::ProducerPaused => OutageCause::ProducerPaused,
-            RootCause::FormerLeader(_) => OutageCause::FormerLeader,
+            RootCause::FormerLeader(..) => OutageCause::FormerLeader,
             RootCause::IdleConnection(_) => OutageCause::IdleConnection,
             RootCause::NoBootstrapBroker => OutageCause::NoBootstrapBroker,
             RootCause::NoKnownBroker => OutageCause::NoKnownBroker,
@@ -140,7 +140,7 @@ impl fmt::Display for RootCause {
                 write!(f, " ({})", describe_quota(PRODUCER_RATE, *rate, *clients))
             }
             RootCause::ReplicationThrottled(rate) => write!(f, " ({rate} bytes/s, NOT_ENOUGH_REPLICAS)"),
-            RootCause::FormerLeader(timeout) => write!(f, " (request.timeout.ms={})", timeout.as_millis()),
+            RootCause::FormerLeader(name, timeout) => write!(f, " ({name}={})", timeout.as_millis()),
             RootCause::FollowerNotFetching => f.write_str(" (it did not fetch from the new leader)"),
             RootCause::OfflineFollower(time) => write!(f, " (replica.lag.time.max.ms={})", time.as_millis()),
             RootCause::IdleConnection(timeout) => write!(f, " (idle_timeout={timeout:?})"),

@@ -10,7 +10,7 @@ use reports::model::CauseKind;
 use state::Model;
 
 use crate::anomaly::{AnomalyKind, Reader, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, NO_PROGRESS, REORDERED, plain};
+use crate::causes::behaviour::{Explains, NO_PROGRESS, REORDERED};
 use crate::causes::repartitioned::repartition;
 use crate::causes::scopes::records_of;
 use crate::causes::{Behaviour, Blocking, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
@@ -105,12 +105,12 @@ impl Behaviour for PartialTopic {
         &[&[(Reordered, REORDERED), (Conflict, None), (Exited, None)], NO_PROGRESS]
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         let PartialTopic(topic) = self;
-        plain(format!(
+        format!(
             "a broker listed too few partitions of {topic}, which the controller had not sent it yet \
                  (a defect of Kafka 3.9)"
-        ))
+        )
     }
 
     fn is_similar_to(&self, _: &Self) -> bool {

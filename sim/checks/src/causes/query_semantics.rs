@@ -5,7 +5,7 @@ use state::CheckerConfig;
 use streams::reference::DifferenceCause;
 
 use crate::anomaly::{AnomalyKind, QueryRule, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, UNREAD, WRONG_RESULTS, plain, text};
+use crate::causes::behaviour::{Explains, UNREAD, WRONG_RESULTS};
 use crate::causes::{Behaviour, Cause, CauseRow, Detector, Taint, Taints};
 
 impl Behaviour for QueryRule {
@@ -39,30 +39,27 @@ impl Behaviour for QueryRule {
         }
     }
 
-    fn text(&self) -> CauseDescription {
-        const GRACE: &str = "a longer GRACE PERIOD";
+    fn text(&self) -> String {
         match self {
             QueryRule::Row(DifferenceCause::Late) => {
-                text("the records arrived after their windows had closed", GRACE)
+                "the records arrived after their windows had closed".to_owned()
             }
             QueryRule::Row(DifferenceCause::Reopened) => {
-                text("a restarted task reopens closed windows (KAFKA-9368)", GRACE)
+                "a restarted task reopens closed windows (KAFKA-9368)".to_owned()
             }
-            QueryRule::Row(DifferenceCause::Overtaken) => text(
-                "a foreign-key inner join misses a deletion when the row changes concurrently",
-                "LEFT JOIN",
-            ),
-            QueryRule::Row(DifferenceCause::Expired) => text(
-                "without a record cache, EMIT FINAL loses a window that has left its retention when it closes",
-                "a RETENTION that is longer than any pause of the input",
-            ),
+            QueryRule::Row(DifferenceCause::Overtaken) => {
+                "a foreign-key inner join misses a deletion when the row changes concurrently".to_owned()
+            }
+            QueryRule::Row(DifferenceCause::Expired) => {
+                "without a record cache, EMIT FINAL loses a window that has left its retention when it closes"
+                    .to_owned()
+            }
             QueryRule::Row(DifferenceCause::Scattered) => {
-                plain("the records of a key are in several partitions")
+                "the records of a key are in several partitions".to_owned()
             }
-            QueryRule::Malformed(relation) => text(
-                format!("the records do not match the columns of {relation} and are skipped"),
-                "producer `values` and a `key_format` that match the declared column types",
-            ),
+            QueryRule::Malformed(relation) => {
+                format!("the records do not match the columns of {relation} and are skipped")
+            }
         }
     }
 }

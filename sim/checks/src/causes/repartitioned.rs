@@ -9,7 +9,7 @@ use scenarios::model::Operation;
 use state::{ContributingEvent, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, NO_PROGRESS, REORDERED, plain};
+use crate::causes::behaviour::{Explains, NO_PROGRESS, REORDERED};
 use crate::causes::scopes::records_of;
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
@@ -38,8 +38,8 @@ impl Behaviour for GrownTopic {
         &[&[(Reordered, REORDERED), (Conflict, None), (Exited, None)], NO_PROGRESS]
     }
 
-    fn text(&self) -> CauseDescription {
-        plain(format!("partitions were added to {}", self.0))
+    fn text(&self) -> String {
+        format!("partitions were added to {}", self.0)
     }
 
     fn is_similar_to(&self, _: &Self) -> bool {

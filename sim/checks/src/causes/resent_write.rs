@@ -4,7 +4,7 @@ use reports::model::CauseKind;
 use state::{LogModel, Model};
 
 use crate::anomaly::{Scope, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, OUT_OF_SERVICE, text};
+use crate::causes::behaviour::{Explains, OUT_OF_SERVICE};
 use crate::causes::{Behaviour, Blocking, Cause, CauseRow, Detector, Taint, Taints};
 
 /// The controller treats its applied write of a partition's first state, or of an ISR, as failed.
@@ -35,18 +35,14 @@ impl Behaviour for AbandonedWrite {
         OUT_OF_SERVICE
     }
 
-    fn text(&self) -> CauseDescription {
-        let (effect, remedy) = match self.is_first_state {
-            true => {
-                ("no broker leads the new partition", "electing a new controller, by deleting /controller")
-            }
-            false => {
-                ("the leader cannot change the ISR", "moving the leadership, which starts a new leader epoch")
-            }
+    fn text(&self) -> String {
+        let effect = match self.is_first_state {
+            true => "no broker leads the new partition",
+            false => "the leader cannot change the ISR",
         };
         let reason = "the controller did not recognise a write that it had sent to ZooKeeper twice (a defect \
         of Kafka 3.9)";
-        text(format!("{effect}, because {reason}"), remedy)
+        format!("{effect}, because {reason}")
     }
 }
 

@@ -9,7 +9,7 @@ use reports::model::CauseKind;
 use state::{ContributingEvent, LogModel, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, LOST, plain, same_variant};
+use crate::causes::behaviour::{Explains, LOST, same_variant};
 use crate::causes::{Behaviour, Cause, CauseRow, Observed, Taint, Taints};
 
 /// The retention rule that deleted segments.
@@ -49,16 +49,16 @@ impl Behaviour for RetentionRule {
         ]]
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         match *self {
-            RetentionRule::Bytes(bytes) => plain(format!("retention.bytes={bytes}")),
+            RetentionRule::Bytes(bytes) => format!("retention.bytes={bytes}"),
             RetentionRule::Age { ms, is_backdated } => {
                 let backdated = if is_backdated {
                     " and record timestamps backdated beyond the retention time"
                 } else {
                     ""
                 };
-                plain(format!("retention.ms={ms}{backdated}"))
+                format!("retention.ms={ms}{backdated}")
             }
         }
     }

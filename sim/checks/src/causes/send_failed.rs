@@ -5,15 +5,15 @@ use broker::collections::{VecMap, VecSet};
 use broker::config::TopicConfig;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
-use broker::wire::ErrorCode;
-use plan::HostId;
-use plan::history::{Acks, HistoryEvent, QUEUE_FULL, Value, error_name, full_queue};
+use broker::wire::{ClientError, ErrorCode, REJECTIONS};
+use plan::history::{Acks, HistoryEvent, Value, ValueRange, full_queue};
 use plan::trace::EventData;
+use plan::{ClientNames, HostId};
 use reports::model::CauseKind;
-use state::{Model, ProducerSpec, Rejection, SendLimits};
+use state::{Model, ProducerSpec, SendLimits};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, FAILED, NO_PROGRESS, plain, same_variant, text};
+use crate::causes::behaviour::{Explains, FAILED, NO_PROGRESS, same_variant};
 use crate::causes::blocked::quotas::{PRODUCER_RATE, Quotas};
 use crate::causes::outages::{Outages, RootCause, idle_connection};
 use crate::causes::{Behaviour, Cause, CauseRow, Observed, Taint, Taints};
@@ -42,50 +42,27 @@ impl Sends {
         let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return None };
         let (error, limit) = match data {
             HistoryEvent::Failed { partition, error, values, .. } => {
-                let first = *values.first()?;
-                let producer = model.config().producer_of(first)?;
-                let limits = &producer.limits;
-                let limit = match Rejection::of(error) {
-                    _ if !is_retriable(error)
-                        && observed
-                            .step
-                            .sent_at
-                            .is_some_and(|at| model.client(host).was_injected(error, at)) =>
-                    {
-                        Some(Limit::Injected)
+                let batch = ValueRange { first: *values.first()?, last: *values.last()? };
+                let producer = model.config().producer_of(batch.first)?;
+                if let Some(limit) = refusal(host, *error, partition, batch.last, model) {
+                    (error, limit)
+                } else {
+                    let stall = self.stalled_for(batch.first, partition, observed).unwrap_or_default();
+                    let is_stuck = stall > producer.limits.max_recovery_time
+                        && !was_overtaken(batch.first, (host, partition), model, taints);
+                    if error.is_rejection() || is_stuck {
+                        return None;
                     }
-                    Some(rejection) => topic_limit(rejection, limits, &leader_configs(partition, observed)),
-                    None if limits.is_librdkafka
-                        && error == "UNKNOWN_TOPIC_OR_PARTITION"
-                        && model.deleted_logs(partition).next().is_some() =>
-                    {
-                        Some(Limit::DeletedPartition)
-                    }
-                    None if self
-                        .stalled_for(first, partition, observed)
-                        .is_some_and(|time| time > limits.max_recovery_time)
-                        && !was_overtaken(first, (host, partition), model, taints) =>
-                    {
-                        None
-                    }
-                    None => {
-                        let delay = delay(
-                            producer,
-                            Some(partition),
-                            observed.step.sent_at?,
-                            (quotas, outages),
-                            model,
-                        );
-                        exhausted_limit(host, error, limits, delay, observed)
-                    }
-                };
-                (error, limit?)
+                    let delay =
+                        delay(producer, Some(partition), observed.step.sent_at?, (quotas, outages), model);
+                    (error, exhausted_limit(host, *error, &producer.limits, delay, observed)?)
+                }
             }
             HistoryEvent::Refused { value, error, bytes, .. } => {
                 let (producer, since) =
                     (model.config().producer_of(*value)?, model.client(host).last_sent_at);
                 let delay = delay(producer, None, since, (quotas, outages), model);
-                (error, client_side_limit(host, (*value, *bytes), error, delay, model)?)
+                (error, client_side_limit(host, (*value, *bytes), *error, delay, model)?)
             }
             HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
                 self.invalid_timestamps.remove(&host);
@@ -94,7 +71,8 @@ impl Sends {
             _ => return None,
         };
         self.invalid_timestamps.extend(matches!(limit, Limit::Timestamp).then_some(host));
-        let cause = Cause::SendFailed(SendFailure { error: error.clone(), limit });
+        let cause =
+            Cause::SendFailed(SendFailure { error: *error, limit, names: model.config().outline.names });
         taints.add_for_current_event(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
         Some(cause)
     }
@@ -130,6 +108,24 @@ impl Sends {
     }
 }
 
+/// Returns why the batch that ends with the record `last` may fail with this error at once.
+fn refusal(
+    host: HostId,
+    error: ClientError,
+    partition: &TopicPartition,
+    last: Value,
+    model: &Model,
+) -> Option<Limit> {
+    let (code, limits) = (error.code()?, &model.config().producer_of(last)?.limits);
+    if !error.is_retriable() && model.client(host).was_injected_into(code, last) {
+        return Some(Limit::Injected);
+    }
+    if code == ErrorCode::UnknownTopicOrPartition && limits.is_librdkafka {
+        return model.deleted_logs(partition).next().map(|_| Limit::DeletedPartition);
+    }
+    topic_limit(code, limits, model.past_topic_configs(&partition.topic))
+}
+
 /// Returns whether a later record was acknowledged before this one because the leader did not know the producer's
 /// sequence numbers. The leader then rejects this record until it expires.
 fn was_overtaken(
@@ -147,7 +143,7 @@ fn was_overtaken(
 pub fn can_be_rejected(producer: &ProducerSpec, model: &Model) -> bool {
     // Without a response, a batch that is too large is never split.
     let limits = SendLimits { splits_batches: false, ..producer.limits };
-    Rejection::ALL.iter().any(|rejection| {
+    REJECTIONS.iter().any(|rejection| {
         topic_limit(*rejection, &limits, model.past_topic_configs(&producer.topic)).is_some()
     })
 }
@@ -164,21 +160,21 @@ fn leader_configs(
 }
 
 /// Returns the limit of the topic that this producer's records can exceed.
-fn topic_limit(rejection: Rejection, own: &SendLimits, configs: &[TopicConfig]) -> Option<Limit> {
+fn topic_limit(rejection: ErrorCode, own: &SendLimits, configs: &[TopicConfig]) -> Option<Limit> {
     let exceeds = |bytes: u64, limit: i32| bytes > u64::try_from(limit).unwrap_or(0);
     let is_beyond = |time: Duration, limit: i64| time.as_millis() >= u128::try_from(limit).unwrap_or(0);
     configs.iter().find_map(|topic| match rejection {
-        Rejection::MessageTooLarge if exceeds(own.max_record_bytes, topic.max_message_bytes) => {
+        ErrorCode::MessageTooLarge if exceeds(own.max_record_bytes, topic.max_message_bytes) => {
             Some(Limit::MessageSize { is_per_batch: !own.splits_batches })
         }
-        Rejection::MessageTooLarge => (!own.splits_batches
+        ErrorCode::MessageTooLarge => (!own.splits_batches
             && exceeds(own.batch_size, topic.max_message_bytes))
         .then_some(Limit::MessageSize { is_per_batch: true }),
-        Rejection::RecordListTooLarge => {
+        ErrorCode::RecordListTooLarge => {
             exceeds(own.max_record_bytes.max(own.batch_size), topic.segment_bytes)
                 .then_some(Limit::SegmentSize)
         }
-        Rejection::InvalidTimestamp => {
+        ErrorCode::InvalidTimestamp => {
             let is_old = is_beyond(
                 own.timestamps_behind.saturating_add(own.delivery_timeout),
                 topic.timestamp_before_max_ms,
@@ -186,16 +182,17 @@ fn topic_limit(rejection: Rejection, own: &SendLimits, configs: &[TopicConfig]) 
             let is_off = is_old || is_beyond(own.timestamps_ahead, topic.timestamp_after_max_ms);
             (is_off && !topic.log_append_time).then_some(Limit::Timestamp)
         }
-        Rejection::InvalidRecord => {
+        ErrorCode::InvalidRecord => {
             (topic.cleanup_policy.compacts && !own.has_keys).then_some(Limit::MissingKey)
         }
+        _ => None,
     })
 }
 
 /// Returns the limit on time or attempts that a batch has reached.
 fn exhausted_limit(
     host: HostId,
-    error: &str,
+    error: ClientError,
     own: &SendLimits,
     delay: Option<Delay>,
     Observed { step, model, .. }: Observed<'_>,
@@ -204,18 +201,13 @@ fn exhausted_limit(
     if oldest >= own.delivery_timeout {
         return Some(Limit::DeliveryTimeout { ms: own.delivery_timeout.as_millis(), delay });
     }
-    // Only some producers retry these (KIP-360).
-    let is_sequence_error = matches!(error, "OUT_OF_ORDER_SEQUENCE_NUMBER" | "UNKNOWN_PRODUCER_ID");
-    (step.retries >= own.retries && (is_retriable(error) || is_sequence_error))
+    (step.retries >= own.retries && (error.is_retriable() || is_sequence_error(error)))
         .then_some(Limit::Retries { retries: own.retries, delay })
 }
 
-/// Returns whether every producer with retries left repeats a request after this error.
-pub fn is_retriable(error: &str) -> bool {
-    let mut codes = (1..=i16::from(u8::MAX)).filter_map(ErrorCode::try_from_code);
-    codes
-        .find(|code| error_name(*code) == error)
-        .is_some_and(|code| code.is_retriable() || code == ErrorCode::ConcurrentTransactions)
+/// Returns whether the leader has rejected a batch's sequence number. Only some producers retry that (KIP-360).
+pub fn is_sequence_error(error: ClientError) -> bool {
+    error == ErrorCode::OutOfOrderSequenceNumber || error == ErrorCode::UnknownProducerId
 }
 
 /// Returns what has kept a producer from writing since an instant: to one partition, or else to its topic.
@@ -259,15 +251,15 @@ fn delay(
 fn client_side_limit(
     host: HostId,
     (value, bytes): (Value, Option<u64>),
-    error: &str,
+    error: ClientError,
     delay: Option<Delay>,
     model: &Model,
 ) -> Option<Limit> {
     let own = &model.config().producer_of(value)?.limits;
-    if error == RECORD_TOO_LARGE {
+    if error == ClientError::RecordTooLarge {
         return exceeded_size_limit(own, bytes.unwrap_or(own.max_record_bytes));
     }
-    if error == QUEUE_FULL {
+    if error == ClientError::QueueFull {
         let records = model.client(host).in_flight;
         let queued = (records, records.saturating_mul(own.max_record_bytes));
         let (name, value) = full_queue(queued, (own.queue_max_messages, own.buffer_memory))?;
@@ -276,18 +268,12 @@ fn client_side_limit(
     // At worst, every record in flight has a batch of its own.
     let most_used =
         (model.client(host).in_flight + 1).saturating_mul(own.batch_size.max(own.max_record_bytes));
-    if error == BUFFER_EXHAUSTED && most_used <= own.buffer_memory {
+    if error == ClientError::BufferExhausted && most_used <= own.buffer_memory {
         return None;
     }
     let waited = model.elapsed_on(host, model.client(host).last_sent_at);
     (waited >= own.max_block).then_some(Limit::MaxBlock { ms: own.max_block.as_millis(), delay })
 }
-
-/// The exception with which a producer refuses a record that fits into no request.
-pub const RECORD_TOO_LARGE: &str = "RecordTooLargeException";
-
-/// The exception with which a producer refuses a record while `buffer.memory` is used up.
-const BUFFER_EXHAUSTED: &str = "BufferExhaustedException";
 
 /// Returns the limit of the producer that a record of this size exceeds.
 pub fn exceeded_size_limit(own: &SendLimits, bytes: u64) -> Option<Limit> {
@@ -300,8 +286,16 @@ pub fn exceeded_size_limit(own: &SendLimits, bytes: u64) -> Option<Limit> {
 /// A failed send: the error that the application got, and the limit that the checker found to be reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SendFailure {
-    pub error: String,
+    pub error: ClientError,
     pub limit: Limit,
+    pub names: ClientNames,
+}
+
+impl SendFailure {
+    /// Returns the name and the value of the producer config whose limit was reached, if there is one.
+    pub fn exceeded(&self) -> Option<(&'static str, u128)> {
+        self.limit.producer_config().map(|(name, value)| self.names.setting(name, value))
+    }
 }
 
 /// A limit that makes a send fail.
@@ -341,7 +335,7 @@ pub enum Limit {
 
 impl Limit {
     /// Returns the name and the value of the producer config that sets this limit, if there is one.
-    pub fn producer_config(&self) -> Option<(&'static str, u128)> {
+    fn producer_config(&self) -> Option<(&'static str, u128)> {
         Some(match *self {
             Limit::DeliveryTimeout { ms, .. } => ("delivery.timeout.ms", ms),
             Limit::MaxBlock { ms, .. } => ("max.block.ms", ms),
@@ -392,11 +386,9 @@ impl Behaviour for SendFailure {
         source: "KIP-91",
     }];
 
-    const LIMITS: &[&str] = &[
-        "**Failed sends.** A producer that stays stuck after a fault is reported only once the \
-        `writes-succeed` bound has passed.",
-        "**Injected errors** are matched by client, error code and time, not by partition.",
-    ];
+    const LIMITS: &[&str] =
+        &["**Failed sends.** A producer that stays stuck after a fault is reported only once the \
+        `writes-succeed` bound has passed."];
 
     fn kind(&self) -> CauseKind {
         CauseKind::SendFailed
@@ -407,8 +399,8 @@ impl Behaviour for SendFailure {
         &[&[(Failed, FAILED), (Rejected, None), (Exited, None)], NO_PROGRESS]
     }
 
-    fn text(&self) -> CauseDescription {
-        let SendFailure { error, limit } = self;
+    fn text(&self) -> String {
+        let SendFailure { error, limit, .. } = self;
         let setting = match limit {
             Limit::MessageSize { is_per_batch: false } => "max.message.bytes".to_owned(),
             Limit::MessageSize { is_per_batch: true } => {
@@ -417,24 +409,23 @@ impl Behaviour for SendFailure {
             Limit::SegmentSize => "segment.bytes".to_owned(),
             Limit::Timestamp => "message.timestamp.after.max.ms or .before.max.ms".to_owned(),
             Limit::MissingKey => {
-                return text(format!("{error} (cleanup.policy=compact, no key)"), "a key in every record");
+                return format!("{error} (cleanup.policy=compact, no key)");
             }
             Limit::DeletedPartition => {
-                let reason = format!(
+                return format!(
                     "the partition was deleted, so librdkafka failed its queued records with {error}"
                 );
-                return text(reason, "stopping the producers before the deletion");
             }
             Limit::Injected => "injected by a fault".to_owned(),
             Limit::Queue { name, value, .. } => format!("{name}={value}, which all partitions share"),
-            _ => limit.producer_config().map(|(name, value)| format!("{name}={value}")).unwrap_or_default(),
+            _ => self.exceeded().map(|(name, value)| ClientNames::describe(name, value)).unwrap_or_default(),
         };
         match limit.delay() {
             Some(Delay::TopicDeleted) => {
-                plain(format!("the partition was deleted, then {error} ({setting})"))
+                format!("the partition was deleted, then {error} ({setting})")
             }
-            Some(Delay::Outage(root)) => plain(format!("{root}, then {error} ({setting})")),
-            None => plain(format!("{error} ({setting})")),
+            Some(Delay::Outage(root)) => format!("{root}, then {error} ({setting})"),
+            None => format!("{error} ({setting})"),
         }
     }
 

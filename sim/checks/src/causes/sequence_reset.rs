@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
 use broker::trace::{AppendRole, BatchSummary, Observation};
+use broker::wire::ClientError;
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, WorldEvent};
@@ -14,7 +15,7 @@ use reports::model::CauseKind;
 use state::Model;
 
 use crate::anomaly::Subject;
-use crate::causes::behaviour::{CauseDescription, Explains, RETRY_APPENDED, plain, same_variant, text};
+use crate::causes::behaviour::{Explains, RETRY_APPENDED, same_variant};
 use crate::causes::send_failed::{Limit, SendFailure};
 use crate::causes::state_expired::Expiry;
 use crate::causes::taint::TaintId;
@@ -149,7 +150,7 @@ impl Detector for Sequences {
             // A batch that expires leaves the later sequences alone; one that fails with a broker's error
             // does not (KAFKA-14397).
             (EventData::Client(HistoryEvent::Failed { partition, error, values, .. }), _)
-                if error != "TimeoutException" =>
+                if *error != ClientError::Timeout =>
             {
                 let Some(failure) = failure else { return };
                 taint_in_flight(
@@ -380,29 +381,20 @@ impl Behaviour for ResetTrigger {
         &[RETRY_APPENDED]
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         match self {
             ResetTrigger::StaleLeader => {
-                plain("a stale leader rejected a sequence number, and the producer reset its sequences")
+                "a stale leader rejected a sequence number, and the producer reset its sequences".to_owned()
             }
-            ResetTrigger::TooManyInFlight => plain(
-                "more than five batches were in flight to an old and a new leader, and the producer reset its sequences",
-            ),
-            ResetTrigger::Compaction => plain("cleanup.policy=compact"),
-            ResetTrigger::External => text(
-                "an idempotent producer sent failed records again under new sequence numbers",
-                "a delivery.timeout.ms that outlasts the outage, and leaving retries to the producer",
-            ),
+            ResetTrigger::TooManyInFlight => "more than five batches were in flight to an old and a new leader, and the producer reset its sequences".to_owned(),
+            ResetTrigger::Compaction => "cleanup.policy=compact".to_owned(),
+            ResetTrigger::External => "an idempotent producer sent failed records again under new sequence numbers".to_owned(),
             ResetTrigger::After(cause) => match &**cause {
-                Cause::SendFailed(SendFailure { limit: Limit::DeliveryTimeout { ms, .. }, .. }) => {
-                    plain(format!("delivery.timeout.ms={ms}"))
+                Cause::SendFailed(SendFailure { limit: Limit::DeliveryTimeout { ms, .. }, names, .. }) => {
+                    format!("{}={ms}", names.name("delivery.timeout.ms"))
                 }
                 Cause::SendFailed(failure) => {
-                    let failed = failure.text();
-                    CauseDescription {
-                        reason: format!("a sequence number reset after {}", failed.reason),
-                        ..failed
-                    }
+                    format!("a sequence number reset after {}", failure.text())
                 }
                 other => other.text(),
             },

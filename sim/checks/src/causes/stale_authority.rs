@@ -11,9 +11,7 @@ use reports::model::CauseKind;
 use state::{ContributingEvent, LogModel};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{
-    CauseDescription, DUPLICATED, Explains, LOST, NO_PROGRESS, WRONG_RESULTS, plain,
-};
+use crate::causes::behaviour::{DUPLICATED, Explains, LOST, NO_PROGRESS, WRONG_RESULTS};
 use crate::causes::scopes::input_from;
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
@@ -67,17 +65,21 @@ impl Behaviour for StaleRole {
         }
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         match self {
-            StaleRole::Leader => plain("a stale leader returned an old end offset"),
-            StaleRole::ChangelogLeader => plain("a store was restored from a stale leader of its changelog"),
-            StaleRole::Coordinator => plain("a stale group coordinator returned an old offset"),
-            StaleRole::LateJoin => {
-                plain("group.instance.id, and a delayed JoinGroup request of the member's previous process")
+            StaleRole::Leader => "a stale leader returned an old end offset".to_owned(),
+            StaleRole::ChangelogLeader => {
+                "a store was restored from a stale leader of its changelog".to_owned()
             }
-            StaleRole::UnpersistedMember => plain(
-                "group.instance.id, and a group coordinator that failed before it had persisted a new member",
-            ),
+            StaleRole::Coordinator => "a stale group coordinator returned an old offset".to_owned(),
+            StaleRole::LateJoin => {
+                "group.instance.id, and a delayed JoinGroup request of the member's previous process"
+                    .to_owned()
+            }
+            StaleRole::UnpersistedMember => {
+                "group.instance.id, and a group coordinator that failed before it had persisted a new member"
+                    .to_owned()
+            }
         }
     }
 }

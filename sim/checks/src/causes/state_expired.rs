@@ -10,8 +10,8 @@ use state::{ContributingEvent, OffsetExpiryTracker, RecordStatus};
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{
-    ABORTED, CauseDescription, Explains, LOST, NO_PROGRESS, OFFSETS_REMOVED, RETRY_APPENDED, UNREAD,
-    WRONG_RESULTS, plain, same_variant,
+    ABORTED, Explains, LOST, NO_PROGRESS, OFFSETS_REMOVED, RETRY_APPENDED, UNREAD, WRONG_RESULTS,
+    same_variant,
 };
 use crate::causes::scopes::input_from;
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
@@ -81,21 +81,23 @@ impl Behaviour for Expiry {
         }
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         match *self {
-            Expiry::Offsets { minutes } => plain(format!("offsets.retention.minutes={minutes}")),
-            Expiry::Producer { ms } => plain(format!("timestamps older than producer.id.expiration.ms={ms}")),
+            Expiry::Offsets { minutes } => format!("offsets.retention.minutes={minutes}"),
+            Expiry::Producer { ms } => format!("timestamps older than producer.id.expiration.ms={ms}"),
             Expiry::Tombstone { ms, is_clock_ahead } => {
                 let clock = if is_clock_ahead { " on a clock that runs ahead" } else { "" };
-                let reason = format!(
+                format!(
                     "tombstones expired after delete.retention.ms={ms}{clock}, so a consumer still has their keys"
-                );
-                plain(reason)
+                )
             }
             Expiry::Marker => {
-                plain("a replica lagged for longer than delete.retention.ms and missed a transaction marker")
+                "a replica lagged for longer than delete.retention.ms and missed a transaction marker"
+                    .to_owned()
             }
-            Expiry::EpochStart => plain("cleanup.policy=compact removed the first batch of a leader epoch"),
+            Expiry::EpochStart => {
+                "cleanup.policy=compact removed the first batch of a leader epoch".to_owned()
+            }
         }
     }
 

@@ -8,7 +8,6 @@ use state::ContributingEvent;
 
 use crate::anomaly::{Anomaly, Observer, Scope, Subject};
 use crate::causes::Cause;
-use crate::causes::behaviour::CauseDescription;
 
 /// An indirect effect of a cause, which the cause's description mentions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -286,9 +285,8 @@ impl<'a> Explanation<'a> {
 
 impl Taint {
     /// Returns the description of the cause, including any indirect effect.
-    pub fn text(&self) -> CauseDescription {
-        let mut text = self.cause.text();
-        text.reason += match self.consequence {
+    pub fn text(&self) -> String {
+        let effect = match self.consequence {
             None => "",
             Some(Consequence::Transactions) => ", which also affected transactions",
             Some(Consequence::OpenTransaction) => ", which left a transaction open",
@@ -297,7 +295,7 @@ impl Taint {
                 ", after which a share group skipped the new records at offsets that it had completed"
             }
         };
-        text
+        self.cause.text() + effect
     }
 }
 

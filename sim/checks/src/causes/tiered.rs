@@ -19,9 +19,7 @@ use scenarios::model::Correction;
 use state::{ContributingEvent, LogModel, Model, agreeing};
 
 use crate::anomaly::{AnomalyKind, Reader, Subject};
-use crate::causes::behaviour::{
-    ABORTED, CauseDescription, Explains, LOST, NO_PROGRESS, UNREAD, WRONG_RESULTS, plain, text,
-};
+use crate::causes::behaviour::{ABORTED, Explains, LOST, NO_PROGRESS, UNREAD, WRONG_RESULTS};
 use crate::causes::blocked::BlockReason;
 use crate::causes::deleted_by_request::DeletionTarget;
 use crate::causes::taint::TaintId;
@@ -449,22 +447,19 @@ impl Behaviour for TieringDefect {
         }
     }
 
-    fn text(&self) -> CauseDescription {
-        let clean = "unclean.leader.election.enable=false, and enough replicas that no leader lacks committed records";
-        let (reason, suggestion) = match self {
-            TieringDefect::Reenabled => (
-                "after tiered storage was turned off and on, brokers deleted local segments as if they were still uploaded",
-                "remote.log.copy.disable=true to pause uploads, instead of remote.storage.enable=false",
-            ),
-            TieringDefect::DivergentRead => {
-                ("a remote read returned the discarded records of an earlier leader in their place", clean)
+    fn text(&self) -> String {
+        let reason = match self {
+            TieringDefect::Reenabled => {
+                "after tiered storage was turned off and on, brokers deleted local segments as if they were still uploaded"
             }
-            TieringDefect::StaleUploadOffset => (
-                "a replica kept its highest uploaded offset across a truncation, and deleted them without an upload",
-                clean,
-            ),
+            TieringDefect::DivergentRead => {
+                "a remote read returned the discarded records of an earlier leader in their place"
+            }
+            TieringDefect::StaleUploadOffset => {
+                "a replica kept its highest uploaded offset across a truncation, and deleted them without an upload"
+            }
         };
-        text(format!("{reason} (a known defect of Kafka 4.4.0)"), suggestion)
+        format!("{reason} (a known defect of Kafka 4.4.0)")
     }
 }
 
@@ -488,7 +483,7 @@ impl Behaviour for ForgottenSegments {
         ]
     }
 
-    fn text(&self) -> CauseDescription {
-        plain("__remote_log_metadata lost the records of their remote segments")
+    fn text(&self) -> String {
+        "__remote_log_metadata lost the records of their remote segments".to_owned()
     }
 }

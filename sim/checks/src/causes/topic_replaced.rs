@@ -12,9 +12,7 @@ use reports::model::CauseKind;
 use state::{ContributingEvent, EndOfRun, EventView, GroupPartition, LogModel, Model};
 
 use crate::anomaly::{AnomalyKind, Reader, Subject};
-use crate::causes::behaviour::{
-    CauseDescription, DUPLICATED, Explains, LOST, NO_PROGRESS, REORDERED, plain, text,
-};
+use crate::causes::behaviour::{DUPLICATED, Explains, LOST, NO_PROGRESS, REORDERED};
 use crate::causes::deleted_by_request::DeletedTopic;
 use crate::causes::repartitioned::repartition;
 use crate::causes::scopes::{group_reads, input_from};
@@ -69,20 +67,17 @@ impl Behaviour for ReplacedTopic {
         }
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         let ReplacedTopic(topic, carryover) = self;
         match carryover {
-            Carryover::Offset => text(
-                format!("{topic} was deleted and re-created"),
-                "auto.offset.reset=earliest, and stopping the consumers first: a running one keeps its old position",
-            ),
+            Carryover::Offset => format!("{topic} was deleted and re-created"),
             Carryover::LeaderEpoch => {
-                plain(format!("a stale leader epoch of {topic}, which was deleted and re-created"))
+                format!("a stale leader epoch of {topic}, which was deleted and re-created")
             }
             Carryover::PartitionCount => {
-                plain(format!("a client re-created {topic} with another partition count"))
+                format!("a client re-created {topic} with another partition count")
             }
-            Carryover::Assignment => plain(format!("{topic} was deleted and re-created")),
+            Carryover::Assignment => format!("{topic} was deleted and re-created"),
         }
     }
 

@@ -12,7 +12,7 @@ use reports::model::CauseKind;
 use state::{EndOfRun, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{CauseDescription, Explains, LOST, plain};
+use crate::causes::behaviour::{Explains, LOST};
 use crate::causes::outages::RootCause;
 use crate::causes::scopes::records_of;
 use crate::causes::taint::TaintId;
@@ -154,8 +154,8 @@ impl Behaviour for Acks {
         &[&[(Lost, LOST)]]
     }
 
-    fn text(&self) -> CauseDescription {
-        plain(format!("acks={}", acks_value(*self)))
+    fn text(&self) -> String {
+        format!("acks={}", acks_value(*self))
     }
 }
 
@@ -184,8 +184,8 @@ impl Behaviour for DroppedConnection {
         &[&[(Lost, LOST)]]
     }
 
-    fn text(&self) -> CauseDescription {
-        plain(format!("{}, and acks=0 does not notice", RootCause::IdleConnection(self.0)))
+    fn text(&self) -> String {
+        format!("{}, and acks=0 does not notice", RootCause::IdleConnection(self.0))
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use broker::time::Instant;
+use broker::wire::ErrorCode;
 use plan::history::{HistoryEvent, MirrorEvent};
 use plan::trace::EventData;
 use reports::model::{self as m, ConfigDifference, MirrorLag, Mirroring, TranslatedOffset};
@@ -105,7 +106,7 @@ fn flow(sites: &SiteModel, index: usize) -> m::MirrorFlow {
         Vec::from_iter(passes.filter_map(|pass| Some(pass.failure.as_ref()?.1.description.clone())));
     errors.extend(flow.requests.iter().filter_map(|event| match &event.data {
         EventData::Client(HistoryEvent::Mirror(MirrorEvent::TopicConfigsRefused { topic, error }))
-            if error == "INVALID_CONFIG" =>
+            if *error == ErrorCode::InvalidConfig =>
         {
             Some(format!("{} refuses the configs of {topic} with {error}", sites.name(flow.planned.to)))
         }

@@ -19,6 +19,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, TruncationReason};
+use broker::wire::{ClientError, ErrorCode};
 use plan::HostId;
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
@@ -38,7 +39,7 @@ pub mod readers;
 #[cfg(test)]
 mod tests;
 
-use state::{ACKED_BY_DELETED_TOPIC, EndOfRun, Model, PartitionStep, Rejection, Step};
+use state::{EndOfRun, Model, PartitionStep, Step};
 
 use crate::Interest;
 use crate::causes::Observed;
@@ -408,8 +409,8 @@ impl Meter {
             HistoryEvent::Failed { partition, values, error, .. } => {
                 let tracker = &mut self.partitions.entry(partition.clone()).or_default().tracker;
                 self.failing.entry(host).or_default().insert(partition.clone());
-                let is_fenced = model.config().is_fenced_send(host, error);
-                match is_unrelated_to_outage(error) && !is_fenced {
+                let is_fenced = model.config().is_fenced_send(host, *error);
+                match is_unrelated_to_outage(*error) && !is_fenced {
                     true => tracker.rejected(host, values, event.at),
                     false => tracker.failed(host, values, event.at, is_fenced),
                 }
@@ -548,9 +549,14 @@ fn leads(host: HostId, log: &LogId, model: &Model) -> bool {
 
 /// Returns whether the error of a send concerns its records or its producer, and not the partition. A producer that
 /// names topics instead of their ids counts as writing to a deleted one until it refreshes its metadata.
-fn is_unrelated_to_outage(error: &str) -> bool {
-    Rejection::of(error).is_some()
-        || matches!(error, "INVALID_PRODUCER_EPOCH" | "ProducerFencedException" | ACKED_BY_DELETED_TOPIC)
+fn is_unrelated_to_outage(error: ClientError) -> bool {
+    error.is_rejection()
+        || matches!(
+            error,
+            ClientError::Code(ErrorCode::InvalidProducerEpoch)
+                | ClientError::Fenced
+                | ClientError::AckedByDeletedTopic
+        )
 }
 
 /// Returns whether the log of the partition's committed leader has reached this offset.

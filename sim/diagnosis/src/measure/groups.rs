@@ -156,11 +156,11 @@ impl GroupMeter {
                     .entry(group.to_owned())
                     .or_default()
                     .refused
-                    .insert(model.name(host), error.clone());
+                    .insert(model.name(host), error.to_string());
             }
             HistoryEvent::CommitFailed { error } => {
                 let failed = &mut self.measured.entry(group.to_owned()).or_default().failed_commits;
-                *failed.entry(error.clone()).or_default() += 1;
+                *failed.entry(error.to_string()).or_default() += 1;
             }
             HistoryEvent::GroupRevoked { .. } => {
                 self.idle.insert(host, at);

@@ -4,9 +4,9 @@
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::HostState;
+use plan::{ClientRole, HostId};
 use reports::model::Group;
 use state::ranges::RangeSet;
 use state::{GroupSpec, Model};
@@ -168,7 +168,7 @@ impl Redeliveries {
             match model.offset_moves_of(group, partition).rfind(|moved| moved.repeated.contains(&offset)) {
                 Some(moved) => {
                     let replayed =
-                        self.replayed.entry(checks::Cause::from(&*moved.request).text().reason).or_default();
+                        self.replayed.entry(checks::Cause::from(&*moved.request).text()).or_default();
                     replayed.entry(partition.clone()).or_default().insert(offset);
                     self.replayed_count += 1;
                 }
@@ -217,7 +217,7 @@ impl Redeliveries {
             Reason::CoordinatorMoved { is_silent: true } => {
                 let timeouts = &model.config().outline.fetch_timeouts;
                 let current = spec.members.iter().filter_map(|host| timeouts.get(host)).max()?;
-                Timer::request(model).lower(*current, spec.session_timeout.1 / 2)
+                Timer::request(ClientRole::Readers, model).lower(*current, spec.session_timeout.1 / 2)
             }
             _ => None,
         }

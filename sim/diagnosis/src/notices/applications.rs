@@ -7,6 +7,7 @@ use broker::ids::TopicPartition;
 use broker::io::DiskError;
 use broker::time::{Duration, Instant};
 use broker::trace::{Observation, TransactionState};
+use broker::wire::{ClientError, ErrorCode};
 use checks::Measurements;
 use checks::measure::commit_times::CommitTimes;
 use checks::measure::micros;
@@ -87,11 +88,12 @@ impl NoticeMeter {
             }
             // A timeout is not fatal, and the outage behind it is reported.
             (EventData::Client(HistoryEvent::ProducerReplaced { error }), Some(host))
-                if error != "TimeoutException" =>
+                if *error != ClientError::Timeout =>
             {
-                let expiry =
-                    model.transactional_id_expired(host).filter(|_| error == "INVALID_PRODUCER_ID_MAPPING");
-                *self.replacements.entry((host, error.clone(), expiry)).or_default() += 1;
+                let expiry = model
+                    .transactional_id_expired(host)
+                    .filter(|_| *error == ErrorCode::InvalidProducerIdMapping);
+                *self.replacements.entry((host, error.to_string(), expiry)).or_default() += 1;
             }
             (EventData::Node(Observation::TransactionTimedOut { transactional_id }), _) => {
                 let producers = model.config().producers.iter();

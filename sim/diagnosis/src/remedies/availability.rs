@@ -73,7 +73,7 @@ impl Remedies<'_> {
         let size = self.highest(|limits| limits.max_record_bytes.max(limits.batch_size));
         let change = match limit {
             Limit::DeliveryTimeout { ms, delay } => {
-                return self.of_timeout(("delivery.timeout.ms", *ms), *delay, topic);
+                return self.of_timeout((self.names().name("delivery.timeout.ms"), *ms), *delay, topic);
             }
             Limit::MaxBlock { ms, delay } => return self.of_timeout(("max.block.ms", *ms), *delay, topic),
             Limit::Retries { delay, .. } => return self.of_retries(*delay, topic),
@@ -127,10 +127,10 @@ impl Remedies<'_> {
         let changes = [
             producers()
                 .any(|own| own.max_request_size < own.max_record_bytes)
-                .then(|| clients("max.request.size", limit)),
+                .then(|| self.producers("max.request.size", limit)),
             producers()
                 .any(|own| own.buffer_memory < own.max_record_bytes)
-                .then(|| clients("buffer.memory", 32 * limit)),
+                .then(|| self.producers("buffer.memory", 32 * limit)),
             configs
                 .any(|own| (own.max_message_bytes as u64) < size)
                 .then(|| topics("max.message.bytes", limit)),
@@ -196,7 +196,7 @@ impl Remedies<'_> {
         };
         let mut producers = self.model.config().producers.iter();
         let is_short = producers.any(|one| one.limits.delivery_timeout.as_millis() < timeout);
-        let timeout = is_short.then(|| clients("delivery.timeout.ms", timeout));
+        let timeout = is_short.then(|| self.producers("delivery.timeout.ms", timeout));
         Some(Remedy::of([clients("retries", i32::MAX)].into_iter().chain(timeout)))
     }
 

@@ -5,6 +5,7 @@ use broker::time::{Duration, Instant};
 use checks::causes::blocked::quotas::PRODUCER_RATE;
 use checks::causes::outages::{RootCause, idle_connection, main_cause};
 use checks::measure::corrections::stopped_high_watermark;
+use plan::ClientRole;
 use plan::history::Acks;
 use reports::model::{Availability, Window};
 use state::ProducerSpec;
@@ -139,6 +140,6 @@ impl Remedies<'_> {
             && to - from >= wait - wait / 10
             && to < self.model.now();
         (has_waited && producers.iter().all(|one| one.transactional_id.is_none()))
-            .then_some(RootCause::FormerLeader(timeout))
+            .then_some(RootCause::FormerLeader(self.names().response_timeout(ClientRole::Writers), timeout))
     }
 }

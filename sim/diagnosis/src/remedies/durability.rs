@@ -6,7 +6,7 @@ use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use checks::anomaly::Subject;
 use checks::causes::Cause;
-use checks::causes::committed_suffix_lost::{LossReason, LossRemedy};
+use checks::causes::committed_suffix_lost::{CrashPattern, LossReason};
 use checks::causes::outages::brokers;
 use plan::history::Acks;
 use scenarios::model::Operation;
@@ -30,7 +30,7 @@ impl Remedies<'_> {
         for reason in self.losses_of(topic) {
             let remedy = self.of_loss(reason).unwrap_or_default();
             let [change @ Change::Topics(..)] = remedy.changes() else {
-                let reason = Cause::CommittedSuffixLost(reason).text().reason;
+                let reason = Cause::CommittedSuffixLost(reason).text();
                 return Remedy::suggest(format!("acks=all, which alone may not be enough ({reason})"));
             };
             if !changes.contains(change) {
@@ -113,30 +113,26 @@ impl Remedies<'_> {
                 changes: self.more_copies(log, copies, false)?,
                 trade_off: Some("writes stop while fewer replicas are in sync".to_owned()),
             }),
-            LossReason::RequestedElection { .. } | LossReason::MinIsrRaised | LossReason::Released => None,
-            LossReason::LastInSync { remedy, .. }
-            | LossReason::Unnoticed { remedy, .. }
-            | LossReason::AllCopies { remedy, .. }
-            | LossReason::LastKnownLeader { remedy, .. } => match remedy {
-                LossRemedy::Flush => Some(Remedy::of([topics("flush.messages", 1)])),
-                LossRemedy::AwaitIsr if outline.has_wiping_roll && outline.has_unready_roll => {
+            _ => match reason.crashes()? {
+                CrashPattern::Unsynced => Some(Remedy::of([topics("flush.messages", 1)])),
+                CrashPattern::WipedInTurn if outline.has_wiping_roll && outline.has_unready_roll => {
                     Some(match outline.fault_count {
                         1 => Remedy::of([Change::AwaitReadyAfterWipe]),
                         _ => Remedy::suggest(Change::AwaitReadyAfterWipe),
                     })
                 }
                 // The restart would wipe further replicas too.
-                LossRemedy::Copies { .. } if outline.has_wiping_roll => Some(Remedy::suggest(
+                CrashPattern::Copies { .. } if outline.has_wiping_roll => Some(Remedy::suggest(
                     "persistent volumes, or several replicas and a full ISR before the next broker stops",
                 )),
-                LossRemedy::Copies { .. } if self.model.cluster().is_zookeeper_mode() => {
+                CrashPattern::Copies { .. } if self.model.cluster().is_zookeeper_mode() => {
                     Some(Remedy::suggest(
                         "migrating to KRaft with eligible leader replicas (KIP-966), or electing another replica before \
                      the broker returns: ZooKeeper mode elects any member of the ISR, whatever it has lost",
                     ))
                 }
-                LossRemedy::Copies { log, copies } if unclean_requests == 0 => {
-                    let changes = self.more_copies(log, copies, true)?;
+                CrashPattern::Copies { log, failed } if unclean_requests == 0 => {
+                    let changes = self.more_copies(log, failed + 1, true)?;
                     Some(Remedy::Changes { trade_off: lost_tolerance(&changes), changes })
                 }
                 _ => None,

@@ -2,12 +2,15 @@
 
 use broker::time::{Duration, Instant};
 use checks::Measurements;
+use checks::causes::blocked::BlockReason;
+use checks::causes::blocked::exit_cause::ExitCause;
 use checks::causes::blocked::stream_timeouts::{Failure, needed_logs};
-use checks::causes::{Causes, ExplainedExit};
+use checks::causes::{Cause, Causes, ExplainedExit};
 use plan::HostId;
 use reports::model::{Notice, NoticeKind};
 use state::Model;
 
+use super::suggestions;
 use crate::{Change, Remedy, Suggestion, Symptom};
 
 /// A suggested timeout is a multiple of this many milliseconds.
@@ -37,11 +40,7 @@ pub fn explain(
     all_symptoms: &mut Vec<Symptom>,
     model: &Model,
 ) -> Vec<ExitRemedy> {
-    let mut exits = Vec::new();
-    for ExplainedExit { host, at, reason, suggestion } in causes.exits.explained.iter().cloned() {
-        let remedy = suggestion.map_or(Remedy::of([Change::OwnTransactionalIds]), Remedy::suggest);
-        exits.push(ExitRemedy { host, at, reason, remedy });
-    }
+    let mut exits = Vec::from_iter(causes.exits.explained.iter().filter_map(|exit| of_exit(exit, model)));
     let failures = &causes.stream_timeouts.failures;
     for (index, failure) in failures.iter().enumerate() {
         let Failure { host, at, reason, is_replaced, .. } = failure;
@@ -100,4 +99,29 @@ fn symptoms(failure: &Failure, model: &Model) -> Vec<Symptom> {
         Symptom::lasting(format!("the downtime of {}", model.name(failure.host)), downtime, restart);
     let handler = (!failure.may_be_closing).then_some(Change::ReplaceThread);
     longer.into_iter().chain(handler).map(exit).chain([downtime]).collect()
+}
+
+/// Returns the reason and the remedy of an exit whose error has several possible reasons.
+fn of_exit(ExplainedExit { host, at, cause }: &ExplainedExit, model: &Model) -> Option<ExitRemedy> {
+    let (reason, remedy) = match cause {
+        Cause::Blocked(BlockReason::Fenced(_)) => {
+            let own_ids = Remedy::of([Change::OwnTransactionalIds]);
+            (
+                cause.text(),
+                suggestions::of_cause(cause, model.config().outline.names).map_or(own_ids, Remedy::suggest),
+            )
+        }
+        Cause::Blocked(BlockReason::Exited { cause, .. }) => {
+            let suggestion = match cause {
+                ExitCause::FailedUpgrade => {
+                    "starting it once the classic members have their assignments, or group.initial.rebalance.delay.ms=0"
+                }
+                ExitCause::RetriedBump => suggestions::NEW_PRODUCER,
+                _ => return None,
+            };
+            (cause.reason()?.to_owned(), Remedy::suggest(suggestion))
+        }
+        _ => return None,
+    };
+    Some(ExitRemedy { host: *host, at: *at, reason, remedy })
 }

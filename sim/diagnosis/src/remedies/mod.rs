@@ -10,6 +10,7 @@
 //! | `exits.rs` | clients that exited |
 //! | `mirror.rs` | MirrorMaker and failovers |
 //! | `procedures.rs` | outages for which no setting is sufficient |
+//! | `suggestions.rs` | causes for which no change is known to be sufficient |
 
 mod availability;
 mod bootstrap;
@@ -19,15 +20,17 @@ pub mod exits;
 mod mirror;
 pub mod partition_waits;
 mod procedures;
+mod suggestions;
 
 use broker::defects::TieringDefect;
 use broker::time::{Duration, Instant};
+use broker::wire::ErrorCode;
 use checks::Measurements;
 use checks::anomaly::QueryRule;
 use checks::causes::blocked::BlockReason;
+use checks::causes::blocked::fencing::FencedBy;
 use checks::causes::blocked::permanent::HostLoss;
 use checks::causes::blocked::quotas::CONSUMER_RATE;
-use checks::causes::blocked::shared_ids::FencedBy;
 use checks::causes::client_setting::aborts::AbortReason;
 use checks::causes::client_setting::{ClientSetting, ResetOccasion};
 use checks::causes::metadata_lost::ReplacedDisks;
@@ -41,7 +44,7 @@ use checks::causes::state_expired::Expiry;
 use checks::causes::topic_replaced::{Carryover, ReplacedTopic};
 use checks::causes::{Cause, Causes};
 use plan::history::Acks;
-use plan::{Fix, MetadataQuorum};
+use plan::{ClientNames, Fix, MetadataQuorum};
 use reports::model::{OutageCause, Window};
 use state::outline::Overload;
 use state::{EndOfRun, Model, NotIdempotent, SendLimits};
@@ -118,7 +121,7 @@ impl<'a> Remedies<'a> {
             | Cause::Repartitioned(_)
             | Cause::Blocked(BlockReason::OutputDeleted(_)) => Some(Remedy::Unavoidable),
             Cause::Blocked(BlockReason::InvalidTimestamps(output)) => {
-                let failure = SendFailure { error: "INVALID_TIMESTAMP".to_owned(), limit: Limit::Timestamp };
+                let failure = SendFailure { error: ErrorCode::InvalidTimestamp.into(), limit: Limit::Timestamp, names: self.names() };
                 Some(self.of_cause(&Cause::SendFailed(failure), output))
             }
             Cause::CommittedSuffixLost(reason) => self.of_loss_affecting(*reason, topic),
@@ -137,7 +140,7 @@ impl<'a> Remedies<'a> {
                 // A batch that expires in any outage resets the sequences.
                 Cause::SendFailed(SendFailure { limit: Limit::DeliveryTimeout { ms, .. }, .. }) => {
                     let longer = self.sufficient_timeout(topic).filter(|longer| longer > ms);
-                    longer.map(|ms| Remedy::of([clients("delivery.timeout.ms", ms)]))
+                    longer.map(|ms| Remedy::of([self.producers("delivery.timeout.ms", ms)]))
                 }
                 other => Some(self.of_cause(other, topic)),
             },
@@ -190,7 +193,7 @@ impl<'a> Remedies<'a> {
             _ => self.single_change(cause).map(|change| Remedy::of([change])),
         };
         let remedy = remedy.map(|remedy| self.unless_auto_created(remedy));
-        remedy.or_else(|| cause.text().suggestion.map(Remedy::suggest)).unwrap_or_default()
+        remedy.or_else(|| suggestions::of_cause(cause, self.names()).map(Remedy::suggest)).unwrap_or_default()
     }
 
     /// Returns the remedy for the loss of committed records in a topic, if all such losses have the same reason.
@@ -449,6 +452,16 @@ impl<'a> Remedies<'a> {
         let behind = self.highest(|limits| limits.timestamps_behind);
         let parts = [config.time_limit(), plan::clock_errors(&config.plan).max_skew, behind];
         (parts.iter().map(Duration::as_millis).sum::<u128>() + 1).next_multiple_of(unit.as_millis())
+    }
+
+    fn names(&self) -> ClientNames {
+        self.model.config().outline.names
+    }
+
+    /// Returns the change of a producer config, given Java's name and unit.
+    fn producers(&self, java: &'static str, value: impl Into<u128>) -> Change {
+        let (name, value) = self.names().setting(java, value.into());
+        clients(name, value)
     }
 
     /// Returns the highest value that any producer has for a limit.

@@ -3,6 +3,7 @@
 use broker::time::Duration;
 use checks::Measurements;
 use checks::causes::outages::{self, RootCause};
+use plan::ClientRole;
 
 use super::Remedies;
 use crate::suggestion::Timer;
@@ -101,10 +102,14 @@ impl Remedies<'_> {
         let config = self.model.config();
         let producers = config.producers.iter().filter(|one| one.topic == topic);
         let limits = &producers.min_by_key(|one| one.limits.request_timeout)?.limits;
-        let (timer, current) = (Timer::request(self.model), limits.request_timeout);
+        let (timer, current) = (Timer::request(ClientRole::Writers, self.model), limits.request_timeout);
         // librdkafka also stops waiting when a record expires, and then a shorter timeout alone changes nothing.
         if limits.delivery_timeout < current && !timer.shortens(current, limits.delivery_timeout) {
-            let both = "a higher delivery.timeout.ms, which ends that wait now, together with a lower request.timeout.ms";
+            let both = format!(
+                "a higher {}, which ends that wait now, together with a lower {}",
+                self.names().name("delivery.timeout.ms"),
+                timer.name
+            );
             return Some(both.into());
         }
         timer.lower(current, current)

@@ -94,7 +94,7 @@ impl Subject<'_> {
     pub(super) fn fresher_metadata(&self) -> Option<Suggestion> {
         let ages = &self.model.config().outline.metadata_ages;
         let current = self.reader.planned.hosts.iter().filter_map(|host| ages.get(host)).max()?;
-        Timer::METADATA_AGE.lower(*current, self.time)
+        Timer::METADATA_AGE.of_clients(self.model).lower(*current, self.time)
     }
 
     /// Returns three replicas for the group's partition of `__consumer_offsets`, if it has fewer.

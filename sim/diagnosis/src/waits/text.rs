@@ -3,8 +3,8 @@
 use broker::ids::NodeId;
 use broker::time::Duration;
 use checks::causes::blocked::quotas::CONSUMER_RATE;
-use plan::HostId;
 use plan::history::STAYS_PAUSED;
+use plan::{ClientRole, HostId};
 use reports::model::OutageCause;
 use state::{GroupSpec, Model};
 
@@ -74,7 +74,7 @@ impl Subject<'_> {
             ),
             Reason::FormerCoordinator(broker, timeout) => self.timed(
                 &format!("a request to its former coordinator, {}, got no response", name(broker)),
-                Timer::request(model),
+                Timer::request(ClientRole::Readers, model),
                 *timeout,
             ),
             Reason::StaleCoordinator(broker) => advised(
@@ -91,7 +91,7 @@ impl Subject<'_> {
             ),
             Reason::Undiscovered => self.timed(
                 "the group had not noticed the new partition",
-                Timer::METADATA_AGE,
+                Timer::METADATA_AGE.of_clients(self.model),
                 self.spec().map_or(Duration::ZERO, |spec| spec.partition_discovery_time),
             ),
             Reason::Restoring(loss) => self.restoration(*loss),
@@ -111,7 +111,7 @@ impl Subject<'_> {
             ),
             Reason::LostFetch(broker, timeout) => self.timed(
                 &format!("a fetch from {} got no response", name(broker)),
-                Timer::request(model),
+                Timer::request(ClientRole::Readers, model),
                 *timeout,
             ),
             Reason::DroppedConnection(timeout) => advised(
@@ -166,7 +166,10 @@ impl Subject<'_> {
             Reason::LaggingFollower(node) => self.lagging_follower(*node),
             Reason::SlowRemoteRead(wait) => advised(
                 format!("remote reads exceeded remote.fetch.max.wait.ms={}", wait.as_millis()),
-                "a remote.fetch.max.wait.ms above the latency of the object store, and below the consumer's request.timeout.ms",
+                format!(
+                    "a remote.fetch.max.wait.ms above the latency of the object store, and below the consumer's {}",
+                    Timer::request(ClientRole::Readers, self.model).name
+                ),
             ),
             Reason::RemoteRead => plain("its fetches waited for remote reads"),
             Reason::FailedRemoteRead => advised(
@@ -175,9 +178,11 @@ impl Subject<'_> {
             ),
             Reason::Throttled(host) => self.quota(*host),
             Reason::Network(fault) => plain(format!("during the fault: {fault}")),
-            Reason::FetchWait(wait) => {
-                self.timed("fetches waited for fetch.min.bytes", Timer::FETCH_WAIT, *wait)
-            }
+            Reason::FetchWait(wait) => self.timed(
+                "fetches waited for fetch.min.bytes",
+                Timer::FETCH_WAIT.of_clients(self.model),
+                *wait,
+            ),
         }
     }
 
@@ -286,7 +291,10 @@ impl Subject<'_> {
                 format!("{lags}, and librdkafka keeps it for {} s", lease.as_secs()),
                 "stopping that broker, restarting the consumer, or no client.rack",
             ),
-            None => (format!("{lags} and is kept for metadata.max.age.ms"), self.fresher_metadata()),
+            None => (
+                format!("{lags} and is kept for {}", Timer::METADATA_AGE.of_clients(self.model).name),
+                self.fresher_metadata(),
+            ),
         }
     }
 

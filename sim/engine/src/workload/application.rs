@@ -10,7 +10,6 @@ use broker::time::{Duration, Instant, earliest};
 use plan::history::HistoryEvent;
 use plan::seed::ChaCha8Rng;
 use plan::{below, sample};
-use reports::model::ProcessExit;
 use scenarios::model::{Micros, OnCommitFailure, OnFailure, Ppm, Processing};
 
 use super::SubscribeLoad;
@@ -106,7 +105,7 @@ impl Application {
         }
         self.in_progress.clear();
         self.record_ends.clear();
-        let reason = ExitReason::Fatal { error, detail: Some(ProcessExit::FAILED_COMMIT.to_owned()) };
+        let reason = ExitReason::FailedCommit(error);
         if reaction == OnCommitFailure::Exit {
             (self.is_stopping, self.failure) = (true, Some(reason));
         } else {

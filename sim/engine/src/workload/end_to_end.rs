@@ -65,7 +65,6 @@ fn loaded(producer: ProducerConfig) -> (Bench, Gauge, Gauge) {
         resends: false,
         exit: None,
         transactions: None,
-        shares_transactional_id: false,
         checkpoint: Default::default(),
         tombstones: None,
         values: None,

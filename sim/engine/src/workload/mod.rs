@@ -51,7 +51,7 @@ pub use keys::Keys;
 pub use misconfiguration::{group_misconfiguration, slow_poll, slow_transaction};
 pub use operator::OperatorProgram;
 pub use produce::ProduceLoad;
-pub use refusals::possible_refusals;
+pub use refusals::{max_group_size, possible_refusals};
 pub use setup::Setup;
 pub use share::ShareLoad;
 pub use stream::{StreamLoad, ThreadOfInstance};

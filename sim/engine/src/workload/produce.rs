@@ -7,8 +7,9 @@ use broker::defects::DefectSet;
 use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::wire::ClientError;
 use bytes::Bytes;
-use plan::history::{HistoryEvent, QUEUE_FULL, Value};
+use plan::history::{HistoryEvent, Value};
 use plan::seed::{ChaCha8Rng, Seed};
 use plan::{PlannedTransactions, ProducerExit, random_json_value};
 use rand::Rng;
@@ -72,8 +73,6 @@ pub struct ProduceLoad {
     pub exit: Option<ProducerExit>,
     /// When transactions are committed, if the producer has a `transactional.id`.
     pub transactions: Option<PlannedTransactions>,
-    /// Whether another producer has the same `transactional.id`.
-    pub shares_transactional_id: bool,
     /// The checkpoint that all incarnations share.
     pub checkpoint: Checkpoint,
     /// The earliest time of the first record, by the machine's own clock.
@@ -129,15 +128,8 @@ impl Program for ProduceLoad {
         if let (Some(id), Some(settings)) = (&self.config.transactional_id, self.transactions) {
             producer = producer.transactional(id, settings.version);
         }
-        let start = |settings| {
-            Transactions::start(
-                settings,
-                self.shares_transactional_id,
-                self.checkpoint.clone(),
-                &mut producer,
-                boot.out,
-            )
-        };
+        let start =
+            |settings| Transactions::start(settings, self.checkpoint.clone(), &mut producer, boot.out);
         let mut machine = ProduceMachine {
             transactions: self.transactions.map(start),
             producer,
@@ -228,7 +220,7 @@ impl ProduceMachine {
             && matches!(stage, None | Some(TransactionStage::Starting | TransactionStage::Ready));
         self.load.gauge.set_done(is_done);
         if stage == Some(TransactionStage::Fenced) {
-            self.exit(ExitReason::fatal(self.producer.fatal_error()), out);
+            self.exit(ExitReason::client(self.producer.fatal_error()), out);
         } else if is_done && self.is_stopped && self.load.exit.is_some() {
             self.exit(ExitReason::ControlledShutdown, out);
         }
@@ -394,26 +386,20 @@ impl ProduceMachine {
         let config = &self.load.config;
         let blocked = || format!("max.block.ms={}", config.max_block.as_millis());
         let (error, setting) = match refusal {
-            SendError::BufferFull => ("BufferExhaustedException", blocked()),
-            SendError::QueueFull { .. } => (QUEUE_FULL, refusal.to_string()),
-            SendError::NoMetadata => ("TimeoutException", blocked()),
+            SendError::BufferFull => (ClientError::BufferExhausted, blocked()),
+            SendError::QueueFull { .. } => (ClientError::QueueFull, refusal.to_string()),
+            SendError::NoMetadata => (ClientError::Timeout, blocked()),
             SendError::RecordTooLarge { max, .. } if max < u64::from(config.max_request_size) => {
-                ("RecordTooLargeException", format!("buffer.memory={max}"))
+                (ClientError::RecordTooLarge, format!("buffer.memory={max}"))
             }
             SendError::RecordTooLarge { max, .. } => {
-                ("RecordTooLargeException", format!("max.request.size={max}"))
+                (ClientError::RecordTooLarge, format!("max.request.size={max}"))
             }
-            SendError::NoTransaction | SendError::Closed => ("IllegalStateException", refusal.to_string()),
+            SendError::NoTransaction | SendError::Closed => (ClientError::IllegalState, refusal.to_string()),
         };
         let bytes =
             if let SendError::RecordTooLarge { size, .. } = refusal { Some(size as u64) } else { None };
-        HistoryEvent::Refused {
-            topic: self.load.topic.clone(),
-            value,
-            error: error.to_owned(),
-            setting,
-            bytes,
-        }
+        HistoryEvent::Refused { topic: self.load.topic.clone(), value, error, setting, bytes }
     }
 }
 
@@ -500,7 +486,6 @@ mod tests {
             resends: false,
             exit: None,
             transactions: None,
-            shares_transactional_id: false,
             checkpoint: Default::default(),
             start_at: Instant(2_000_000),
             gauge: Gauge::default(),
@@ -629,7 +614,7 @@ mod tests {
         };
         let history_len: Vec<_> = cluster.history.iter().filter_map(history_len).collect();
         assert_eq!(history_len.len() as u64, load.gauge.refused());
-        assert_eq!(history_len[0], ("TimeoutException".to_owned(), "max.block.ms=500".to_owned()));
+        assert_eq!(history_len[0], (ClientError::Timeout, "max.block.ms=500".to_owned()));
         let half = Duration::from_millis(500);
         let stood = |event: &&HistoryEvent| matches!(event, HistoryEvent::Blocked { time } if *time >= half);
         assert_eq!(
@@ -658,7 +643,7 @@ mod tests {
         cluster.advance_ms(1_005);
         let is_it = |event: &&HistoryEvent| {
             matches!(event, HistoryEvent::Refused { error, setting, .. }
-            if error == "RecordTooLargeException" && setting == "max.request.size=2000")
+            if *error == ClientError::RecordTooLarge && setting == "max.request.size=2000")
         };
         assert_eq!(cluster.history.iter().filter(is_it).count(), 1);
     }

@@ -1,22 +1,17 @@
 //! Detects configs for which a coordinator refuses a member.
 
 use broker::wire::ErrorCode;
-use plan::history::error_name;
 use plan::{Plan, PlannedMember};
 
 use super::misconfiguration::{invalid_session_timeout, invalid_transaction_timeout};
 use crate::client::GroupProtocol;
 
-/// Returns the names of the errors with which a coordinator may refuse this member because of a config.
-pub fn possible_refusals(plan: &Plan, member: &PlannedMember) -> Vec<String> {
+/// Returns the errors with which a coordinator may refuse this member because of a config.
+pub fn possible_refusals(plan: &Plan, member: &PlannedMember) -> Vec<ErrorCode> {
     use ErrorCode::*;
     let (config, broker) = (&member.config.typed().consumer, plan.first_broker_config());
     let group = plan.members.iter().filter(|other| other.group == member.group);
-    let max_size = if config.protocol == GroupProtocol::Streams {
-        broker.group_streams_max_size
-    } else {
-        broker.group_consumer_max_size
-    };
+    let max_size = max_group_size(plan, member);
     let differs = |other: &PlannedMember| {
         let other = &other.config.typed().consumer;
         other.protocol != config.protocol || other.assignors != config.assignors
@@ -41,6 +36,14 @@ pub fn possible_refusals(plan: &Plan, member: &PlannedMember) -> Vec<String> {
     ]
     .into_iter()
     .filter(|(_, is_possible)| *is_possible)
-    .map(|(error, _)| error_name(error))
+    .map(|(error, _)| error)
     .collect()
+}
+
+/// Returns the highest number of members that the coordinator allows in this member's group.
+pub fn max_group_size(plan: &Plan, member: &PlannedMember) -> i32 {
+    match member.config.typed().consumer.protocol {
+        GroupProtocol::Streams => plan.first_broker_config().group_streams_max_size,
+        _ => plan.first_broker_config().group_consumer_max_size,
+    }
 }

@@ -7,7 +7,7 @@ use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::share::acknowledge_type::{ACCEPT, REJECT, RELEASE, RENEW};
 use plan::config::ShareConsumerConfig;
-use plan::history::{HistoryEvent, Outcome, ShareMemberEvent, Value, error_name};
+use plan::history::{HistoryEvent, Outcome, ShareMemberEvent, Value};
 use plan::seed::{ChaCha8Rng, Seed};
 use plan::{ShareWork, below, sample};
 use scenarios::model::{OnPoison, Ppm};
@@ -84,7 +84,7 @@ impl ShareMachine {
                 return;
             }
             if let Some(error) = self.consumer.fatal_error() {
-                self.exit.get_or_insert_with(|| ExitReason::fatal(error_name(error)));
+                self.exit.get_or_insert_with(|| ExitReason::client(error));
             }
             match self.exit {
                 Some(_) => self.consumer.close(now, out),

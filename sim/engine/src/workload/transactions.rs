@@ -48,17 +48,12 @@ pub(super) struct Transactions {
     is_resuming: bool,
     /// Since when the application has been waiting for its transaction to end.
     ending_since: Option<Instant>,
-    /// Whether another producer has the same `transactional.id`.
-    is_id_shared: bool,
-    /// Whether the history says that the producer is waiting for a new epoch.
-    awaits_epoch: bool,
 }
 
 impl Transactions {
     /// Starts the application, which first commits the checkpointed transaction if there is one.
     pub fn start(
         settings: PlannedTransactions,
-        is_id_shared: bool,
         checkpoint: Checkpoint,
         producer: &mut Producer,
         out: &mut Outputs,
@@ -72,8 +67,6 @@ impl Transactions {
             is_closed: true,
             is_resuming,
             ending_since: None,
-            is_id_shared,
-            awaits_epoch: false,
         }
     }
 
@@ -100,7 +93,6 @@ impl Transactions {
         if producer.transaction() == Some(TransactionStage::Failed) {
             producer.abort(now, out);
         }
-        self.report_initialisation(producer, out);
         let Some(stage @ (TransactionStage::Ready | TransactionStage::Fenced)) = producer.transaction()
         else {
             return;
@@ -112,28 +104,8 @@ impl Transactions {
             || stage == TransactionStage::Fenced && self.checkpoint.get().is_some()
         {
             producer.restart(now, out);
-            self.report_initialisation(producer, out);
         }
         self.checkpoint.set(None);
-    }
-
-    /// Records when the producer asks for a new epoch of a shared `transactional.id`, when any such request
-    /// times out, and when it then gets an epoch.
-    fn report_initialisation(&mut self, producer: &mut Producer, out: &mut Outputs) {
-        if producer.take_init_timeout() {
-            out.history.push(HistoryEvent::EpochRequestTimedOut);
-            self.awaits_epoch = true;
-        }
-        match (producer.transaction(), producer.identity(), self.awaits_epoch) {
-            (Some(TransactionStage::Starting), _, false) if self.is_id_shared => {
-                out.history.push(HistoryEvent::EpochRequested)
-            }
-            (Some(TransactionStage::Ready), Some((producer_id, producer_epoch)), true) => {
-                out.history.push(HistoryEvent::EpochReceived { producer_id, producer_epoch })
-            }
-            _ => return,
-        }
-        self.awaits_epoch = !self.awaits_epoch;
     }
 
     /// Checkpoints and commits the open transaction when that is due, or at once if `is_last`.

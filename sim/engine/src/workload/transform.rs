@@ -7,6 +7,7 @@ use broker::idle::IdleTimers;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::wire::ErrorCode;
 use plan::history::{HistoryEvent, Value};
 use plan::sample;
 use plan::seed::{ChaCha8Rng, Seed};
@@ -134,7 +135,7 @@ struct TransformMachine {
     must_rewind: bool,
     is_stopping: bool,
     /// The configuration error that makes the application halt.
-    config_error: Option<String>,
+    config_error: Option<ErrorCode>,
     now: Instant,
 }
 
@@ -155,8 +156,8 @@ impl TransformMachine {
                     true
                 }
                 Some(TransactionStage::Fenced) if !self.load.member.library.is_java() => {
-                    let (error, detail) = (self.producer.fatal_error(), Some(FATAL.to_owned()));
-                    out.effects.push(Effect::Halt { reason: ExitReason::Fatal { error, detail } });
+                    let (error, detail) = (self.producer.fatal_error(), Some(FATAL));
+                    out.effects.push(Effect::Halt { reason: ExitReason::Client { error, detail } });
                     false
                 }
                 Some(TransactionStage::Fenced) => {
@@ -311,7 +312,7 @@ impl Machine for TransformMachine {
         self.producer.step(now, input, out);
         self.advance(now, out);
         if self.consumer.is_closed() {
-            let reason = self.config_error.take().map_or(ExitReason::ControlledShutdown, ExitReason::fatal);
+            let reason = self.config_error.take().map_or(ExitReason::ControlledShutdown, ExitReason::client);
             out.effects.push(Effect::Halt { reason });
         }
     }

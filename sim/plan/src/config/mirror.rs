@@ -8,6 +8,7 @@ use broker::config::{
 use broker::settings;
 use broker::time::Duration;
 use regex_lite::Regex;
+use scenarios::catalogue::librdkafka::{OWN_CONSUMER_CONFIGS, OWN_PRODUCER_CONFIGS};
 use scenarios::model::ConfigMap;
 
 use super::streams::number;
@@ -274,7 +275,9 @@ impl MirrorConfig {
             "transactional.",
         ];
         let is_used = |row: &&ConfigRow| {
-            !row.about.contains("librdkafka only") && !UNUSED.iter().any(|start| row.name.starts_with(start))
+            !OWN_PRODUCER_CONFIGS.contains(&row.name)
+                && !OWN_CONSUMER_CONFIGS.contains(&row.name)
+                && !UNUSED.iter().any(|start| row.name.starts_with(start))
         };
         let mut all = Vec::new();
         for (prefixes, rows) in

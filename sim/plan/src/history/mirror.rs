@@ -6,6 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use broker::ids::{Offset, TopicPartition};
+use broker::wire::ClientError;
 use scenarios::model::ConfigMap;
 
 use super::{PositionReason, Value};
@@ -33,7 +34,7 @@ pub enum MirrorEvent {
     /// A source task has read these records, and passes them to its producer.
     Read { partition: TopicPartition, records: Vec<(Offset, Value)> },
     /// The producer of a source task sends the batch with this first and last upstream offset again.
-    Retried { partition: TopicPartition, upstream: (Offset, Offset), error: String },
+    Retried { partition: TopicPartition, upstream: (Offset, Offset), error: ClientError },
     /// The batch with this first and last upstream offset has failed. Later batches are still sent until the task stops.
     BatchFailed { partition: TopicPartition, upstream: (Offset, Offset), error: String },
     /// The target has acknowledged these records. In exactly-once mode their transaction may still abort.
@@ -55,7 +56,7 @@ pub enum MirrorEvent {
     /// The node sends CreateTopics or IncrementalAlterConfigs for the copy of this source topic.
     TopicConfigsSent { topic: Arc<str>, is_creation: bool, set: ConfigMap, deleted: Vec<String> },
     /// The target has refused such a request.
-    TopicConfigsRefused { topic: Arc<str>, error: String },
+    TopicConfigsRefused { topic: Arc<str>, error: ClientError },
     /// The node sends CreatePartitions. `copy` is the topic's name on the target, and `count` the new total.
     PartitionsRequested { copy: Arc<str>, count: i32 },
 }

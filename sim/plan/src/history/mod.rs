@@ -30,8 +30,6 @@
 //! | [`HistoryEvent::Derived`] | the application derived a record from another |
 //! | [`HistoryEvent::TransactionBegun`], [`HistoryEvent::TransactionEnded`] | the records sent in between are committed atomically |
 //! | [`HistoryEvent::TransactionCheckpointed`] | the application relies on the commit of its open transaction |
-//! | [`HistoryEvent::EpochRequested`], [`HistoryEvent::EpochReceived`] | a producer initialises a shared `transactional.id` |
-//! | [`HistoryEvent::EpochRequestTimedOut`] | a producer repeats InitProducerId |
 //! | [`HistoryEvent::ProducerReplaced`] | a transform creates a new producer after a fatal error |
 //! | [`HistoryEvent::ProducerIdAssigned`] | InitProducerId succeeded |
 //! | [`HistoryEvent::Bootstrap`], [`HistoryEvent::BrokersKnown`] | which brokers the client can connect to |
@@ -54,6 +52,7 @@ mod share;
 mod stale_assignments;
 mod stream;
 
+use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::Arc;
@@ -61,10 +60,11 @@ use std::sync::Arc;
 use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
 use broker::log::Record;
 use broker::time::{Duration, Instant};
-use broker::wire::ErrorCode;
+use broker::wire::{ClientError, ErrorCode};
 use scenarios::model::OnFailure;
 
 pub use crate::config::Acks;
+pub use broker::wire::error_name;
 pub use external::{ExternalEvent, ExternalProducer, FetchedRecords, RecordContent, SentBatch};
 pub use frames::FrameDecoder;
 pub use in_flight::InFlightRecords;
@@ -194,6 +194,24 @@ pub enum PositionReason {
     Sought,
 }
 
+/// The config that has ended the retries of a batch, with its value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum RetryLimit {
+    /// `delivery.timeout.ms`.
+    DeliveryTimeout(Duration),
+    /// `retries`.
+    Retries(u32),
+}
+
+impl fmt::Display for RetryLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::DeliveryTimeout(time) => write!(f, "delivery.timeout.ms={}", time.as_millis()),
+            Self::Retries(count) => write!(f, "retries={count}"),
+        }
+    }
+}
+
 /// How long after its throttling ends a client still counts as limited by its quota. Source: ours.
 pub const THROTTLE_GRACE_PERIOD: Duration = Duration::from_secs(20);
 
@@ -214,18 +232,17 @@ pub enum HistoryEvent {
         values: Vec<Value>,
     },
     /// A batch failed. `is_definite`: it certainly never reached a log; otherwise the outcome is unknown.
-    /// `error`: Kafka's error name. `setting`: the config that stopped the retries, as `name=value`; `None`
-    /// if retrying would not have helped.
+    /// `setting`: the config that stopped the retries; `None` if retrying would not have helped.
     Failed {
         partition: TopicPartition,
         is_definite: bool,
-        error: String,
-        setting: Option<String>,
+        error: ClientError,
+        setting: Option<RetryLimit>,
         values: Vec<Value>,
     },
-    /// The client rejected a record without sending it. `error`: the name of Kafka's exception; `setting`:
+    /// The client rejected a record without sending it. `setting`:
     /// the config responsible; `bytes`: the size of the record in a batch of its own, if it was too large.
-    Refused { topic: Arc<str>, value: Value, error: String, setting: String, bytes: Option<u64> },
+    Refused { topic: Arc<str>, value: Value, error: ClientError, setting: String, bytes: Option<u64> },
     /// The application was blocked in `send` for this long, by its own clock, because `buffer.memory` was
     /// exhausted or metadata was unavailable.
     Blocked { time: Duration },
@@ -293,36 +310,28 @@ pub enum HistoryEvent {
     OutOfSequence { partition: TopicPartition, first: Value, identity: (i64, i16, i32), by: NodeId },
     /// A batch, given by its first and last record, will be sent again after this error. Only reported where
     /// a retry can matter to the application: without idempotence, with a limit on `retries`, or if the batch is split.
-    Retried { partition: TopicPartition, records: (Value, Value), error: String },
+    Retried { partition: TopicPartition, records: (Value, Value), error: ClientError },
     /// The application failed to process the record at this offset, as it will every time.
     ProcessingFailed { partition: TopicPartition, offset: Offset, reaction: OnFailure },
     /// The application stored the open transaction in a checkpoint, and will not send its records again.
     TransactionCheckpointed,
     /// The coordinator refused a JoinGroup request because of a config, and the member tries again.
-    JoinRefused { error: String },
+    JoinRefused { error: ClientError },
     /// An application with `processing_per_record` finished this record. [`HistoryEvent::Processed`] follows at
     /// the end of the poll, unless the process stops first.
     RecordProcessed { partition: TopicPartition, offset: Offset },
-    /// The producer begins to send InitProducerId. Only reported if its `transactional.id` is shared.
-    EpochRequested,
-    /// InitProducerId returned this producer id and epoch. Follows [`HistoryEvent::EpochRequested`] or
-    /// [`HistoryEvent::EpochRequestTimedOut`].
-    EpochReceived { producer_id: i64, producer_epoch: i16 },
     /// The operator sends an OffsetCommit for the `n`-th firing of this fault.
     /// [`HistoryEvent::OffsetsCommitted`] follows if it succeeds.
     ResetRequested { fault: String, n: u32, group: Arc<str>, offsets: Vec<(TopicPartition, Offset)> },
-    /// An InitProducerId request of a transactional producer timed out. The coordinator may still receive it.
-    EpochRequestTimedOut,
     /// The application has created a new producer, because its last one had this fatal error.
-    ProducerReplaced { error: String },
+    ProducerReplaced { error: ClientError },
     /// The client has learned the brokers from `bootstrap.servers` (`is_done`), or has discarded them and depends
     /// on that list again (KIP-899). Only reported if the scenario sets the list.
     Bootstrap { is_done: bool },
     /// A client with `metadata.recovery.strategy=none` can only connect to these brokers from now on.
     BrokersKnown { brokers: Vec<NodeId> },
-    /// An offset commit outside a transaction failed, and the client does not retry it. `error`: Kafka's
-    /// error name, or the exception of a Java client that did not send the commit.
-    CommitFailed { error: String },
+    /// An offset commit outside a transaction failed, and the client does not retry it.
+    CommitFailed { error: ClientError },
     /// An event of a client whose code is unknown.
     External(ExternalEvent),
     /// An event of a member of a share group.
@@ -334,21 +343,6 @@ pub enum HistoryEvent {
     /// A member with `enable.auto.commit` has chosen these offsets for its next commit.
     AutoCommitStarted { offsets: Vec<(TopicPartition, Offset)> },
 }
-
-/// The error with which a member exits after [`HistoryEvent::GroupFenced`].
-pub const FENCED_INSTANCE_ID: &str = "FENCED_INSTANCE_ID";
-
-/// The error that a producer takes for an acknowledgement without an offset.
-pub const DUPLICATE_SEQUENCE: &str = "DUPLICATE_SEQUENCE_NUMBER";
-
-/// The exception for a commit of a Java consumer that is no longer a member of its group.
-pub const COMMIT_FAILED: &str = "CommitFailedException";
-
-/// The exception for a commit of a Java consumer that is rejoining its group.
-pub const REBALANCING: &str = "RebalanceInProgressException";
-
-/// The error with which librdkafka refuses a record while its queue is full.
-pub const QUEUE_FULL: &str = "Local: Queue full";
 
 /// Returns the name and the value of the config of librdkafka whose limit a queue has reached.
 pub fn full_queue(
@@ -380,16 +374,4 @@ pub const UNCOUNTED_ERRORS: [ErrorCode; 6] = [
 pub fn error_codes() -> impl Iterator<Item = ErrorCode> {
     let codes = (-1..=i16::from(u8::MAX)).filter_map(ErrorCode::try_from_code);
     codes.filter(|error| !matches!(error, ErrorCode::Unknown(_)))
-}
-
-/// Returns Kafka's name of an error, such as `ELECTION_NOT_NEEDED`.
-pub fn error_name(error: ErrorCode) -> String {
-    let mut name = String::new();
-    for letter in format!("{error:?}").chars() {
-        if letter.is_ascii_uppercase() && !name.is_empty() {
-            name.push('_');
-        }
-        name.push(letter.to_ascii_uppercase());
-    }
-    name
 }

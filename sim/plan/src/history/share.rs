@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker::ids::{LogId, Offset, TopicPartition};
+use broker::wire::ClientError;
 
 use super::Value;
 
@@ -19,7 +20,7 @@ pub enum ShareMemberEvent {
     /// ends are included.
     Hidden { log: LogId, offsets: (Offset, Offset) },
     /// The acknowledgements for this many offsets have failed with this error of Kafka, and are not sent again.
-    AcknowledgeFailed { log: LogId, count: u64, error: String },
+    AcknowledgeFailed { log: LogId, count: u64, error: ClientError },
     /// The application calls `close()`.
     Closing,
 }

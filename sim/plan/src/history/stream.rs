@@ -5,6 +5,7 @@ use std::fmt;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::log::Record;
 use broker::time::Duration;
+use broker::wire::ClientError;
 use serde::{Deserialize, Serialize};
 use streams::assignor::TaskId;
 use streams::format::RawRecord;
@@ -131,10 +132,10 @@ pub enum BlockingCall {
 
 impl BlockingCall {
     /// Returns the cause of the `StreamsException` with which a thread fails after this call.
-    pub fn exception(self) -> &'static str {
+    pub fn exception(self) -> ClientError {
         match self {
-            Self::Metadata | Self::Delivery => "TransactionAbortableException",
-            _ => "TimeoutException",
+            Self::Metadata | Self::Delivery => ClientError::TransactionAbortable,
+            _ => ClientError::Timeout,
         }
     }
 }

@@ -2,12 +2,13 @@
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 
-use broker::ids::LogId;
+use broker::ids::{LogId, TopicId};
 use broker::io::{ConnectionId, ExitReason};
 use broker::time::{Duration, Instant};
 use broker::trace::{BatchSummary, Observation};
-use broker::wire::ApiKey;
+use broker::wire::{ApiKey, ClientError};
 use reports::model::ProcessExit;
 use scenarios::model::{CrashMode, FaultType};
 
@@ -51,7 +52,7 @@ impl Hash for HostFailure {
 }
 
 /// The reason why a machine stopped.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum StopKind {
     /// A fault crashed the machine.
     Crash(CrashMode),
@@ -75,6 +76,30 @@ impl StopKind {
     pub fn is_controlled_shutdown(&self) -> bool {
         matches!(self, StopKind::Halt { reason: ExitReason::ControlledShutdown })
     }
+}
+
+/// A part of a request that gets an error code of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum RequestPart {
+    /// The batch of a Produce request that ends with this record.
+    Batch(Value),
+    /// A partition of a Fetch request.
+    Partition(TopicId, i32),
+}
+
+/// An error that a client has received from a group or transaction coordinator, and that a retry does not resolve.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct CoordinatorError {
+    /// The broker that has responded.
+    pub broker: HostId,
+    /// The API of the request.
+    pub api: ApiKey,
+    /// The first error of the response.
+    pub error: ClientError,
+    /// When the client sent the request.
+    pub requested_at: Instant,
+    /// The `group.instance.id` in the heartbeat of a consumer or streams group.
+    pub instance: Option<Arc<str>>,
 }
 
 /// An event of the simulated world.
@@ -112,7 +137,14 @@ pub enum WorldEvent {
     LogDirWiped { logs: Vec<LogId> },
     /// The client received this error from a fault, in place of the response of `broker`. `is_applied`: the
     /// broker had received the request.
-    ErrorInjected { fault: String, api: ApiKey, error: String, is_applied: bool, broker: HostId },
+    ErrorInjected {
+        fault: String,
+        api: ApiKey,
+        error: ClientError,
+        is_applied: bool,
+        broker: HostId,
+        parts: Vec<RequestPart>,
+    },
     /// The machine stopped with these records in its producer's buffer. No broker can have appended them.
     BufferLost { values: Vec<Value> },
     /// The settle phase does not bring this host back: a permanent fault keeps it down, paused or isolated, or
@@ -128,9 +160,15 @@ pub enum WorldEvent {
     },
     /// The client or its kernel closed a dropped connection that it had used.
     DroppedConnectionClosed { connection: ConnectionId },
-    /// An InitProducerId request for the client's `transactional.id` reaches `broker`, although the client
-    /// has closed the connection, or the process that sent it has stopped.
-    LateInitProducerId { broker: HostId, is_of_stopped_process: bool },
+    /// The client's InitProducerId reaches `broker`, which knows the connection by this id. `is_bump`: the request
+    /// names the producer's current epoch (KIP-360).
+    InitProducerIdArrived {
+        transactional_id: Arc<str>,
+        broker: HostId,
+        connection: ConnectionId,
+        sent_at: Instant,
+        is_bump: bool,
+    },
     /// The node's next process has this mode. Directly precedes each `Started` of a node whose config files a
     /// migration has changed.
     Configured { mode: NodeMode },
@@ -138,6 +176,8 @@ pub enum WorldEvent {
     MigrationStep { step: MigrationStep },
     /// A failover has stopped the members of this group for good.
     GroupMoved { group: String },
+    /// A coordinator's error has reached the client.
+    ErrorReceived(CoordinatorError),
 }
 
 /// One event of a run.

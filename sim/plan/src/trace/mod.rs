@@ -17,7 +17,7 @@ mod share;
 mod tiered;
 
 pub use blocked::Blocked;
-pub use event::{EventData, HostFailure, HostState, StopKind, TraceEvent, WorldEvent};
+pub use event::{CoordinatorError, EventData, HostFailure, HostState, RequestPart, StopKind, TraceEvent, WorldEvent};
 pub use fingerprint::{Checkpoint, Fingerprint};
 pub use migration::MigrationStep;
 pub use scenarios::model::CrashMode;

@@ -2,6 +2,7 @@
 //! Kafka's.
 
 use broker::io::Effect;
+use broker::wire::ClientError;
 use engine::world::Outputs;
 use plan::history::{error_codes, error_name};
 
@@ -77,15 +78,17 @@ codes! {
 }
 
 impl RDKafkaErrorCode {
-    /// Returns the error that Kafka has under this name, such as `NOT_ENOUGH_REPLICAS`.
-    pub(crate) fn of_name(name: &str) -> Option<RDKafkaErrorCode> {
-        error_codes().find(|error| error_name(*error) == name).map(|error| Self::of_code(error.code()))
+    /// Returns the code of an error of Kafka's protocol.
+    pub(crate) fn of_error(error: ClientError) -> Option<RDKafkaErrorCode> {
+        error.code().map(|error| Self::of_code(error.code()))
     }
 
     /// Returns the fatal error that a simulated client has reported, if any.
     pub(crate) fn fatal_in(out: &Outputs) -> Option<RDKafkaErrorCode> {
         out.effects.list.iter().find_map(|effect| match effect {
-            Effect::Halt { reason } => Some(reason.error().and_then(Self::of_name).unwrap_or(Self::Fatal)),
+            Effect::Halt { reason } => {
+                Some(reason.client_error().and_then(Self::of_error).unwrap_or(Self::Fatal))
+            }
             _ => None,
         })
     }

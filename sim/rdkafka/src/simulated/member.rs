@@ -133,7 +133,7 @@ impl Member {
                     self.events.push_back(Event::Commit(Ok(()), TopicPartitionList::of(offsets)));
                 }
                 HistoryEvent::CommitFailed { error } => {
-                    self.fail_commit(Code::of_name(&error).unwrap_or(Code::Unknown));
+                    self.fail_commit(Code::of_error(error).unwrap_or(Code::Unknown));
                 }
                 _ => {}
             }

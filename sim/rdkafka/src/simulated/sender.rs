@@ -11,7 +11,7 @@ use engine::client::{
     GroupMetadata, NewRecord, Producer, ProducerConfig, SendError, TransactionStage as Stage,
 };
 use engine::world::Outputs;
-use plan::history::{HistoryEvent, Value};
+use plan::history::{HistoryEvent, RetryLimit, Value};
 use scenarios::catalogue::Section;
 use scenarios::model::ClientLibrary;
 use tokio::sync::oneshot;
@@ -167,10 +167,9 @@ impl Sender {
                     }
                 }
                 HistoryEvent::Failed { error, setting, values, .. } => {
-                    let has_expired =
-                        setting.is_some_and(|setting| setting.starts_with("delivery.timeout.ms"));
+                    let has_expired = matches!(setting, Some(RetryLimit::DeliveryTimeout(_)));
                     // An error that is not Kafka's belongs to the end of a transaction.
-                    let code = Code::of_name(&error).unwrap_or(Code::PurgeQueue);
+                    let code = Code::of_error(error).unwrap_or(Code::PurgeQueue);
                     let code = if has_expired { Code::MessageTimedOut } else { code };
                     values.into_iter().for_each(|id| self.complete(id, Err(code), out));
                 }

@@ -5,7 +5,7 @@ use broker::trace::Observation;
 use engine::world::Observer;
 use plan::HostId;
 use plan::history::{HistoryEvent, MirrorEvent};
-use plan::trace::{EventData, TraceEvent, WorldEvent};
+use plan::trace::{CoordinatorError, EventData, TraceEvent, WorldEvent};
 
 use super::{Cluster, ClusterSet};
 
@@ -43,7 +43,7 @@ impl ClusterSet {
 
 /// Returns the hosts that an event of the network names.
 fn peers(data: &EventData) -> impl Iterator<Item = HostId> {
-    use WorldEvent::{DroppedConnectionUsed, ErrorInjected, LateInitProducerId, MessageDropped, MessageHeld};
+    use WorldEvent::{DroppedConnectionUsed, ErrorInjected, InitProducerIdArrived, MessageDropped, MessageHeld};
     let (one, other) = match data {
         EventData::World(MessageHeld { from, to, .. } | MessageDropped { from, to, .. }) => {
             (Some(from), Some(to))
@@ -51,7 +51,8 @@ fn peers(data: &EventData) -> impl Iterator<Item = HostId> {
         EventData::World(
             ErrorInjected { broker, .. }
             | DroppedConnectionUsed { broker, .. }
-            | LateInitProducerId { broker, .. },
+            | InitProducerIdArrived { broker, .. }
+            | WorldEvent::ErrorReceived(CoordinatorError { broker, .. }),
         ) => (Some(broker), None),
         _ => (None, None),
     };

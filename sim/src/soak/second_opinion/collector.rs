@@ -12,6 +12,7 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicId, TopicPartition};
 use broker::trace::{MetadataEvent, Observation};
+use broker::wire::ErrorCode;
 
 use super::keys::{KeyId, Keys};
 use crate::history::{HistoryEvent, PositionReason, Value};
@@ -130,7 +131,7 @@ impl Collector {
                 self.start(host, *incarnation)
             }
             (EventData::World(WorldEvent::ErrorInjected { error, .. }), Some(host))
-                if error == "OFFSET_OUT_OF_RANGE" =>
+                if *error == ErrorCode::OffsetOutOfRange =>
             {
                 let process = self.current[host.0 as usize];
                 self.forced_resets.extend(self.positioned.keys().filter(|(own, _)| *own == process).cloned());

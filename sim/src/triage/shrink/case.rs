@@ -83,8 +83,9 @@ impl Case {
     }
 
     /// Returns the scenario file. `seeds` are the other seeds that reproduce the symptom.
-    pub fn file(&self, name: &str, seeds: &[Seed]) -> String {
-        let mut about = self.symptom.about();
+    pub fn file(&self, name: &str, tags: &[&str], seeds: &[Seed]) -> String {
+        let tags = Vec::from_iter(tags.iter().map(ToString::to_string).chain(self.symptom.tags()));
+        let mut about = format!("{}: {}.", self.symptom.check, self.symptom.summary());
         if !seeds.is_empty() {
             let seeds: Vec<String> = seeds.iter().map(Seed::to_string).collect();
             about += &format!(" Other seeds that show it: {}.", seeds.join(", "));
@@ -97,7 +98,10 @@ impl Case {
         } else {
             format!("allow = {:?}\n", Vec::from_iter(allowed))
         };
-        format!("format = 1\nname = {name}\nabout = {about}\nseed = {seed}\n{allow}{}", self.draft)
+        format!(
+            "format = 1\nname = {name}\nabout = {about}\ntags = {tags:?}\nseed = {seed}\n{allow}{}",
+            self.draft
+        )
     }
 }
 

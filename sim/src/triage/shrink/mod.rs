@@ -115,14 +115,14 @@ impl Shrinker {
 
     /// Returns the file of the smallest scenario so far.
     pub fn file(&self) -> String {
-        self.best.file(&self.name, &self.seeds)
+        self.best.file(&self.name, &[], &self.seeds)
     }
 
     /// Returns the new violations found while shrinking, each with its scenario file.
     pub fn others(&self) -> impl Iterator<Item = (&Symptom, String)> {
         self.others
             .iter()
-            .map(|(check, case)| (&case.symptom, case.file(&format!("{}-{check}", self.name), &[])))
+            .map(|(check, case)| (&case.symptom, case.file(&format!("{}-{check}", self.name), &[], &[])))
     }
 
     fn pass(&mut self, pass: &Pass, watcher: Watcher<'_>) {

@@ -3,13 +3,14 @@
 use std::collections::VecDeque;
 
 use broker::collections::VecMap;
-use broker::ids::{Offset, TopicPartition};
+use broker::ids::{LogId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
+use broker::wire::{ClientError, ErrorCode};
 use plan::history::{HistoryEvent, StreamEvent, Value, ValueRange};
-use plan::trace::{StopKind, TraceEvent, WorldEvent};
+use plan::trace::{RequestPart, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, SlowPoll};
 
-use super::{EventView, Model, Rejection, Step};
+use super::{EventView, Model, Step};
 use crate::GroupSpec;
 
 /// The number of consecutive slow transactions without a commit after which a member counts as stuck. Source:
@@ -44,8 +45,9 @@ pub struct Client {
     pub reads: VecMap<usize, ReadProgress>,
     /// What the client has read of each partition after the deletion of its topic.
     pub deleted_reads: VecMap<TopicPartition, DeletedReads>,
-    /// The event and time at which this incarnation last received each error from a fault.
-    pub injected: VecMap<String, (u64, Instant)>,
+    /// The event and time at which this incarnation last received each error code from a fault, for a part of a
+    /// request, and for any request (`None`).
+    pub injected: VecMap<(i16, Option<RequestPart>), (u64, Instant)>,
     /// The time of the last poll that returned records.
     pub polled_at: Instant,
     /// The time at which the client last started.
@@ -123,8 +125,19 @@ impl Client {
     }
 
     /// Returns whether a fault has answered a request with this error at or after a time.
-    pub fn was_injected(&self, error: &str, since: Instant) -> bool {
-        self.injected.get(error).is_some_and(|(_, at)| *at >= since)
+    pub fn was_injected(&self, error: ErrorCode, since: Instant) -> bool {
+        self.injected.get(&(error.code(), None)).is_some_and(|(_, at)| *at >= since)
+    }
+
+    /// Returns whether a fault has answered the batch that ends with this record with this error.
+    pub fn was_injected_into(&self, error: ErrorCode, last: Value) -> bool {
+        self.injected.contains_key(&(error.code(), Some(RequestPart::Batch(last))))
+    }
+
+    /// Returns the last event at which a fault answered a fetch from this log with `OFFSET_OUT_OF_RANGE`.
+    pub fn injected_out_of_range(&self, log: &LogId) -> Option<u64> {
+        let part = RequestPart::Partition(log.topic_id, log.partition.partition);
+        self.injected.get(&(ErrorCode::OffsetOutOfRange.code(), Some(part))).map(|(event, _)| *event)
     }
 
     /// Returns the oldest and the newest record in flight to a partition, each with the time at which it was
@@ -219,8 +232,10 @@ impl Clients {
                 client.acked.clear();
                 client.injected.clear();
             }
-            WorldEvent::ErrorInjected { error, .. } => {
-                client.injected.insert(error.clone(), (event.event, event.at));
+            WorldEvent::ErrorInjected { error: ClientError::Code(error), parts, .. } => {
+                for part in parts.iter().copied().map(Some).chain([None]) {
+                    client.injected.insert((error.code(), part), (event.event, event.at));
+                }
             }
             WorldEvent::Stopped { kind } if *kind != StopKind::End => {
                 (client.in_flight, client.pending, client.processing_time) =
@@ -341,9 +356,9 @@ impl Model {
                 let retries = client.retries.entry(partition.clone()).or_default();
                 step.retries = retries.iter().filter(|earlier| *earlier == records).count() as u32;
                 let writer = self.config.producer_of(records.0);
-                retries.extend(writer.is_none_or(|one| one.limits.counts_retry(error)).then_some(*records));
+                retries.extend(writer.is_none_or(|one| one.limits.counts_retry(*error)).then_some(*records));
                 step.sent_at = client.sent_at(partition, records.0);
-                if let (Some(Rejection::MessageTooLarge), Some(at)) = (Rejection::of(error), step.sent_at) {
+                if let (Some(ErrorCode::MessageTooLarge), Some(at)) = (error.code(), step.sent_at) {
                     client.splits.entry(partition.clone()).or_default().push((records.1, at));
                 }
             }

@@ -46,7 +46,6 @@ mod offset_expiry;
 mod offset_resets;
 mod partial_metadata;
 mod permanent;
-mod rejection;
 mod replica;
 mod resent_writes;
 mod reset_policy;
@@ -82,7 +81,6 @@ pub use migration::ElectionBlock;
 pub use offset_expiry::OffsetExpiryTracker;
 pub use offset_resets::{GroupRequest, OffsetMove};
 pub use permanent::{OutOfService, PermanentOutage};
-pub use rejection::Rejection;
 pub use replica::{
     AppendedBatch, CommittedLoss, EpochAppends, Fork, LogModel, LostTail, Replica, UncleanElection,
     UncleanShutdown,
@@ -94,7 +92,8 @@ pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, 
 pub use stream_records::{InputStage, ReceivedRecord, StreamRecords, WrittenRecord};
 pub use summary::{SUMMARISED, Summary};
 pub use tiers::{KnownSegment, agreeing};
-pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, PartitionKey, TopicDeletion};
+pub use topics::{EventView, PartitionKey, TopicDeletion};
+pub use transaction_owners::InitRequest;
 pub use zookeeper::UnnoticedRestart;
 
 /// The checker's model of the cluster, built from the trace and shared by all checks.
@@ -142,7 +141,7 @@ pub struct Model {
     offset_resets: offset_resets::OffsetResets,
     stream_records: VecMap<String, StreamRecords>,
     shares: shares::Shares,
-    transactional_ids: transaction_owners::TransactionalIds,
+    transaction_owners: transaction_owners::TransactionOwners,
     zookeeper_mode: zookeeper::ZooKeeperMode,
     migration: migration::MigrationModel,
     resent_writes: resent_writes::ResentWrites,
@@ -197,7 +196,7 @@ impl Model {
             offset_resets: offset_resets::OffsetResets::default(),
             stream_records: VecMap::new(),
             shares: Default::default(),
-            transactional_ids: VecMap::new(),
+            transaction_owners: Default::default(),
             zookeeper_mode: Default::default(),
             migration: Default::default(),
             resent_writes: Default::default(),
@@ -533,6 +532,7 @@ impl Model {
             self.topics.observe(event, step.is_new_metadata, &self.firings, &self.config.plan);
         self.track_config_changes(event, step);
         self.retire_settings();
+        self.track_transaction_owners(event);
         if let Some(firing) = self.firings.observe(event, &self.config.plan).cloned() {
             self.on_firing(firing, step);
         }

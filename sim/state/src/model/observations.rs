@@ -146,9 +146,6 @@ impl Model {
                     self.prune_deleted(index);
                 }
             }
-            Observation::TransactionChanged { transactional_id, producer_id, .. } => {
-                self.transactional_ids.entry(*producer_id).or_insert_with(|| transactional_id.clone());
-            }
             Observation::TransactionAborted { log, producer_id, first_offset, last_offset } => {
                 let index = self.index(log);
                 step.log = Some(index);
@@ -275,6 +272,8 @@ impl Model {
             | Observation::HeartbeatInOtherEpoch { .. }
             | Observation::OffsetForgotten { .. }
             | Observation::TransactionTimedOut { .. }
+            | Observation::TransactionChanged { .. }
+            | Observation::ProducerInitialized { .. }
             | Observation::QuotaChecked { .. }
             | Observation::SessionExpired { .. }
             | Observation::MetadataCommitted { .. }

@@ -6,6 +6,7 @@ use broker::collections::VecMap;
 use broker::ids::{TopicId, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{MetadataEvent, Observation};
+use broker::wire::ClientError;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, Plan};
@@ -13,9 +14,6 @@ use scenarios::model::Operation;
 
 use super::{ContributingEvent, Model};
 use crate::Firings;
-
-/// The text that stands in for an error name when a deleted topic has acknowledged a write.
-pub const ACKED_BY_DELETED_TOPIC: &str = "acknowledged by a deleted topic";
 
 /// The deletion of a topic, with all its records.
 #[derive(Debug, Clone)]
@@ -213,7 +211,7 @@ impl Topics {
                 let data = EventData::Client(HistoryEvent::Failed {
                     partition: partition.clone(),
                     is_definite: false,
-                    error: ACKED_BY_DELETED_TOPIC.to_owned(),
+                    error: ClientError::AckedByDeletedTopic,
                     setting: None,
                     values: values.clone(),
                 });

@@ -60,7 +60,7 @@ impl ClusterState {
                 (instance.has_finished, instance.error) = (false, None)
             }
             EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } }) => {
-                instance.error = reason.error().map(str::to_owned);
+                instance.error = reason.error();
             }
             _ => return Change::NONE,
         }

@@ -53,7 +53,7 @@ impl ClusterState {
                 self.operator_results.push(OperatorResult { fault, refused, message });
             }
             HistoryEvent::Share(event) => return self.on_share_member_event(host, event),
-            HistoryEvent::JoinRefused { error } => _ = self.refusals.insert(host, error.clone()),
+            HistoryEvent::JoinRefused { error } => _ = self.refusals.insert(host, *error),
             HistoryEvent::Stream(StreamEvent::Restoring { .. }) => self.progress_count += 1,
             HistoryEvent::Stream(StreamEvent::Closed { is_clean: false, .. }) => {
                 self.forget_reads(host, None)
@@ -91,10 +91,7 @@ impl ClusterState {
             | HistoryEvent::TransactionCheckpointed
             | HistoryEvent::Bootstrap { .. }
             | HistoryEvent::BrokersKnown { .. }
-            | HistoryEvent::EpochRequested
-            | HistoryEvent::EpochRequestTimedOut
             | HistoryEvent::ProducerReplaced { .. }
-            | HistoryEvent::EpochReceived { .. }
             | HistoryEvent::CommitFailed { .. }
             | HistoryEvent::AutoCommitStarted { .. }
             | HistoryEvent::ProducerIdAssigned { .. }

@@ -36,6 +36,7 @@ use broker::share::SHARE_STATE_TOPIC;
 use broker::tiered::{REMOTE_METADATA_TOPIC, RemoteSegments, TieredChange};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use broker::wire::ClientError;
 use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 use scenarios::model::FaultType;
@@ -166,7 +167,7 @@ pub struct ClusterState {
     /// Whether each group member has received an assignment, which may be empty, since it started.
     has_joined: VecMap<HostId, bool>,
     /// The last error with which the coordinator refused each member that kept trying to join.
-    pub refusals: VecMap<HostId, String>,
+    pub refusals: VecMap<HostId, ClientError>,
     /// The group members whose applications take simulated time to process records.
     workers: VecSet<HostId>,
     /// The `workers` that have not finished the records of their last poll.
@@ -629,7 +630,8 @@ impl ClusterState {
         match data {
             WorldEvent::Stopped { kind: StopKind::End }
             | WorldEvent::DroppedConnectionUsed { .. }
-            | WorldEvent::LateInitProducerId { .. }
+            | WorldEvent::InitProducerIdArrived { .. }
+            | WorldEvent::ErrorReceived(_)
             | WorldEvent::DroppedConnectionClosed { .. } => return Change::NONE,
             WorldEvent::Stopped { .. } => host.into_iter().for_each(|host| self.on_host_down(host)),
             WorldEvent::FaultFired { id, n: 1, .. } => {

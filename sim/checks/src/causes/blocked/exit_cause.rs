@@ -57,17 +57,6 @@ impl ExitCause {
         })
     }
 
-    /// Returns what to try, where the error has several possible reasons.
-    pub fn suggestion(&self) -> Option<&'static str> {
-        match self {
-            Self::FailedUpgrade => Some(
-                "starting it once the classic members have their assignments, or group.initial.rebalance.delay.ms=0",
-            ),
-            Self::RetriedBump => Some("creating a new producer after a fencing error"),
-            _ => None,
-        }
-    }
-
     /// Describes an exit with this error.
     pub fn describe(&self, error: &str) -> String {
         match (self, self.reason()) {

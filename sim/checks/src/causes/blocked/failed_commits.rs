@@ -1,66 +1,119 @@
 //! Why the offset commit of a member that then exits could fail.
+//!
+//! A commit fails if its member is not in the group's current generation. So something must have ended the member's
+//! last generation: the coordinator has asked it to rejoin, partitions were left to assign, or it was removed.
+
+use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::time::Instant;
+use broker::trace::Observation;
+use broker::wire::{ClientError, ErrorCode};
 use plan::HostId;
-use plan::history::{COMMIT_FAILED, FENCED_INSTANCE_ID, REBALANCING};
+use plan::history::HistoryEvent;
+use plan::trace::{EventData, WorldEvent};
 use state::{GroupSpec, Model};
 
 use super::exit_cause::CommitFailure;
+use super::refused_members::{has_twin, is_commit};
+use crate::causes::Observed;
 
-/// The errors of a commit whose member is not in the group's current generation.
-const MEMBERSHIP_ERRORS: [&str; 6] = [
-    "REBALANCE_IN_PROGRESS",
-    "ILLEGAL_GENERATION",
-    "UNKNOWN_MEMBER_ID",
-    FENCED_INSTANCE_ID,
-    COMMIT_FAILED,
-    REBALANCING,
-];
-
-/// When each host last started, stopped, was paused or resumed.
+/// The generations of the members that exit when a commit fails.
 #[derive(Debug, Default)]
-pub struct ProcessChanges(pub VecMap<HostId, Instant>);
+pub struct Generations {
+    /// When each generation of a classic group was committed, and how many partitions it assigns.
+    committed: VecMap<(Arc<str>, i32), (Instant, usize)>,
+    /// When each member last got an assignment, and of which generation.
+    assigned: VecMap<HostId, (Instant, i32)>,
+    /// When each member last got an error that is not about a commit, or a session of its group expired.
+    interrupted: VecMap<HostId, Instant>,
+}
 
-impl ProcessChanges {
+impl Generations {
+    /// Processes an event of a host.
+    pub fn observe(&mut self, host: HostId, Observed { event, model, .. }: Observed<'_>) {
+        let exiting = |group: &str| {
+            model.config().groups.get(group).into_iter().flat_map(|spec| &spec.exit_on_failed_commit)
+        };
+        match &event.data {
+            EventData::Node(Observation::GroupAssigned { group, generation, assignment })
+                if exiting(group).next().is_some() =>
+            {
+                let count = assignment.iter().map(|(_, partitions)| partitions.len()).sum();
+                self.committed.entry((group.clone(), *generation)).or_insert((event.at, count));
+            }
+            EventData::Node(Observation::SessionExpired { group }) => {
+                self.interrupted.extend(exiting(group).map(|member| (*member, event.at)));
+            }
+            EventData::World(WorldEvent::ErrorReceived(response)) if !is_commit(response.api) => {
+                self.interrupted.insert(host, event.at);
+            }
+            EventData::World(WorldEvent::ErrorInjected { .. }) => _ = self.interrupted.insert(host, event.at),
+            EventData::Client(HistoryEvent::GroupAssigned { generation, .. }) => {
+                self.assigned.insert(host, (event.at, *generation));
+            }
+            _ => {}
+        }
+    }
+
     /// Returns why a commit of this member can fail with this error now, if the member exits at such a
     /// failure. `received_since` is the earliest arrival of the response.
     pub fn explain(
         &self,
-        (host, error): (HostId, &str),
+        host: HostId,
+        error: ClientError,
         received_since: Instant,
         model: &Model,
     ) -> Option<CommitFailure> {
-        let config = model.config();
-        let group = config.groups.values().find(|group| group.exit_on_failed_commit.contains(&host))?;
-        if model.client(host).was_injected(error, received_since) {
-            Some(CommitFailure::Injected)
-        } else if error == "UNKNOWN_TOPIC_OR_PARTITION" {
-            let mut deleted = model.all_logs().filter(|(_, log)| log.is_deleted);
-            deleted
-                .any(|(_, log)| group.subscribes_to(&log.id.partition.topic))
-                .then_some(CommitFailure::TopicDeleted)
-        } else {
-            (MEMBERSHIP_ERRORS.contains(&error) && self.may_rebalance(group, model))
-                .then_some(CommitFailure::Rebalance)
+        use ClientError::{Code, CommitFailed, Rebalancing};
+        use ErrorCode::*;
+        let (name, group) =
+            model.config().groups.iter().find(|(_, group)| group.exit_on_failed_commit.contains(&host))?;
+        match error {
+            Code(code) if model.client(host).was_injected(code, received_since) => {
+                Some(CommitFailure::Injected)
+            }
+            Code(UnknownTopicOrPartition) if has_deleted_topic(group, model) => {
+                Some(CommitFailure::TopicDeleted)
+            }
+            Code(RebalanceInProgress | IllegalGeneration | UnknownMemberId | FencedInstanceId)
+            | CommitFailed
+            | Rebalancing
+                if self.has_ended(host, name, group, model) =>
+            {
+                Some(CommitFailure::Rebalance)
+            }
+            _ => None,
         }
     }
 
-    /// Returns whether anything can have started a rebalance that a member notices only now.
-    fn may_rebalance(&self, group: &GroupSpec, model: &Model) -> bool {
-        let config = model.config();
-        // A departure is noticed within a session, and a cooperative rebalance has two rounds (KIP-429).
-        let time = group.session_timeout.1 + group.rebalance_timeout * 2 + group.max_processing_time;
-        let has_changed = |host: &HostId| {
-            let client = model.client(*host);
-            self.0.get(host).is_some_and(|at| model.now() - *at <= time)
-                || !client.injected.is_empty()
-                || client.processing_time >= group.rebalance_timeout
-        };
-        let mut changed_topics = config.grown_topics().chain(config.deleted_topics());
-        group.members.iter().any(has_changed)
-            || !group.slow_polls.is_empty()
-            || !model.is_fault_free_for(time, &group.members)
-            || changed_topics.any(|topic| group.subscribes_to(topic))
+    /// Returns whether the last generation of a member can have ended.
+    fn has_ended(&self, host: HostId, name: &str, group: &GroupSpec, model: &Model) -> bool {
+        let Some(&(assigned_at, generation)) = self.assigned.get(&host) else { return false };
+        let committed = self.committed.get(&(name.into(), generation));
+        let since = committed.map_or(assigned_at, |(at, _)| *at);
+        // The first round of a cooperative rebalance leaves partitions out too (KIP-429).
+        let partitions = model.logs().filter(|(_, log)| group.subscribes_to(&log.id.partition.topic)).count();
+        committed.is_some_and(|(_, count)| *count != partitions || has_deleted_topic(group, model))
+            || self.interrupted.get(&host).is_some_and(|at| *at >= since)
+            || model.offsets_log(name).is_some_and(|log| model.log(log).changed_at >= since)
+            || has_twin(host, group, model)
+            || has_timed_out(host, group, since, model)
     }
+}
+
+fn has_deleted_topic(group: &GroupSpec, model: &Model) -> bool {
+    model.all_logs().any(|(_, log)| log.is_deleted && group.subscribes_to(&log.id.partition.topic))
+}
+
+/// Returns whether a member can have given up its membership since an instant: its last poll has exceeded
+/// `max.poll.interval.ms`, or a fault has lasted for that time or for a session.
+fn has_timed_out(host: HostId, group: &GroupSpec, since: Instant, model: &Model) -> bool {
+    let own = group.slow_polls.iter().find(|slow| slow.host == host);
+    let (interval, gain) =
+        (own.map_or(group.rebalance_timeout, |slow| slow.limit), model.clock_gain_of(host));
+    let disturbed = model.disturbed_for(model.now() - since, &[host]).unwrap_or_default() + gain;
+    model.client(host).processing_time + disturbed >= interval
+        || model.exceeds_poll_interval(host, group)
+        || disturbed >= group.min_session_duration
 }

@@ -9,11 +9,9 @@ use reports::model::{Anomaly as Harm, CauseKind};
 use scenarios::model::OnFailure;
 
 use crate::anomaly::AnomalyKind;
-use crate::causes::behaviour::{
-    CauseDescription, Explains, FAILED, NO_PROGRESS, OUT_OF_SERVICE, UNREAD, plain, same_variant, text,
-};
+use crate::causes::behaviour::{Explains, FAILED, NO_PROGRESS, OUT_OF_SERVICE, UNREAD, same_variant};
+use crate::causes::blocked::fencing::{Fencing, describe_fencing};
 use crate::causes::blocked::permanent::{HostLoss, host_loss};
-use crate::causes::blocked::shared_ids::{Fencing, describe_fencing};
 use crate::causes::{Behaviour, CauseRow};
 
 pub mod assignments;
@@ -22,14 +20,12 @@ pub mod deployments;
 pub mod exit_cause;
 pub mod exits;
 pub mod failed_commits;
-pub mod late_requests;
-pub mod oversized;
+pub mod fencing;
 pub mod permanent;
 pub mod poison;
 pub mod propagation;
 pub mod quotas;
 pub mod refused_members;
-pub mod shared_ids;
 pub mod stream_timeouts;
 pub mod throttles;
 
@@ -40,6 +36,10 @@ pub enum BlockReason {
     Setting(Misconfiguration),
     /// Hosts stay out of service, with this effect.
     OutOfService(HostLoss),
+    /// The metadata or offsets of a group exceed this `max.message.bytes` of `__consumer_offsets`.
+    OversizedBatch { group: String, limit: i32 },
+    /// The producer was idle for this `transactional.id.expiration.ms`.
+    ExpiredId { ms: u128 },
     /// This feature is at level 0.
     FeatureOff(&'static str),
     /// This quota, in bytes per second (KIP-13).
@@ -109,6 +109,15 @@ impl Behaviour for BlockReason {
         },
         CauseRow {
             kind: CauseKind::Blocked,
+            recorded_when: "A member gets `UNKNOWN_SERVER_ERROR` for a request during which its coordinator has reported \
+                a batch above `max.message.bytes` of `__consumer_offsets`. Such a batch of `__transaction_state` is a violation.",
+            scope: "That member and its group.",
+            closes: "When such a request of the member succeeds, or of another one while it is down.",
+            explains: "Unread records, members that stall or exit",
+            source: "`CoordinatorOperationExceptionHelper`",
+        },
+        CauseRow {
+            kind: CauseKind::Blocked,
             recorded_when: "In a group with standby members, no running member subscribes to a topic.",
             scope: "The group's reads of that topic.",
             closes: "When a subscriber starts.",
@@ -147,39 +156,15 @@ impl Behaviour for BlockReason {
     ];
 
     const LIMITS: &[&str] = &[
-        "**Fatal error codes.** An injected error explains that error for every batch that the client has in \
-        flight, not only those of the request. `UNRELEASED_INSTANCE_ID` is explained for one session timeout \
-        after the static member stopped without leaving, and for two after any fault that can delay its \
-        requests, because Kafka also refuses a repeated join. `GROUP_MAX_SIZE_REACHED` is explained in any \
-        run that has a size limit and a fault. Members that share a `group.instance.id` may be refused or \
-        fenced at any time.",
-        "**Exits.** The assignor's reasons to end a stream application are not told apart: a deleted topic, \
-        or a partition count that the topology cannot run with, explains any of them. With the streams \
-        protocol, any deleted or grown topic also explains `INVALID_REQUEST`. A transaction timeout or lost \
-        transaction state explains a `TimeoutException` of `sendOffsetsToTransaction`, however long that \
-        call took.",
-        "**Failed commits.** An exit after a commit error of a rebalance is explained if a fault was active, \
-        or a member started or stopped, within one session, two `max.poll.interval.ms` and one poll. So is \
-        any such exit if the plan has slow polls or changes the group's topics, or if a member got an \
-        injected error.",
         "**Replication throttles.** Half of the configured rate counts as exceeding it. Within a quota window of a \
          fault, any traffic may do. A reassignment's list of throttled replicas is taken \
         from the metadata. As an upper bound, a rate applies from a follower's third Fetch response after a \
         restart or a change of the partition or of a throttle; in ZooKeeper mode only after a session \
         timeout without faults.",
-        "**A shared `transactional.id`.** Any abort or new epoch counts as the work of every producer that is \
-        waiting for InitProducerId. A transaction may time out at any time between the shortest and the \
-        longest `transaction.timeout.ms` of these producers.",
-        "**A late InitProducerId.** For each one that a running `[[producer]]` saw time out, and each one \
-        that reaches a broker after its sender has closed the connection or stopped, one later abort or new \
-        epoch counts as its work, until the cluster has been fault-free for `request.timeout.ms`.",
         "**Permanent faults.** A lost quorum, or one unavailable partition, blocks a whole stream \
         application. Why a client fails its liveness probe is not checked for producers, stream applications \
         and clients with a quota, while a broker is down, or if the probe is shorter than the longest \
         legitimate rebalance. The summary says so.",
-        "**Oversized group records.** A batch above `max.message.bytes` of `__consumer_offsets` explains that \
-        group's `UNKNOWN_SERVER_ERROR` and lack of progress for one session timeout. Its size is the \
-        coordinator's figure. An oversized batch of `__transaction_state` has no cause.",
         "**Blocked clients.** A blocked member explains a lack of progress in its whole group, but no record \
         that the group has passed. In a run that does not settle, so does a last poll that exceeded \
         `max.poll.interval.ms` because of `processing_per_record` or a `slow_record` without `once`. For a \
@@ -209,43 +194,44 @@ impl Behaviour for BlockReason {
         }
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         match self {
-            BlockReason::Setting(setting) => text(&setting.reason, setting.fix.to_string()),
+            BlockReason::Setting(setting) => setting.reason.clone(),
             BlockReason::OutOfService(loss) => host_loss(loss),
-            BlockReason::FeatureOff(name) => plain(format!("{name}=0")),
-            BlockReason::Quota(name, rate) => plain(format!("{name}={rate}")),
+            BlockReason::OversizedBatch { group, limit } => format!(
+                "the metadata or offsets of group {group} exceed max.message.bytes={limit} of __consumer_offsets"
+            ),
+            BlockReason::ExpiredId { ms } => {
+                format!("the producer had been idle for transactional.id.expiration.ms={ms}")
+            }
+            BlockReason::FeatureOff(name) => format!("{name}=0"),
+            BlockReason::Quota(name, rate) => format!("{name}={rate}"),
             BlockReason::PoisonRecord { group, partition, offset, reaction } => {
                 let effect = match reaction {
                     OnFailure::Retry => "retries it for ever, which blocks the partition",
                     OnFailure::Crash => "each member that is assigned the partition exits",
                     OnFailure::Skip => "skips it",
                 };
-                text(
-                    format!(
-                        "group {group} always fails to process offset {offset} of {partition}, and {effect}"
-                    ),
-                    "an error handler that sends such records to a dead-letter topic",
-                )
+                format!("group {group} always fails to process offset {offset} of {partition}, and {effect}")
             }
             BlockReason::NoSubscriber { group, topic } => {
-                plain(format!("no running member of group {group} subscribes to {topic}"))
+                format!("no running member of group {group} subscribes to {topic}")
             }
-            BlockReason::ReplicationThrottle { config, rate, follower, is_new: true } => plain(format!(
+            BlockReason::ReplicationThrottle { config, rate, follower, is_new: true } => format!(
                 "the reassignment to {follower} cannot complete while the writes use up {config}={rate} (the old \
              replicas stay in place)"
-            )),
-            BlockReason::ReplicationThrottle { config, rate, follower, .. } => plain(format!(
-                "{config}={rate} keeps {follower} out of the ISR for as long as the writes continue"
-            )),
-            BlockReason::LeftPaused => text(STAYS_PAUSED.0, STAYS_PAUSED.1),
-            BlockReason::StaticAssignment => plain(STALE_ASSIGNMENT),
-            BlockReason::OutputDeleted(topic) => plain(format!("deletion of {topic} by request")),
-            BlockReason::InvalidTimestamps(topic) => {
-                plain(format!("writes to {topic} fail with INVALID_TIMESTAMP"))
+            ),
+            BlockReason::ReplicationThrottle { config, rate, follower, .. } => {
+                format!("{config}={rate} keeps {follower} out of the ISR for as long as the writes continue")
             }
-            BlockReason::Exited { error, cause } => plain(cause.describe(error)),
-            BlockReason::NoListedBroker(_, reason) => plain(reason),
+            BlockReason::LeftPaused => STAYS_PAUSED.0.to_owned(),
+            BlockReason::StaticAssignment => STALE_ASSIGNMENT.to_owned(),
+            BlockReason::OutputDeleted(topic) => format!("deletion of {topic} by request"),
+            BlockReason::InvalidTimestamps(topic) => {
+                format!("writes to {topic} fail with INVALID_TIMESTAMP")
+            }
+            BlockReason::Exited { error, cause } => cause.describe(error),
+            BlockReason::NoListedBroker(_, reason) => reason.clone(),
             BlockReason::Fenced(fencing) => describe_fencing(fencing),
         }
     }

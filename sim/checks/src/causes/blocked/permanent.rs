@@ -7,7 +7,6 @@ use plan::HostId;
 use state::{LogModel, Model, PermanentOutage};
 
 use crate::anomaly::{Reader, Scope, Subject};
-use crate::causes::behaviour::{CauseDescription, plain, text};
 use crate::causes::blocked::BlockReason;
 use crate::causes::resent_write::{AbandonedWrite, resent_write};
 use crate::causes::{Behaviour, Blocking, Cause, Taint};
@@ -163,36 +162,24 @@ pub enum HostLoss {
 }
 
 /// Describes what follows from hosts that stay out of service.
-pub fn host_loss(loss: &HostLoss) -> CauseDescription {
+pub fn host_loss(loss: &HostLoss) -> String {
     use state::PermanentOutage::{BelowMinIsr, ElectionBlocked, NoQuorum, Offline, ResentWrite};
-    const REASSIGN: &str = "reassigning the replicas before the brokers stop";
     match loss {
-        HostLoss::Failed(failure) if failure.is_probe_kill() => {
-            text(failure.to_string(), "a probe that waits longer")
-        }
-        HostLoss::Failed(failure) => plain(failure.to_string()),
-        HostLoss::Removed(name) => plain(format!("{name} never returns")),
+        HostLoss::Failed(failure) => failure.to_string(),
+        HostLoss::Removed(name) => format!("{name} never returns"),
         HostLoss::Outage(ResentWrite) => AbandonedWrite { is_first_state: false }.text(),
-        HostLoss::Outage(ElectionBlocked(block)) => plain(block.outage().label()),
+        HostLoss::Outage(ElectionBlocked(block)) => block.outage().label().to_owned(),
         HostLoss::Outage(Offline) => {
-            text("offline, because every replica that may become leader stays down", REASSIGN)
+            "offline, because every replica that may become leader stays down".to_owned()
         }
-        HostLoss::Outage(BelowMinIsr(min_isr)) => text(
-            format!(
-                "no write is committed, because fewer than min.insync.replicas={min_isr} replicas remain"
-            ),
-            REASSIGN,
-        ),
-        HostLoss::Outage(NoQuorum(quorum)) => CauseDescription {
-            reason: format!(
-                "no majority of the {}s remains, so no leader or ISR can change",
-                quorum.host_name()
-            ),
-            suggestion: Some(format!("keeping a majority of the {}s", quorum.host_name())),
-        },
-        HostLoss::InternalTopic => text(
-            "too few brokers remain to create the coordinator's internal topic",
-            "a lower replication factor for the coordinator's internal topic",
-        ),
+        HostLoss::Outage(BelowMinIsr(min_isr)) => {
+            format!("no write is committed, because fewer than min.insync.replicas={min_isr} replicas remain")
+        }
+        HostLoss::Outage(NoQuorum(quorum)) => {
+            format!("no majority of the {}s remains, so no leader or ISR can change", quorum.host_name())
+        }
+        HostLoss::InternalTopic => {
+            "too few brokers remain to create the coordinator's internal topic".to_owned()
+        }
     }
 }

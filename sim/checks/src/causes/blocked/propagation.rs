@@ -189,7 +189,9 @@ impl Causes {
         let group = || Subject::Group(name.clone());
         let mut all = Vec::from_iter(blocked_by_setting(&model.blocking_setting(name), group()));
         all.extend(out_of_range(name, model));
-        all.extend(self.context.oversized.taint(name, group(), model.now(), model).map(Blocking::temporary));
+        let oversized =
+            spec.members.iter().find_map(|host| self.context.refusals.oversized(*host, group(), model));
+        all.extend(oversized.map(Blocking::temporary));
         let slow = model.repeated_slow_poll(spec);
         all.extend(slow.and_then(|slow| delayed_by_setting(&slow.setting, group())));
         if let Some(feature) = spec

@@ -94,7 +94,7 @@ impl StreamTimeouts {
             EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } }) => {
                 let failure = self.failures.iter().rfind(|one| one.host == host)?;
                 (!failure.is_replaced && failure.restarted_at.is_none()).then_some(())?;
-                let error = reason.error().filter(|error| *error == failure.call.exception())?;
+                let error = reason.client_error().filter(|error| *error == failure.call.exception())?;
                 let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));
                 let cause = Cause::Blocked(BlockReason::Exited {
                     error: error.to_string(),

@@ -3,21 +3,20 @@
 use std::ops::Range;
 
 use broker::collections::{VecMap, VecSet};
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use broker::trace::Observation;
-use broker::wire::ApiKey;
+use broker::wire::{ApiKey, ClientError, ErrorCode};
+use plan::HostId;
 use plan::history::HistoryEvent;
-use plan::trace::{EventData, StopKind, WorldEvent};
-use plan::{HostId, Misconfiguration};
+use plan::trace::{CoordinatorError, EventData, StopKind, WorldEvent};
 use state::{ContributingEvent, Model, ProducerSpec};
 
 use crate::anomaly::Subject;
-use crate::causes::behaviour::{CauseDescription, plain, text};
 use crate::causes::blocked::BlockReason;
-use crate::causes::blocked::shared_ids::{Fencing, describe_fencing};
+use crate::causes::blocked::fencing::{Fencing, describe_fencing};
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::deleted_by_request::{DeletionTarget, has_deleted_sequence};
-use crate::causes::send_failed::is_retriable;
+use crate::causes::send_failed::is_sequence_error;
 use crate::causes::taint::TaintId;
 use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
 
@@ -26,6 +25,8 @@ struct Transaction {
     /// The ids of the records that were sent in the transaction.
     records: Range<i64>,
     began: Instant,
+    /// When its producer gave it up.
+    ended: Option<Instant>,
     is_checkpointed: bool,
     /// The first recorded reason for the transaction to abort. It also covers records that are sent afterwards.
     abort: Option<Taint>,
@@ -43,11 +44,11 @@ pub struct Aborts {
 
 impl Detector for Aborts {
     fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
-        let (failure, shared_ids) = (context.failure.as_ref(), &context.shared_ids);
+        let (failure, fencings) = (context.failure.as_ref(), &context.fencings);
         let Observed { event, model, .. } = observed;
         for producer in model.config().producers.iter().filter(|producer| producer.transactions.is_some()) {
             let has_id = |id: &str| producer.transactional_id.as_deref() == Some(id);
-            let fencing = || shared_ids.fencing(producer.host, model);
+            let fencing = || fencings.of(producer.host);
             match &event.data {
                 // The timeout of a shared id concerns only the producer that has the newest epoch.
                 EventData::Node(Observation::TransactionTimedOut { transactional_id })
@@ -81,7 +82,8 @@ impl Aborts {
         fencing: Option<(Fencing, ContributingEvent)>,
         taints: &mut Taints,
     ) {
-        let open = self.open.get_mut(&producer.host).filter(|open| open.abort.is_none());
+        let open =
+            self.open.get_mut(&producer.host).filter(|open| open.abort.is_none() && open.ended.is_none());
         let Some((open, (fencing, initialisation))) = open.zip(fencing) else { return };
         let reason = AbortReason::Fenced { fencing, is_checkpointed: producer.has_checkpoints() };
         let cause = Cause::ClientSetting(ClientSetting::Aborted(reason));
@@ -116,12 +118,18 @@ impl Aborts {
             // A checkpointed transaction takes no more records, so this one begins another.
             (
                 EventData::Client(HistoryEvent::Sent { values, .. }),
-                None | Some(Transaction { is_checkpointed: true, .. }),
+                None | Some(Transaction { is_checkpointed: true, .. } | Transaction { ended: Some(_), .. }),
             ) => {
                 let records = values.ids();
                 self.open.insert(
                     host,
-                    Transaction { records, began: event.at, is_checkpointed: false, abort: None },
+                    Transaction {
+                        records,
+                        began: event.at,
+                        ended: None,
+                        is_checkpointed: false,
+                        abort: None,
+                    },
                 );
             }
             (EventData::Client(HistoryEvent::Sent { values, .. }), Some(open)) => {
@@ -133,16 +141,17 @@ impl Aborts {
             (EventData::Client(HistoryEvent::TransactionCheckpointed), Some(open)) => {
                 open.is_checkpointed = true
             }
+            (EventData::Client(HistoryEvent::TransactionEnded { is_committed: Some(true) }), _) => {
+                _ = self.open.remove(&host)
+            }
+            // A new producer has taken over.
             (
-                EventData::Client(
-                    HistoryEvent::TransactionEnded { is_committed: Some(true) }
-                    | HistoryEvent::EpochReceived { .. },
-                ),
-                _,
-            ) => _ = self.open.remove(&host),
+                EventData::World(WorldEvent::InitProducerIdArrived { sent_at, is_bump: false, .. }),
+                Some(open),
+            ) if *sent_at > open.began => _ = self.open.remove(&host),
             (data, Some(open)) => {
                 if open.abort.is_none()
-                    && let Some((reason, what)) = open.abort_reason(producer, observed, failure)
+                    && let Some((reason, what)) = open.abort_reason(producer, observed, failure, taints)
                 {
                     let is_exit = reason == AbortReason::Exit;
                     let cause = Cause::ClientSetting(ClientSetting::Aborted(reason));
@@ -158,7 +167,7 @@ impl Aborts {
                         | EventData::World(WorldEvent::Stopped { .. })
                 );
                 if ends && !open.is_checkpointed {
-                    self.open.remove(&host);
+                    open.ended.get_or_insert(event.at);
                 }
             }
             _ => {}
@@ -173,6 +182,7 @@ impl Transaction {
         producer: &ProducerSpec,
         Observed { event, model, .. }: Observed<'_>,
         failure: Option<&Cause>,
+        taints: &Taints,
     ) -> Option<(AbortReason, &'static str)> {
         let Transaction { began, is_checkpointed, .. } = *self;
         let is_old = model.elapsed_for_transactions(producer.host, began) >= producer.transaction_timeout;
@@ -180,6 +190,13 @@ impl Transaction {
             AbortReason::Error(Some(Box::new(Cause::DeletedByRequest(DeletionTarget::Topic(topic.into())))))
         };
         match &event.data {
+            // A fatal error ends the transaction and the process together. `no-fatal-errors` checks that error.
+            EventData::World(WorldEvent::Stopped { kind })
+                if kind.is_error_exit() && self.ended == Some(event.at) =>
+            {
+                Some((AbortReason::Error(expired_id(producer.host, model).map(Box::new)), "fails"))
+            }
+            _ if self.ended.is_some() => None,
             // No timeout is long enough for a transaction that waits for a deleted topic.
             EventData::Node(_) if is_old && model.is_topic_deleted(&producer.topic) => {
                 Some((deletion(&producer.topic), "times out"))
@@ -193,8 +210,8 @@ impl Transaction {
                 error,
                 is_applied: false,
                 ..
-            }) if is_checkpointed && !is_retriable(error) => {
-                Some((AbortReason::CommitRefused(error.clone()), "cannot be committed"))
+            }) if is_checkpointed && !error.is_retriable() => {
+                Some((AbortReason::CommitRefused(*error), "cannot be committed"))
             }
             _ if is_checkpointed => None,
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
@@ -205,39 +222,36 @@ impl Transaction {
             {
                 Some((deletion(&partition.topic), "fails with OUT_OF_ORDER_SEQUENCE_NUMBER"))
             }
+            EventData::Client(HistoryEvent::Failed { error, .. })
+            | EventData::World(WorldEvent::ErrorReceived(CoordinatorError { error, .. }))
+                if *error == ErrorCode::InvalidProducerIdMapping && failure.is_none() =>
+            {
+                Some((AbortReason::Error(Some(Box::new(expired_id(producer.host, model)?))), "fails"))
+            }
+            EventData::Client(HistoryEvent::Failed { error, partition, values, .. })
+                if failure.is_none() && is_sequence_error(*error) =>
+            {
+                taints.at(&Subject::Records(Some(partition.clone())), values.first()?.0 as i64)?;
+                Some((AbortReason::Error(None), "fails"))
+            }
             EventData::Client(HistoryEvent::Failed { .. }) => {
                 Some((AbortReason::Error(Some(Box::new(failure?.clone()))), "fails"))
             }
             EventData::Client(HistoryEvent::TransactionEnded { .. })
-                if self.may_get_error(producer, model) =>
+                if model.client(producer.host).injected.values().any(|(_, at)| *at >= began) =>
             {
-                Some((AbortReason::Error(expired_id(producer.host, model).map(Box::new)), "fails"))
+                Some((AbortReason::Error(None), "fails"))
             }
             _ => None,
         }
     }
-
-    /// Returns whether a fault can have affected a request of the transaction, or its id can have expired.
-    fn may_get_error(&self, producer: &ProducerSpec, model: &Model) -> bool {
-        let window = (model.now() - self.began).saturating_add(producer.limits.request_timeout);
-        may_be_delayed(producer, window, model) || model.transactional_id_expired(producer.host).is_some()
-    }
-}
-
-/// Returns whether a fault can have affected a request of a producer within the last `window`.
-pub fn may_be_delayed(producer: &ProducerSpec, window: Duration, model: &Model) -> bool {
-    let clients = [producer.host];
-    model.disturbed_for(window, &clients).is_some() || !model.is_fault_free_for(window, &clients)
 }
 
 /// Returns the cause to record if the coordinator may have removed the `transactional.id` of an idle producer.
 /// Its next transaction gets `INVALID_PRODUCER_ID_MAPPING`, which is fatal in Java (KAFKA-18019).
 pub fn expired_id(host: HostId, model: &Model) -> Option<Cause> {
     let ms = model.transactional_id_expired(host)?.as_millis();
-    Some(Cause::Blocked(BlockReason::Setting(Misconfiguration::with_suggestion(
-        format!("the producer had been idle for transactional.id.expiration.ms={ms}"),
-        "a higher transactional.id.expiration.ms, or a new producer after an idle period",
-    ))))
+    Some(Cause::Blocked(BlockReason::ExpiredId { ms }))
 }
 
 /// Why a transaction was aborted.
@@ -252,48 +266,33 @@ pub enum AbortReason {
     /// The application got an error; with its cause if it was a failed send.
     Error(Option<Box<Cause>>),
     /// A fault answered the commit of a checkpointed transaction with this error.
-    CommitRefused(String),
+    CommitRefused(ClientError),
     /// An InitProducerId request ended the producer's epoch.
     Fenced { fencing: Fencing, is_checkpointed: bool },
 }
 
 /// Describes why a transaction was aborted.
-pub fn describe_abort(reason: &AbortReason) -> CauseDescription {
+pub fn describe_abort(reason: &AbortReason) -> String {
     match reason {
-        AbortReason::Exit => plain(
-            "the producer stopped before its commit, so its transaction was aborted (with `checkpoints = true` \
-             it commits after the restart, as Flink does, unless transaction.timeout.ms has passed)",
-        ),
-        AbortReason::LongDowntime { ms } => text(
-            format!(
+        AbortReason::Exit => "the producer stopped before its commit, so its transaction was aborted (with `checkpoints = true` \
+             it commits after the restart, as Flink does, unless transaction.timeout.ms has passed)".to_owned(),
+        AbortReason::LongDowntime { ms } => format!(
                 "the producer was down until transaction.timeout.ms={ms} had aborted its open transaction"
             ),
-            "sending the records again; or, if the application commits after its restart as Flink does \
-             (`checkpoints = true`), a timeout above the downtime",
-        ),
         AbortReason::Timeout { ms, is_checkpointed } => {
             let which = if *is_checkpointed { "a checkpointed" } else { "an open" };
-            text(
-                format!("{which} transaction was aborted after transaction.timeout.ms={ms}"),
-                "a longer transaction.timeout.ms",
-            )
+            format!("{which} transaction was aborted after transaction.timeout.ms={ms}")
         }
-        AbortReason::CommitRefused(error) => plain(format!(
+        AbortReason::CommitRefused(error) => format!(
             "the commit of a checkpointed transaction failed with {error} (injected by a fault)"
-        )),
+        ),
         AbortReason::Fenced { fencing, is_checkpointed } => {
             let which = if *is_checkpointed { "checkpointed" } else { "open" };
-            let mut text = describe_fencing(fencing);
-            text.reason += &format!(", which aborted the {which} transaction of {}", fencing.fenced);
-            text
+            format!("{}, which aborted the {which} transaction of {}", describe_fencing(fencing), fencing.fenced)
         }
-        AbortReason::Error(None) => plain("the producer got an error, and its transaction was aborted"),
+        AbortReason::Error(None) => "the producer got an error, and its transaction was aborted".to_owned(),
         AbortReason::Error(Some(cause)) => {
-            let failed = cause.text();
-            CauseDescription {
-                reason: format!("a transaction was aborted after {}", failed.reason),
-                ..failed
-            }
+            format!("a transaction was aborted after {}", cause.text())
         }
     }
 }

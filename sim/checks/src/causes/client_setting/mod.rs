@@ -6,8 +6,7 @@ use state::NotIdempotent;
 
 use crate::anomaly::AnomalyKind;
 use crate::causes::behaviour::{
-    ABORTED, CauseDescription, DUPLICATED, Explains, FAILED, LOST, REORDERED, UNREAD, plain, same_variant,
-    text,
+    ABORTED, DUPLICATED, Explains, FAILED, LOST, REORDERED, UNREAD, same_variant,
 };
 use crate::causes::client_setting::aborts::{AbortReason, describe_abort};
 use crate::causes::weak_ack::acks_value;
@@ -142,8 +141,8 @@ impl Behaviour for ClientSetting {
             recorded_when: "A transaction of a `[[producer]]` times out, another producer initialises the same \
                 `transactional.id`, or its commit fails with an injected \
                 non-retriable error. For a producer that does not replay from a checkpoint, also when the \
-                producer stops, a send fails for a permitted reason, or the producer gets an error during a \
-                fault.",
+                producer stops, a send fails for a permitted reason, or the producer gets an injected error, \
+                or the error of an expired `transactional.id`.",
             scope: "The records of that transaction.",
             closes: "Never.",
             explains: "Records that are never committed",
@@ -158,9 +157,6 @@ impl Behaviour for ClientSetting {
         position yet, or is in the middle of a batch. The target of the seek is checked only in a log that \
         has diverged once and is not compacted. For an operator's reset to `latest` or by duration, the \
         offset that ListOffsets returned is not checked.",
-        "**Transactional producers.** Any error explains the abort of a `[[producer]]`'s transaction that is \
-        not checkpointed, if a fault was active during it or within `request.timeout.ms` before it, or the \
-        producer has committed nothing for `transactional.id.expiration.ms`.",
     ];
 
     fn kind(&self) -> CauseKind {
@@ -194,20 +190,17 @@ impl Behaviour for ClientSetting {
         }
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         match self {
             ClientSetting::NotIdempotent { reason, .. } => not_idempotent(*reason),
-            ClientSetting::Partitioners([(one, hash), (other, other_hash)]) => plain(format!(
+            ClientSetting::Partitioners([(one, hash), (other, other_hash)]) => format!(
                 "{one} partitions keys by {} and {other} by {}, so the order of a key is not kept",
                 hash.name(),
                 other_hash.name()
-            )),
-            ClientSetting::Aborted(reason) => describe_abort(reason),
-            ClientSetting::Resend => text(
-                "the application resent records whose send had failed, although they had been written",
-                "leaving retries to an idempotent producer, with a delivery.timeout.ms that outlasts the outage",
             ),
-            ClientSetting::OffsetReset { setting, occasion } => plain(match occasion {
+            ClientSetting::Aborted(reason) => describe_abort(reason),
+            ClientSetting::Resend => "the application resent records whose send had failed, although they had been written".to_owned(),
+            ClientSetting::OffsetReset { setting, occasion } => match occasion {
                 ResetOccasion::NoCommit => format!("the group had no committed offset, and {setting}"),
                 ResetOccasion::AddedPartition => {
                     format!(
@@ -218,25 +211,17 @@ impl Behaviour for ClientSetting {
                 ResetOccasion::Expiry { minutes } => {
                     format!("offsets.retention.minutes={minutes} and {setting}")
                 }
-            }),
+            },
             ClientSetting::EarlyCommit => {
-                plain("enable.auto.commit=true committed records that were polled but not yet processed")
+                "enable.auto.commit=true committed records that were polled but not yet processed".to_owned()
             }
-            ClientSetting::OutOfOrderCommit => plain(
-                "a worker committed a later offset while earlier records were unfinished, and then the member \
-             stopped",
-            ),
-            ClientSetting::Rewound => text(
-                "auto.offset.reset moved the group back after OFFSET_OUT_OF_RANGE (injected by a fault)",
-                "auto.offset.reset=none, which leaves the decision to the application",
-            ),
-            ClientSetting::PositionMoved => text(
-                "a seek, auto.offset.reset or an offset reset moved the group past them",
-                "auto.offset.reset=earliest, unless the application skips them on purpose",
-            ),
-            ClientSetting::ReadUncommitted => plain("isolation.level=read_uncommitted"),
+            ClientSetting::OutOfOrderCommit => "a worker committed a later offset while earlier records were unfinished, and then the member \
+             stopped".to_owned(),
+            ClientSetting::Rewound => "auto.offset.reset moved the group back after OFFSET_OUT_OF_RANGE (injected by a fault)".to_owned(),
+            ClientSetting::PositionMoved => "a seek, auto.offset.reset or an offset reset moved the group past them".to_owned(),
+            ClientSetting::ReadUncommitted => "isolation.level=read_uncommitted".to_owned(),
             ClientSetting::AtLeastOnce | ClientSetting::ZombieWrite { .. } => {
-                plain("processing.guarantee=at_least_once")
+                "processing.guarantee=at_least_once".to_owned()
             }
         }
     }
@@ -259,12 +244,12 @@ impl Behaviour for ClientSetting {
     }
 }
 
-fn not_idempotent(reason: NotIdempotent) -> CauseDescription {
+fn not_idempotent(reason: NotIdempotent) -> String {
     let setting = match reason {
-        NotIdempotent::Disabled => return plain("enable.idempotence=false"),
+        NotIdempotent::Disabled => return "enable.idempotence=false".to_owned(),
         NotIdempotent::Acks(acks) => format!("acks={}", acks_value(acks)),
         NotIdempotent::NoRetries => "retries=0".to_owned(),
         NotIdempotent::InFlight(count) => format!("max.in.flight.requests.per.connection={count}"),
     };
-    plain(format!("{setting} disables idempotence"))
+    format!("{setting} disables idempotence")
 }

@@ -111,7 +111,9 @@ impl AutoResets {
     ) {
         let Some(host) = event.host else { return };
         let before = self.positioned.insert((host, partition.clone()), event.event);
-        let injected = model.client(host).injected.get("OFFSET_OUT_OF_RANGE").map(|(event, _)| *event);
+        let injected = model
+            .log_of(partition)
+            .and_then(|log| model.client(host).injected_out_of_range(&model.log(log).id));
         if reason == PositionReason::Reset
             && injected > before
             && let Some(scope) = input_from(group, partition, offset, model)

@@ -26,7 +26,7 @@ use plan::HostId;
 use plan::trace::TraceEvent;
 use state::{ContributingEvent, LogModel, LostTail, Model, UncleanShutdown};
 
-use crate::causes::committed_suffix_lost::{CopyLimit, LossReason, LossRemedy, StorageFailure};
+use crate::causes::committed_suffix_lost::{CopyLimit, CrashPattern, LossReason, StorageFailure};
 
 /// The shortest time between two disk losses that count as one after another. Source: ours.
 const SUCCESSIVE: Duration = Duration::from_secs(1);
@@ -127,14 +127,19 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
     let is_last_resort = log.unclean_election.as_ref().is_some_and(|election| election.leader == node);
     let damaged = lossy.iter().filter(|(host, _)| is_damaged(log, *host)).count();
     let disks = lossy.iter().filter(|(host, _)| has_new_disk(log, *host, model)).count();
-    let remedy = match (damaged, disks) {
-        (0, 0) => LossRemedy::Flush,
-        (2.., _) => LossRemedy::FlushOnReliableDisks,
-        (0, _) if disks == lossy.len() && were_disks_replaced_in_turn(log, model) => LossRemedy::AwaitIsr,
-        _ => remedy_with_copies(log, lossy.len() + unclean.len() * usize::from(is_last_resort) + 1, model)?,
+    let failed = lossy.len() + unclean.len() * usize::from(is_last_resort);
+    let crashes = match (damaged, disks) {
+        (0, 0) => CrashPattern::Unsynced,
+        (2.., _) => CrashPattern::UnreliableDisks,
+        (0, _) if disks == lossy.len() && were_disks_replaced_in_turn(log, model) => {
+            CrashPattern::WipedInTurn
+        }
+        _ if log.elr_cleared_by.is_some() => CrashPattern::ClearedElr,
+        _ if is_reduced(log, model) => CrashPattern::Reduced { failed },
+        _ => CrashPattern::Copies { log: model.index_of(&log.id)?, failed },
     };
     let reason = if !has_elr && own.is_last_in_sync.unwrap_or_else(|| log.is_last_candidate(node)) {
-        LossReason::LastInSync { has_lost_disk: has_new_disk(log, host, model), remedy }
+        LossReason::LastInSync { has_lost_disk: has_new_disk(log, host, model), crashes }
     } else if lossy.len() >= log.guaranteed_copies || log.stale_elr.contains(&node) {
         let medium = match disks {
             _ if damaged > 0 => StorageFailure::SyncedData,
@@ -149,7 +154,7 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
                 && lossy.iter().all(|(known, _)| known != *host)
         });
         let replicas = lossy.len() + unopened.count();
-        LossReason::AllCopies { copies: copies(log, model), replicas, failure: medium, remedy }
+        LossReason::AllCopies { copies: copies(log, model), replicas, failure: medium, crashes }
     } else if has_elr && is_last_resort && lossy.len() + unclean.len() >= log.guaranteed_copies {
         lossy.extend(unclean);
         let failure = match () {
@@ -157,11 +162,11 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
             () if has_new_disk(log, host, model) => StorageFailure::Disk,
             () => StorageFailure::Power,
         };
-        LossReason::LastKnownLeader { has_unregistered, failure, remedy }
+        LossReason::LastKnownLeader { has_unregistered, failure, crashes }
     } else {
-        LossReason::Unnoticed { restart: model.unnoticed_restart(log, host)?, remedy }
+        LossReason::Unnoticed { restart: model.unnoticed_restart(log, host)?, crashes }
     };
-    let reason = if_no_disk_is_left(log, remedy, model).unwrap_or(reason);
+    let reason = if_no_disk_is_left(log, crashes, model).unwrap_or(reason);
     let with_fault = |(host, crash): (HostId, ContributingEvent)| {
         model.fault_at(host, crash.event).into_iter().chain([crash])
     };
@@ -171,7 +176,7 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
 }
 
 /// Returns the plainer reason for an allowed loss if the partition has several replicas, and each has a new disk.
-fn if_no_disk_is_left(log: &LogModel, remedy: LossRemedy, model: &Model) -> Option<LossReason> {
+fn if_no_disk_is_left(log: &LogModel, crashes: CrashPattern, model: &Model) -> Option<LossReason> {
     let replicas = &log.partition.as_ref()?.replicas;
     let is_emptied = |host| {
         log.replica(host).is_some_and(|one| one.lost.is_some() || one.power_loss.is_some())
@@ -182,7 +187,7 @@ fn if_no_disk_is_left(log: &LogModel, remedy: LossRemedy, model: &Model) -> Opti
             copies: CopyLimit::NoneLeft,
             replicas: replicas.len(),
             failure: StorageFailure::Disk,
-            remedy,
+            crashes,
         })
 }
 
@@ -201,16 +206,6 @@ fn copies(log: &LogModel, model: &Model) -> CopyLimit {
         None if is_reduced(log, model) => CopyLimit::Reassigned(log.guaranteed_copies),
         None => CopyLimit::Required(log.guaranteed_copies),
     }
-}
-
-/// Returns the change that would provide this many copies. Syncing does not protect against a lost disk; only
-/// one more copy does.
-fn remedy_with_copies(log: &LogModel, copies: usize, model: &Model) -> Option<LossRemedy> {
-    Some(match () {
-        () if log.elr_cleared_by.is_some() => LossRemedy::ChangeLater,
-        () if is_reduced(log, model) => LossRemedy::Reassign(copies + 1),
-        () => LossRemedy::Copies { log: model.index_of(&log.id)?, copies },
-    })
 }
 
 /// Returns whether a reassignment left fewer replicas than both the original replication factor and

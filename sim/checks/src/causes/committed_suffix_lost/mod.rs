@@ -4,9 +4,7 @@ use reports::model::CauseKind;
 use state::UnnoticedRestart;
 
 use crate::anomaly::AnomalyKind;
-use crate::causes::behaviour::{
-    ABORTED, CauseDescription, Explains, LOST, NO_PROGRESS, WRONG_RESULTS, plain, same_variant, text,
-};
+use crate::causes::behaviour::{ABORTED, Explains, LOST, NO_PROGRESS, WRONG_RESULTS, same_variant};
 use crate::causes::{Behaviour, CauseRow};
 
 pub mod budget;
@@ -26,13 +24,13 @@ pub enum LossReason {
     /// In ZooKeeper mode, the leader no longer waited for an ISR member that a reassignment was removing.
     Released,
     /// The last member of the ISR lost records, without eligible leader replicas.
-    LastInSync { has_lost_disk: bool, remedy: LossRemedy },
+    LastInSync { has_lost_disk: bool, crashes: CrashPattern },
     /// In ZooKeeper mode, a replica that had lost records was in the ISR after its restart.
-    Unnoticed { restart: state::UnnoticedRestart, remedy: LossRemedy },
+    Unnoticed { restart: state::UnnoticedRestart, crashes: CrashPattern },
     /// Every replica that was required to have the records lost them.
-    AllCopies { copies: CopyLimit, replicas: usize, failure: StorageFailure, remedy: LossRemedy },
+    AllCopies { copies: CopyLimit, replicas: usize, failure: StorageFailure, crashes: CrashPattern },
     /// No replica was eligible, and the last known leader had lost records.
-    LastKnownLeader { has_unregistered: bool, failure: StorageFailure, remedy: LossRemedy },
+    LastKnownLeader { has_unregistered: bool, failure: StorageFailure, crashes: CrashPattern },
 }
 
 /// Why so few copies of committed records existed.
@@ -57,20 +55,34 @@ pub enum StorageFailure {
     SyncedData,
 }
 
-/// The change that would have prevented a loss through crashes.
+/// How the crashes came to destroy every copy of some records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LossRemedy {
-    Flush,
-    FlushOnReliableDisks,
-    ChangeLater,
-    Reassign(usize),
-    /// Replacing a disk only when the replicas of the previous one are back in the ISR.
-    AwaitIsr,
-    /// Keeping `copies` copies of each committed record of the partition whose log index is `log`.
-    Copies {
-        log: usize,
-        copies: usize,
-    },
+pub enum CrashPattern {
+    /// No replica had synced them.
+    Unsynced,
+    /// Several disks lost synced data.
+    UnreliableDisks,
+    /// A config change had cleared the eligible leader replicas.
+    ClearedElr,
+    /// This many copies failed, after a reassignment had reduced the replicas.
+    Reduced { failed: usize },
+    /// A disk was replaced before the replicas of the previous one were back in the ISR.
+    WipedInTurn,
+    /// This many copies of the log with this index failed.
+    Copies { log: usize, failed: usize },
+}
+
+impl LossReason {
+    /// Returns the pattern of the crashes, if crashes have caused the loss.
+    pub fn crashes(self) -> Option<CrashPattern> {
+        match self {
+            Self::LastInSync { crashes, .. }
+            | Self::Unnoticed { crashes, .. }
+            | Self::AllCopies { crashes, .. }
+            | Self::LastKnownLeader { crashes, .. } => Some(crashes),
+            _ => None,
+        }
+    }
 }
 
 impl Behaviour for LossReason {
@@ -120,42 +132,29 @@ impl Behaviour for LossReason {
         ]
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         match *self {
-            LossReason::RequestedElection { .. } => {
-                plain("an unclean leader election requested by an operator")
+_ if self.crashes() == Some(CrashPattern::WipedInTurn) => "the replicas' disks were wiped one after another, before the previous broker had caught up".to_owned(),
+LossReason::RequestedElection { .. } => {
+                "an unclean leader election requested by an operator".to_owned()
             }
-            LossReason::UncleanElection => plain("unclean.leader.election.enable=true"),
-            LossReason::Released => plain(
-                "a replica that a reassignment was removing was still in the ISR, although the leader no \
-             longer waited for it (a defect of Kafka 3.9)",
-            ),
-            LossReason::MinIsrRaised => text(
-                "min.insync.replicas was raised, but the leader had not yet applied the change",
-                "raising min.insync.replicas while all replicas are in sync",
-            ),
-            LossReason::LastInSync { has_lost_disk: true, remedy } => {
-                crash_loss("the last in-sync replica lost its disk", remedy)
+            LossReason::UncleanElection => "unclean.leader.election.enable=true".to_owned(),
+            LossReason::Released => "a replica that a reassignment was removing was still in the ISR, although the leader no \
+             longer waited for it (a defect of Kafka 3.9)".to_owned(),
+            LossReason::MinIsrRaised => "min.insync.replicas was raised, but the leader had not yet applied the change".to_owned(),
+            LossReason::LastInSync { has_lost_disk: true, .. } => {
+                "the last in-sync replica lost its disk".to_owned()
             }
-            LossReason::LastInSync { has_lost_disk: false, remedy } => {
-                crash_loss("power loss of the last in-sync replica", remedy)
+            LossReason::LastInSync { has_lost_disk: false, .. } => {
+                "power loss of the last in-sync replica".to_owned()
             }
-            LossReason::Unnoticed { restart: UnnoticedRestart::NewController, remedy } => crash_loss(
-                "a replica that had lost records stayed in the ISR, because it was back before a new controller took over",
-                remedy,
-            ),
-            LossReason::Unnoticed { restart: UnnoticedRestart::StaleProposal, remedy } => crash_loss(
-                "a replica lost records while it was being added to the ISR, which ZooKeeper mode does not detect (KIP-903)",
-                remedy,
-            ),
-            LossReason::Unnoticed { restart: UnnoticedRestart::StaleRequest, remedy } => crash_loss(
-                "a migrating broker that had lost records took its old role before it had registered with the KRaft quorum again",
-                remedy,
-            ),
-            LossReason::AllCopies { copies, replicas, failure: medium, remedy } => {
-                crash_loss(all_copies(copies, replicas, medium), remedy)
+            LossReason::Unnoticed { restart: UnnoticedRestart::NewController, .. } => "a replica that had lost records stayed in the ISR, because it was back before a new controller took over".to_owned(),
+            LossReason::Unnoticed { restart: UnnoticedRestart::StaleProposal, .. } => "a replica lost records while it was being added to the ISR, which ZooKeeper mode does not detect (KIP-903)".to_owned(),
+            LossReason::Unnoticed { restart: UnnoticedRestart::StaleRequest, .. } => "a migrating broker that had lost records took its old role before it had registered with the KRaft quorum again".to_owned(),
+            LossReason::AllCopies { copies, replicas, failure: medium, .. } => {
+                all_copies(copies, replicas, medium)
             }
-            LossReason::LastKnownLeader { has_unregistered, failure, remedy } => {
+            LossReason::LastKnownLeader { has_unregistered, failure, .. } => {
                 let events = if has_unregistered {
                     "unclean shutdowns and unregistrations"
                 } else {
@@ -166,11 +165,10 @@ impl Behaviour for LossReason {
                     StorageFailure::Disk | StorageFailure::DiskOrPower => "lost its disk",
                     StorageFailure::Power => "lost unsynced records",
                 };
-                let reason = format!(
+                format!(
                     "no replica was known to be complete after as many {events} as min.insync.replicas, and the last known \
                  leader had {lost}"
-                );
-                crash_loss(reason, remedy)
+                )
             }
         }
     }
@@ -206,20 +204,5 @@ fn all_copies(copies: CopyLimit, replicas: usize, medium: StorageFailure) -> Str
     match replicas {
         1 => format!("{enough}, and 1 replica lost its {medium}"),
         many => format!("{enough}, and {many} replicas lost their {medium}"),
-    }
-}
-
-fn crash_loss(reason: impl Into<String>, remedy: LossRemedy) -> CauseDescription {
-    match remedy {
-        LossRemedy::Flush | LossRemedy::Copies { .. } => plain(reason),
-        LossRemedy::FlushOnReliableDisks => {
-            text(reason, "flush.messages=1 on disks that do not lose synced data")
-        }
-        LossRemedy::AwaitIsr => text(
-            "the replicas' disks were wiped one after another, before the previous broker had caught up",
-            "waiting for a full ISR before the next broker stops, or persistent volumes",
-        ),
-        LossRemedy::ChangeLater => text(reason, "postponing the config change until the ISR has recovered"),
-        LossRemedy::Reassign(replicas) => text(reason, format!("a reassignment to {replicas} replicas")),
     }
 }

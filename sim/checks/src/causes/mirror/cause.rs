@@ -8,9 +8,7 @@ use state::sites::MissingOffset;
 
 use super::failures::TaskLimit;
 use crate::anomaly::AnomalyKind;
-use crate::causes::behaviour::{
-    ABORTED, CauseDescription, DUPLICATED, Entry, Explains, LOST, REORDERED, UNREAD, same_variant,
-};
+use crate::causes::behaviour::{ABORTED, DUPLICATED, Entry, Explains, LOST, REORDERED, UNREAD, same_variant};
 use crate::causes::{Behaviour, CauseRow};
 
 /// A documented behaviour of a deployment with several clusters.
@@ -182,144 +180,69 @@ impl Behaviour for MirrorCause {
         }
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         use MirrorCause::*;
-        let (reason, suggestion) = match self {
-            SiteLost { site, wait: None } => (
-                format!(
+        match self {
+            SiteLost { site, wait: None } => format!(
                     "the site {site} was lost before MirrorMaker, which is asynchronous, had copied them"
                 ),
-                None,
-            ),
-            SiteLost { wait: Some(FlowWait::Discovery { refresh_seconds }), .. } => (
-                format!(
+            SiteLost { wait: Some(FlowWait::Discovery { refresh_seconds }), .. } => format!(
                     "the site was lost before MirrorMaker had found their partition (refresh.topics.interval.seconds={refresh_seconds})"
                 ),
-                Some("a lower refresh.topics.interval.seconds"),
-            ),
-            SiteLost { wait: Some(FlowWait::Task), .. } => (
-                "the site was lost while no node of MirrorMaker ran a task for their partition".to_owned(),
-                Some("a faster recovery of the node; another node takes over after at most session.timeout.ms plus scheduled.rebalance.max.delay.ms"),
-            ),
-            SiteLost { wait: Some(FlowWait::Write { is_below_min_isr, has_few_replicas }), .. } => (
-                format!(
+            SiteLost { wait: Some(FlowWait::Task), .. } => "the site was lost while no node of MirrorMaker ran a task for their partition".to_owned(),
+            SiteLost { wait: Some(FlowWait::Write { is_below_min_isr, .. }), .. } => format!(
                     "the site was lost while the target did not accept MirrorMaker's writes{}",
                     if *is_below_min_isr { " (NOT_ENOUGH_REPLICAS)" } else { "" }
                 ),
-                Some(match *is_below_min_isr && *has_few_replicas {
-                    true => "a replication.factor in MirrorMaker above the target's min.insync.replicas",
-                    false => "an alert on the lag of MirrorMaker, whose task stays RUNNING while it retries",
-                }),
-            ),
-            CopyExpired(retention) => (
-                format!("the target had deleted their copies ({retention})"),
-                Some("the same retention on the target's brokers: MirrorMaker copies only the configs of a topic itself"),
-            ),
-            OnlyOn(cluster) => (
-                format!("they exist only on {cluster}"),
-                Some("a [[mirror]] from that cluster that includes the topic"),
-            ),
+            CopyExpired(retention) => format!("the target had deleted their copies ({retention})"),
+            OnlyOn(cluster) => format!("they exist only on {cluster}"),
             TaskFailed { error, limit } => {
-                (format!("MirrorMaker's source task failed with {error}, {}", limit.detail), Some(limit.remedy))
+                format!("MirrorMaker's source task failed with {error}, {}", limit.detail())
             }
-            SiteLost { wait: Some(FlowWait::LostTarget), .. } => ("the site with their copies was lost too".to_owned(), None),
-            TargetLost { is_deleted: true, .. } => (
-                "the topic with their copies was deleted, and MirrorMaker kept its position".to_owned(),
-                Some("resetting the connector's offsets"),
-            ),
-            OtherCluster { group, has_moved: false } => (
-                format!("a failover moved their producers, but not group {group}"),
-                Some("a failover of the groups too"),
-            ),
-            OtherCluster { group, .. } => (
-                format!("they exist only on another site than group {group}"),
-                Some("a [[mirror]] from that site, and a failover to the cluster with the smallest lag"),
-            ),
-            SharedTopic(group) => (
-                format!(
+            SiteLost { wait: Some(FlowWait::LostTarget), .. } => "the site with their copies was lost too".to_owned(),
+            TargetLost { is_deleted: true, .. } => "the topic with their copies was deleted, and MirrorMaker kept its position".to_owned(),
+            OtherCluster { group, has_moved: false } => format!("a failover moved their producers, but not group {group}"),
+            OtherCluster { group, .. } => format!("they exist only on another site than group {group}"),
+            SharedTopic(group) => format!(
                     "they were written between the copies (IdentityReplicationPolicy), and the translated offset of group {group} passed them"
                 ),
-                Some("a planned failover, or the default replication.policy.class"),
-            ),
-            StaleOffset(group) => (
-                format!("their topic was re-created, and group {group} kept its offset in the old one"),
-                Some("a new topic name, or resetting the group's offsets"),
-            ),
-            RenamedCopy(application) => (
-                format!("the stream application {application} neither reads nor restores copies, whose names begin with the alias of their source"),
-                Some("IdentityReplicationPolicy, which keeps the names of topics"),
-            ),
-            CopiedByReplacedTask => (
-                "a replaced task of MirrorMaker wrote them late, and the source had deleted them before its successor could".to_owned(),
-                Some("deleting only what MirrorMaker has copied"),
-            ),
-            Blocked(reason) => (reason.clone(), None),
-            SourceDeleted => (
-                "the source deleted them before MirrorMaker had copied them".to_owned(),
-                Some("a retention that outlasts any outage of MirrorMaker, and deleting only what it has copied"),
-            ),
-            SourceRewritten { is_recreated: true } => (
-                "the source topic was re-created, and MirrorMaker kept its offsets in the old one".to_owned(),
-                Some("a new topic name, or resetting the connector's offsets"),
-            ),
-            SourceRewritten { .. } => (
-                "the source lost committed records or markers, and MirrorMaker had already passed their offsets"
+            RenamedCopy(application) => format!("the stream application {application} neither reads nor restores copies, whose names begin with the alias of their source"),
+            CopiedByReplacedTask => "a replaced task of MirrorMaker wrote them late, and the source had deleted them before its successor could".to_owned(),
+            StaleOffset(group) => format!("their topic was re-created, and group {group} kept its offset in the old one"),
+            Blocked(reason) => reason.clone(),
+            SourceDeleted => "the source deleted them before MirrorMaker had copied them".to_owned(),
+            SourceRewritten { is_recreated: true } => "the source topic was re-created, and MirrorMaker kept its offsets in the old one".to_owned(),
+            SourceRewritten { .. } => "the source lost committed records or markers, and MirrorMaker had already passed their offsets"
                     .to_owned(),
-                None,
-            ),
-            TargetLost { has_few_replicas, .. } => (
-                "the target lost what MirrorMaker had written".to_owned(),
-                has_few_replicas.then_some(
-                    "replication.factor=3 in MirrorMaker with min.insync.replicas=2 on the target's brokers: neither is copied from the source",
-                ),
-            ),
-            Restarted { flush_ms } => (
-                format!(
+            TargetLost { .. } => "the target lost what MirrorMaker had written".to_owned(),
+            Restarted { flush_ms } => format!(
                     "a task of MirrorMaker started from its last flushed position (offset.flush.interval.ms={flush_ms})"
                 ),
-                None,
-            ),
             Retried { is_overtaken: false } => {
-                ("MirrorMaker's producer, which is not idempotent, sent a batch again".to_owned(), None)
+                "MirrorMaker's producer, which is not idempotent, sent a batch again".to_owned()
             }
-            Retried { is_overtaken: true } => (
-                "a later batch of MirrorMaker's producer, which is not idempotent, overtook a retry"
+            Retried { is_overtaken: true } => "a later batch of MirrorMaker's producer, which is not idempotent, overtook a retry"
                     .to_owned(),
-                Some("producer.max.in.flight.requests.per.connection=1"),
-            ),
-            Setting(setting) => (format!("MirrorMaker has {setting}"), Some("the default of that config")),
-            Reset => ("MirrorMaker's consumer was reset to an earlier offset".to_owned(), None),
-            Overtaken => (
-                "the group's offset was translated while MirrorMaker was copying older records again"
+            Setting(setting) => format!("MirrorMaker has {setting}"),
+            Reset => "MirrorMaker's consumer was reset to an earlier offset".to_owned(),
+            Overtaken => "the group's offset was translated while MirrorMaker was copying older records again"
                     .to_owned(),
-                Some("a planned failover"),
-            ),
-            ReadUncommitted => (
-                "MirrorMaker reads with isolation.level=read_uncommitted, and its copies are never aborted"
+            ReadUncommitted => "MirrorMaker reads with isolation.level=read_uncommitted, and its copies are never aborted"
                     .to_owned(),
-                None,
-            ),
             NoOffset { group, policy, why } => {
-                (format!("group {group} had no offset after the failover ({why}), and {policy}"), None)
+                format!("group {group} had no offset after the failover ({why}), and {policy}")
             }
-            GroupReset { group, is_rewind: true } => (
-                format!(
+            GroupReset { group, is_rewind: true } => format!(
                     "group {group} was rewound on the source, and MirrorMaker never lowers an offset on the target"
                 ),
-                Some("resetting the group on the target too"),
-            ),
             GroupReset { group, .. } => {
-                (format!("an operator moved the offsets of group {group} past them"), None)
+                format!("an operator moved the offsets of group {group} past them")
             }
-            GoneBeforeRead(group) => (
-                format!(
+            GoneBeforeRead(group) => format!(
                     "the new cluster of group {group} deleted them, or reused their offsets, before the group had read them"
                 ),
-                None,
-            ),
-            GroupMoved => ("a failover moved the group to another cluster".to_owned(), None),
-        };
-        CauseDescription { reason, suggestion: suggestion.map(str::to_owned) }
+            GroupMoved => "a failover moved the group to another cluster".to_owned(),
+        }
     }
 
     fn is_similar_to(&self, other: &Self) -> bool {

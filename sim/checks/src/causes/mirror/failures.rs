@@ -12,11 +12,28 @@ const RECORD_OVERHEAD: u32 = 200;
 
 /// A limit that fails a source task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TaskLimit {
-    /// What follows the error in the description.
-    pub detail: &'static str,
-    /// What lifts the limit.
-    pub remedy: &'static str,
+pub enum TaskLimit {
+    TransactionTimeout,
+    LostWrites,
+    Injected,
+    Timeout,
+    Retries,
+    RequestSize,
+    MessageSize,
+    SegmentSize,
+    Timestamp,
+    MissingKey,
+}
+
+impl TaskLimit {
+    /// Returns what follows the error in the description.
+    pub fn detail(self) -> &'static str {
+        match self {
+            Self::TransactionTimeout => "because its transaction had timed out",
+            Self::LostWrites => "because the target had lost its writes",
+            _ => "which stops all its partitions",
+        }
+    }
 }
 
 impl FlowCauses<'_> {
@@ -42,31 +59,26 @@ impl FlowCauses<'_> {
     fn limit(&self, flow: &Flow, pass: &Pass, at: Instant) -> Option<TaskLimit> {
         let (producer, is_interrupted) = (&flow.config().producer, flow.interruptions.precede(at));
         if pass.is_timed_out {
-            let remedy = "restarting the node once the target accepts writes, or a producer.transaction.timeout.ms in MirrorMaker that outlasts the outage";
-            return Some(TaskLimit { detail: "because its transaction had timed out", remedy });
+            return Some(TaskLimit::TransactionTimeout);
         }
         if producer.enable_idempotence && self.state_losses(flow).iter().any(|loss| *loss <= at) {
-            return Some(TaskLimit {
-                detail: "because the target had lost its writes",
-                remedy: "restarting the node",
-            });
+            return Some(TaskLimit::LostWrites);
         }
-        let remedy = match flow.topics.iter().find_map(|(topic, copy)| self.rejection(flow, topic, copy)) {
-            Some(remedy) => remedy,
-            None if self.sites.has_injected_error(pass.host, at) && is_interrupted => "restarting the node",
+        Some(match flow.topics.iter().find_map(|(topic, copy)| self.rejection(flow, topic, copy)) {
+            Some(limit) => limit,
+            None if self.sites.has_injected_error(pass.host, at) && is_interrupted => TaskLimit::Injected,
             None if producer.delivery_timeout.min(producer.max_block) <= at - pass.began.at
                 && is_interrupted =>
             {
-                "the default producer.delivery.timeout.ms and producer.max.block.ms of MirrorMaker"
+                TaskLimit::Timeout
             }
-            None if producer.retries < i32::MAX as u32 => "the default producer.retries of MirrorMaker",
+            None if producer.retries < i32::MAX as u32 => TaskLimit::Retries,
             None => return None,
-        };
-        Some(TaskLimit { detail: "which stops all its partitions", remedy })
+        })
     }
 
-    /// Returns the remedy if the flow's producer or a config of the copy can reject records of a topic.
-    fn rejection(&self, flow: &Flow, topic: &str, copy: &str) -> Option<&'static str> {
+    /// Returns the limit at which the flow's producer or a config of the copy can reject records of a topic.
+    fn rejection(&self, flow: &Flow, topic: &str, copy: &str) -> Option<TaskLimit> {
         let (sites, from, producer) = (self.sites, flow.planned.from, &flow.config().producer);
         let writers = || sites.plans[from].producers.iter().filter(|writer| writer.topic == topic);
         let logs = sites.logs(from).filter(|log| *log.id.partition.topic == *topic);
@@ -76,23 +88,21 @@ impl FlowCauses<'_> {
             .chain(writers().map(|writer| writer.value_bytes.max));
         let record = sizes.max()?.saturating_add(RECORD_OVERHEAD);
         if record > producer.max_request_size || u64::from(record) > producer.buffer_memory {
-            return Some("a higher producer.max.request.size in MirrorMaker");
+            return Some(TaskLimit::RequestSize);
         }
         let (batch, defaults) = (i64::from(record.max(producer.batch_size)), TopicConfig::default());
         let has_keyless = writers().any(|writer| writer.keys == Keys::None);
         sites.past_topic_configs(flow.planned.to, copy).iter().find_map(|config| {
             if batch > config.max_message_bytes.into() {
-                Some(
-                    "a higher message.max.bytes on the target, or max.message.bytes if the copy overrides it",
-                )
+                Some(TaskLimit::MessageSize)
             } else if batch > config.segment_bytes.into() {
-                Some("a producer.batch.size in MirrorMaker below the segment.bytes of the copy")
+                Some(TaskLimit::SegmentSize)
             } else if config.timestamp_before_max_ms < defaults.timestamp_before_max_ms
                 || config.timestamp_after_max_ms < sites.topic_config(from, topic)?.timestamp_after_max_ms
             {
-                Some("a higher message.timestamp.before.max.ms or message.timestamp.after.max.ms")
+                Some(TaskLimit::Timestamp)
             } else if config.cleanup_policy.compacts && has_keyless {
-                Some("a copy that is not compacted, because the records have no keys")
+                Some(TaskLimit::MissingKey)
             } else {
                 None
             }

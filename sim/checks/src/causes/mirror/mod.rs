@@ -15,6 +15,7 @@ use state::{ContributingEvent, EndOfRun, Model};
 use crate::anomaly::{Reader, Subject};
 use crate::causes::{Blocking, Cause, Context, Detector, Taint, Taints};
 pub use cause::{FlowWait, MirrorCause};
+pub use failures::TaskLimit;
 
 /// The time after which a write to the target is no longer part of a flow's ordinary lag. Source: ours.
 const STALLED_WRITE: Duration = Duration::from_secs(5);

@@ -1,6 +1,7 @@
 //! The members of share groups that exit, and the share-partitions that cannot make progress.
 
 use broker::metadata::SHARE_VERSION;
+use broker::wire::{ClientError, ErrorCode};
 use plan::HostId;
 use plan::trace::{EventData, StopKind, WorldEvent};
 use scenarios::model::{OnFailure, OnPoison};
@@ -24,12 +25,13 @@ impl Shares {
             return None;
         };
         let (group, member) = model.config().share_group_of(event.host?)?;
+        reason.error()?;
         let scope = Subject::Client(member.host).whole();
-        let block = match reason.error()? {
-            "GROUP_ID_NOT_FOUND" => {
+        let block = match reason.client_error().and_then(ClientError::code) {
+            Some(ErrorCode::GroupIdNotFound) => {
                 return self.state.lost_record(group, None, model, taints).map(|lost| lost.derive(scope));
             }
-            "UNSUPPORTED_VERSION" if !model.cluster().is_feature_enabled(SHARE_VERSION) => {
+            Some(ErrorCode::UnsupportedVersion) if !model.cluster().is_feature_enabled(SHARE_VERSION) => {
                 BlockReason::FeatureOff(SHARE_VERSION)
             }
             _ => {

@@ -10,18 +10,14 @@ mod blocked;
 mod discards;
 mod stored_state;
 
-use broker::share::DeadLetterDrop;
 use broker::trace::Observation;
-use broker::wire::ErrorCode;
 use plan::history::{HistoryEvent, ShareMemberEvent};
-use plan::trace::{EventData, WorldEvent};
+use plan::trace::EventData;
 use reports::model::CauseKind;
 use state::{EndOfRun, Model, ShareKey};
 
 use crate::anomaly::{AnomalyKind, Reader, Subject};
-use crate::causes::behaviour::{
-    ABORTED, CauseDescription, DUPLICATED, Explains, LOST, UNREAD, plain, same_variant, text,
-};
+use crate::causes::behaviour::{ABORTED, DUPLICATED, Explains, LOST, UNREAD, same_variant};
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// The offsets of a share-partition that its group does not get.
@@ -188,60 +184,45 @@ impl Behaviour for ShareCause {
         }
     }
 
-    fn text(&self) -> CauseDescription {
+    fn text(&self) -> String {
         match self {
-            ShareCause::StartReset { policy, is_first: true } => plain(format!(
+            ShareCause::StartReset { policy, is_first: true } => format!(
                 "share.auto.offset.reset={policy} applied at the first fetch, after they were written"
-            )),
-            ShareCause::StartReset { policy, .. } => plain(format!(
+            ),
+            ShareCause::StartReset { policy, .. } => format!(
                 "share.auto.offset.reset={policy} applied again, because the start offset is not stored before the first acknowledgement"
-            )),
+            ),
             ShareCause::DeliveryLimit { limit, attempts } => {
-                let (how, suggestion) = match attempts {
-                    FailedAttempts::Poison => {
-                        ("by the poison record", "a dead-letter topic (errors.deadletterqueue.topic.name)")
+                let how = match attempts {
+                    FailedAttempts::Poison => "by the poison record",
+                    FailedAttempts::WithPoison => "in polls that failed at a poison record",
+                    FailedAttempts::Hidden => {
+                        "before any application saw them: polls that renewed locks had acquired and hidden them"
                     }
-                    FailedAttempts::WithPoison => (
-                        "in polls that failed at a poison record",
-                        "releasing or rejecting only the record that fails, or a limit above 2, whose last delivery is of one record",
-                    ),
-                    FailedAttempts::Hidden => (
-                        "before any application saw them: polls that renewed locks had acquired and hidden them",
-                        "calling commitSync() after RENEW (`commit_sync = true`)",
-                    ),
-                    FailedAttempts::Expired => (
-                        "after their locks had expired",
-                        "a longer share.record.lock.duration.ms, fewer records per poll, or renewing the locks",
-                    ),
-                    FailedAttempts::Released => (
-                        "after members had released them, with no backoff between deliveries",
-                        "a higher limit, or pausing the polls while processing keeps failing",
-                    ),
-                    FailedAttempts::Closed => (
-                        "after their holders had stopped or lost their connections, which counts as a failed delivery",
-                        "a higher limit",
-                    ),
+                    FailedAttempts::Expired => "after their locks had expired",
+                    FailedAttempts::Released => {
+                        "after members had released them, with no backoff between deliveries"
+                    }
+                    FailedAttempts::Closed => {
+                        "after their holders had stopped or lost their connections, which counts as a failed delivery"
+                    }
                 };
-                text(format!("share.delivery.count.limit={limit} was reached {how}"), suggestion)
+                format!("share.delivery.count.limit={limit} was reached {how}")
             }
             ShareCause::DeadLetterDropped { topic, drop: None } => {
-                text(format!("share.version=1 ignores the dead-letter topic {topic}"), "share.version=2")
+                format!("share.version=1 ignores the dead-letter topic {topic}")
             }
-            ShareCause::DeadLetterDropped { topic, drop: Some(drop) } => CauseDescription {
-                reason: format!(
-                    "their dead letters in {topic} were dropped: {}",
-                    plan::trace::describe_drop(*drop)
-                ),
-                suggestion: dead_letter_remedy(topic, *drop),
-            },
-            ShareCause::ReadUncommitted => plain("share.isolation.level=read_uncommitted"),
+            ShareCause::DeadLetterDropped { topic, drop: Some(drop) } => {
+                format!("their dead letters in {topic} were dropped: {}", plan::trace::describe_drop(*drop))
+            }
+            ShareCause::ReadUncommitted => "share.isolation.level=read_uncommitted".to_owned(),
             ShareCause::StaleLeader => {
-                plain("a stale leader delivered records that had been acknowledged to its successor")
+                "a stale leader delivered records that had been acknowledged to its successor".to_owned()
             }
             ShareCause::Reinitialized => {
-                plain("a delayed request initialized the state of a share group again")
+                "a delayed request initialized the state of a share group again".to_owned()
             }
-            ShareCause::StatePruned => plain("the share coordinator pruned its topic"),
+            ShareCause::StatePruned => "the share coordinator pruned its topic".to_owned(),
         }
     }
 
@@ -254,19 +235,4 @@ impl Behaviour for ShareCause {
             _ => same_variant(self, other),
         }
     }
-}
-
-fn dead_letter_remedy(topic: &str, drop: DeadLetterDrop) -> Option<String> {
-    let DeadLetterDrop::Failed(error) = drop else { return None };
-    Some(match error.error() {
-        ErrorCode::InvalidRecord => {
-            format!("cleanup.policy=delete for {topic}: a dead letter may have no key")
-        }
-        ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => {
-            format!("a larger max.message.bytes and segment.bytes for {topic}")
-        }
-        _ => format!(
-            "enough replicas for {topic} to stay writable, or writing dead letters in the application before it accepts"
-        ),
-    })
 }

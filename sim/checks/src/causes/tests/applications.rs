@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use broker::ids::TopicPartition;
-use broker::io::ExitReason;
-use broker::time::Duration;
-use broker::trace::Observation;
+use broker::io::{ConnectionId, ExitReason};
+use broker::time::{Duration, Instant};
+use broker::trace::{Observation, TransactionState};
+use broker::wire::{ApiKey, ClientError, ErrorCode};
 use plan::history::{HistoryEvent, Value};
-use plan::trace::WorldEvent;
+use plan::trace::{CoordinatorError, WorldEvent};
 use plan::{HostId, KeyHash, PlannedTransactions};
 use reports::model::CauseKind;
 use scenarios::model::OnFailure;
-use state::{EndOfRun, FinalRecord, PoisonSpec, ProducerSpec, StreamSpec};
+use state::{CheckerConfig, EndOfRun, FinalRecord, PoisonSpec, ProducerSpec, StreamSpec};
 use streams::topology::Topology;
 
 use super::{assert_explained, assert_violated};
@@ -73,55 +74,132 @@ fn only_its_timeout_explains_the_abort_of_a_checkpointed_transaction() {
     assert_violated(&finding(60_000, "other"));
 }
 
-#[test]
-fn only_a_later_epoch_of_another_producer_explains_a_fenced_producer() {
-    let other = CONSUMER;
-    // Each step is an InitProducerId of a host, and whether the coordinator has received it.
-    let trace = |steps: &[(u32, bool)], error: &'static str| {
-        let mut config = config();
-        config.producers[0].transactional_id = Some("job".to_owned());
-        config.producers[0].transactions =
-            Some(PlannedTransactions { version: 2, commit_interval_us: 1, commit_delay_us: None });
-        config.producers.push(ProducerSpec { number: 2, host: HostId(other), ..config.producers[0].clone() });
-        let mut trace = TraceBuilder::started(config);
-        for (producer_epoch, &(host, has_arrived)) in (0..).zip(steps) {
-            trace.client(host, HistoryEvent::EpochRequested);
-            if has_arrived {
-                let changed = Observation::TransactionChanged {
-                    transactional_id: "job".into(),
-                    producer_id: 7,
-                    producer_epoch,
-                    state: broker::trace::TransactionState::Empty,
-                    coordinator_epoch: 0,
-                    partitions: Vec::new(),
-                };
-                trace
-                    .node(0, changed)
-                    .client(host, HistoryEvent::EpochReceived { producer_id: 7, producer_epoch });
-            }
-        }
-        trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1)).ack(0, values(0..1));
-        trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(false) });
-        trace.exit(PRODUCER, ExitReason::fatal(error));
-        trace
+/// Returns a config whose producer has the `transactional.id` "job".
+fn transactional_config() -> CheckerConfig {
+    let mut config = config();
+    config.producers[0].transactional_id = Some("job".into());
+    config.producers[0].transactions =
+        Some(PlannedTransactions { version: 2, commit_interval_us: 1, commit_delay_us: None });
+    config
+}
+
+/// Starts a trace in which these hosts send InitProducerId. The coordinator handles the requests with these indices.
+fn initialised(senders: &[u32], handled: &[u64]) -> TraceBuilder {
+    let mut config = transactional_config();
+    let other = ProducerSpec {
+        number: 2,
+        host: HostId(CONSUMER),
+        transaction_timeout: Duration::from_secs(5),
+        ..config.producers[0].clone()
     };
-    let findings = |steps: &[(u32, bool)], error| {
-        (trace(steps, error).verdict("transactions-commit"), trace(steps, error).verdict("no-fatal-errors"))
-    };
-    let fenced = [(PRODUCER, true), (other, true)];
-    let (aborted, exit) = findings(&fenced, "PRODUCER_FENCED");
-    assert_explained(&aborted, CauseKind::ClientSetting);
-    assert_explained(&exit, CauseKind::Blocked);
-    assert_violated(&findings(&fenced, "INVALID_RECORD").1);
-    for steps in [
-        &[(other, true), (PRODUCER, true)][..],
-        &[(PRODUCER, true), (other, false)],
-        &[(PRODUCER, true), (other, true), (PRODUCER, true)],
-    ] {
-        let (aborted, exit) = findings(steps, "PRODUCER_FENCED");
-        assert_violated(&aborted);
-        assert_violated(&exit);
+    config.producers.push(other);
+    let mut trace = TraceBuilder::started(config);
+    for (index, host) in (0..).zip(senders) {
+        let (transactional_id, broker, connection) = ("job".into(), HostId(0), ConnectionId::incoming(index));
+        let sent_at = trace.wait(1).at();
+        trace.world(
+            *host,
+            WorldEvent::InitProducerIdArrived {
+                transactional_id,
+                broker,
+                connection,
+                sent_at,
+                is_bump: false,
+            },
+        );
     }
+    for (epoch, index) in (0..).zip(handled) {
+        let (connection, producer) = (ConnectionId::incoming(*index), (7, epoch));
+        trace.node(0, Observation::ProducerInitialized { connection, producer, is_abort: false });
+        trace.node(0, changed(epoch, TransactionState::Empty));
+    }
+    trace
+}
+
+fn changed(producer_epoch: i16, state: TransactionState) -> Observation {
+    Observation::TransactionChanged {
+        transactional_id: "job".into(),
+        producer_id: 7,
+        producer_epoch,
+        state,
+        coordinator_epoch: 0,
+        partitions: Vec::new(),
+    }
+}
+
+#[test]
+fn only_a_request_that_is_handled_after_its_own_newest_fences_a_producer() {
+    for senders in [[CONSUMER, PRODUCER], [PRODUCER, PRODUCER]] {
+        let exit = |handled, error| {
+            let mut trace = initialised(&senders, handled);
+            trace.halt(PRODUCER, error);
+            trace.verdict("no-fatal-errors")
+        };
+        let abort = |handled| {
+            let mut trace = initialised(&senders, handled);
+            trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1)).ack(0, values(0..1));
+            trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(false) });
+            trace.verdict("transactions-commit")
+        };
+        assert_explained(&abort(&[1, 0]), CauseKind::ClientSetting);
+        assert_explained(&exit(&[1, 0], ErrorCode::ProducerFenced), CauseKind::Blocked);
+        assert_violated(&exit(&[1, 0], ErrorCode::InvalidRecord));
+        // Nobody has sent request 2.
+        for handled in [&[0, 1][..], &[1], &[1, 2]] {
+            assert_violated(&abort(handled));
+            assert_violated(&exit(handled, ErrorCode::ProducerFenced));
+        }
+    }
+}
+
+#[test]
+fn a_shared_id_has_the_timeout_of_the_producer_with_the_newest_epoch() {
+    let is_early = |handled| {
+        let mut trace = initialised(&[PRODUCER, CONSUMER], handled);
+        trace.node(0, changed(1, TransactionState::Ongoing)).wait(5_000);
+        trace.node(0, Observation::TransactionTimedOut { transactional_id: "job".into() });
+        trace.verdict("transaction-timeouts").is_violated()
+    };
+    assert!(is_early(&[1, 0]));
+    assert!(!is_early(&[0, 1]));
+}
+
+/// Returns an error of broker 0 for a request that was sent at this time.
+fn received(api: ApiKey, error: ErrorCode, requested_at: Instant) -> WorldEvent {
+    WorldEvent::ErrorReceived(CoordinatorError {
+        broker: HostId(0),
+        api,
+        error: error.into(),
+        requested_at,
+        instance: None,
+    })
+}
+
+#[test]
+fn a_commit_may_fail_only_between_the_start_of_a_rebalance_and_the_next_assignment() {
+    let finding = |api, is_assigned_again| {
+        let (mut config, error) = (group_config(), ErrorCode::RebalanceInProgress);
+        let group = config.groups.get_mut(GROUP).unwrap();
+        group.exit_on_failed_commit.extend([HostId(CONSUMER)]);
+        (group.rebalance_timeout, group.min_session_duration) =
+            (Duration::from_secs(300), Duration::from_secs(40));
+        let assigned = |generation| HistoryEvent::GroupAssigned {
+            group: GROUP.into(),
+            generation,
+            partitions: vec![partition()],
+        };
+        let mut trace = TraceBuilder::started(config);
+        trace.wait(1_000).client(CONSUMER, assigned(1)).world(CONSUMER, received(api, error, Instant::ZERO));
+        if is_assigned_again {
+            trace.wait(1_000).client(CONSUMER, assigned(2));
+        }
+        trace.client(CONSUMER, HistoryEvent::CommitFailed { error: error.into() });
+        trace.exit(CONSUMER, ExitReason::FailedCommit(error.into()));
+        trace.verdict("no-fatal-errors")
+    };
+    assert_explained(&finding(ApiKey::Heartbeat, false), CauseKind::Blocked);
+    assert_violated(&finding(ApiKey::Heartbeat, true));
+    assert_violated(&finding(ApiKey::OffsetCommit, false));
 }
 
 /// Starts a trace in which this host is planned to fail at the producer's record `n`.
@@ -140,7 +218,7 @@ fn a_processing_failure_is_a_cause_only_with_the_planned_member_record_and_react
         let failure =
             HistoryEvent::ProcessingFailed { partition: partition(), offset: 3, reaction: OnFailure::Crash };
         trace.write(0, &[1, 2], batch(0, 8, 0, 1)).commit(0, 0, 0, 8).positioned(0).poll(0, values(0..8));
-        trace.client(CONSUMER, failure).halt(CONSUMER, "an uncaught exception");
+        trace.client(CONSUMER, failure).exit(CONSUMER, ExitReason::fatal("an uncaught exception"));
         trace.verdict("no-fatal-errors")
     };
     assert_explained(&finding(with_poison(CONSUMER, 3, OnFailure::Crash)), CauseKind::Blocked);
@@ -187,19 +265,15 @@ fn a_member_that_skips_a_poison_record_will_finish_the_rest_of_its_poll() {
 }
 
 #[test]
-fn without_a_fault_only_a_timeout_explains_an_abort_and_also_of_later_records() {
+fn only_a_timeout_explains_an_abort_and_also_of_later_records() {
     let finding = |id: &str| {
-        let mut config = config();
+        let mut config = transactional_config();
         config.has_steady_network = true;
-        config.producers[0].transactional_id = Some("job".to_owned());
-        config.producers[0].transactions =
-            Some(PlannedTransactions { version: 2, commit_interval_us: 1, commit_delay_us: None });
         let mut trace = TraceBuilder::started(config);
-        trace.wait(600_000).client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1)).wait(60_000);
+        trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1)).wait(60_000);
+        trace.world(0, WorldEvent::Paused).world(0, WorldEvent::Resumed);
         trace.node(0, Observation::TransactionTimedOut { transactional_id: id.into() }).send(values(1..2));
-        trace
-            .client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(false) })
-            .halt(PRODUCER, "PRODUCER_FENCED");
+        trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(false) });
         trace.verdict("transactions-commit")
     };
     assert_explained(&finding("job"), CauseKind::ClientSetting);
@@ -209,10 +283,7 @@ fn without_a_fault_only_a_timeout_explains_an_abort_and_also_of_later_records() 
 #[test]
 fn an_exit_explains_the_abort_only_of_the_transaction_that_it_leaves_open() {
     let finding = |host: u32, aborts_another: bool| {
-        let mut config = config();
-        config.producers[0].transactional_id = Some("job".to_owned());
-        config.producers[0].transactions =
-            Some(PlannedTransactions { version: 2, commit_interval_us: 1, commit_delay_us: None });
+        let config = transactional_config();
         let (mut trace, abort) =
             (TraceBuilder::started(config), || HistoryEvent::TransactionEnded { is_committed: Some(false) });
         trace.wait(600_000).client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1));
@@ -236,16 +307,13 @@ fn an_exit_explains_the_abort_only_of_the_transaction_that_it_leaves_open() {
 #[test]
 fn an_expired_transactional_id_explains_an_abort_only_after_an_idle_period() {
     let finding = |idle_ms| {
-        let mut config = config();
-        config = config.with_node_setting("transactional.id.expiration.ms", "10000");
+let config = transactional_config().with_node_setting("transactional.id.expiration.ms", "10000");
         config.has_steady_network = true;
-        config.producers[0].transactional_id = Some("job".to_owned());
-        config.producers[0].transactions =
-            Some(PlannedTransactions { version: 2, commit_interval_us: 1, commit_delay_us: None });
         let mut trace = TraceBuilder::started(config);
         trace.wait(600_000).client(PRODUCER, HistoryEvent::TransactionBegun);
         trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(true) });
         trace.wait(idle_ms).client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1));
+        trace.world(PRODUCER, received(ApiKey::EndTxn, ErrorCode::InvalidProducerIdMapping, Instant::ZERO));
         trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(false) });
         trace.verdict("transactions-commit")
     };
@@ -255,14 +323,18 @@ fn an_expired_transactional_id_explains_an_abort_only_after_an_idle_period() {
 
 #[test]
 fn a_transaction_timeout_explains_only_the_exit_of_a_fenced_producer() {
-    let finding = |ms, error: &str| {
+    let finding = |ms, error: ClientError| {
         let mut trace = TraceBuilder::started(config());
         trace.client(PRODUCER, HistoryEvent::TransactionBegun).wait(ms).halt(PRODUCER, error);
         trace.verdict("no-fatal-errors")
     };
-    assert_explained(&finding(60_000, "PRODUCER_FENCED"), CauseKind::Blocked);
-    assert_violated(&finding(59_000, "PRODUCER_FENCED"));
-    for error in ["INVALID_PRODUCER_ID_MAPPING", "UNKNOWN_SERVER_ERROR", "TimeoutException"] {
+    assert_explained(&finding(60_000, ErrorCode::ProducerFenced.into()), CauseKind::Blocked);
+    assert_violated(&finding(59_000, ErrorCode::ProducerFenced.into()));
+    for error in [
+        ErrorCode::InvalidProducerIdMapping.into(),
+        ErrorCode::UnknownServerError.into(),
+        ClientError::Timeout,
+    ] {
         assert_violated(&finding(60_000, error));
     }
 }
@@ -272,8 +344,8 @@ fn an_added_partition_explains_only_that_the_assignor_refuses_a_topology_that_ca
     const SOURCE: &str = "CREATE STREAM orders (id VARCHAR KEY, amount BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');";
     const COUNT: &str = "CREATE TABLE counts AS SELECT id, COUNT(*) AS n FROM orders GROUP BY id;";
     const COPY: &str = "CREATE STREAM copies AS SELECT id, amount FROM orders;";
-    const REFUSAL: &str = "the changelog has 1 partitions, expected 2";
-    let finding = |query: &str, error: &str| {
+    let refusal = |is_missing| ExitReason::InvalidTopics { is_missing, message: String::new() };
+    let finding = |query: &str, reason| {
         let topology =
             Topology::new("copy", streams::sql::compile(&format!("{SOURCE} {query}"), &[]).unwrap());
         let mut config = transform_config();
@@ -288,20 +360,20 @@ fn an_added_partition_explains_only_that_the_assignor_refuses_a_topology_that_ca
             StreamSpec { topology, is_exactly_once: true, has_cache: true, probing_interval: Duration::ZERO };
         config.streams.insert("copy".to_owned(), stream);
         let mut trace = TraceBuilder::started(config);
-        trace.add_partition().halt(PRODUCER, error);
+        trace.add_partition().exit(PRODUCER, reason);
         trace.verdict("no-fatal-errors")
     };
-    assert_explained(&finding(COUNT, REFUSAL), CauseKind::Blocked);
-    assert_violated(&finding(COPY, REFUSAL));
-    assert_violated(&finding(COUNT, "UNKNOWN_SERVER_ERROR"));
-    assert_violated(&finding(COUNT, "INVALID_REQUEST"));
+    assert_explained(&finding(COUNT, refusal(false)), CauseKind::Blocked);
+    assert_violated(&finding(COPY, refusal(false)));
+    assert_violated(&finding(COUNT, refusal(true)));
+    assert_violated(&finding(COUNT, ExitReason::client(ErrorCode::InvalidRequest)));
 }
 
 #[test]
 fn a_stream_thread_may_fail_only_after_task_timeout_ms_and_a_fault() {
     use plan::history::{BlockingCall, StreamEvent};
     use plan::trace::WorldEvent::{Paused, Resumed};
-    let finding = |has_fault: bool, ms: u64, error: &str| {
+    let finding = |has_fault: bool, ms: u64, error: ClientError| {
         let mut config = transform_config();
         let limits = state::outline::InstanceLimits {
             task_timeout: Some(Duration::from_secs(20)),
@@ -320,46 +392,8 @@ fn a_stream_thread_may_fail_only_after_task_timeout_ms_and_a_fault() {
         trace.client(PRODUCER, HistoryEvent::Stream(failed)).halt(PRODUCER, error);
         trace.verdict("no-fatal-errors")
     };
-    assert_explained(&finding(true, 20_000, "TimeoutException"), CauseKind::Blocked);
-    assert_violated(&finding(true, 19_000, "TimeoutException"));
-    assert_violated(&finding(false, 20_000, "TimeoutException"));
-    assert_violated(&finding(true, 20_000, "UNKNOWN_SERVER_ERROR"));
-}
-
-#[test]
-fn only_a_request_that_timed_out_during_a_fault_lets_a_producer_fence_itself() {
-    let finding = |has_timed_out: bool, has_arrived: bool, quiet_ms: u64| {
-        let mut config = config();
-        config.producers[0].transactional_id = Some("job".to_owned());
-        config.producers[0].transactions =
-            Some(PlannedTransactions { version: 2, commit_interval_us: 1, commit_delay_us: None });
-        let epoch = |producer_epoch| Observation::TransactionChanged {
-            transactional_id: "job".into(),
-            producer_id: 7,
-            producer_epoch,
-            state: broker::trace::TransactionState::Empty,
-            coordinator_epoch: 0,
-            partitions: Vec::new(),
-        };
-        let mut trace = TraceBuilder::started(config);
-        trace
-            .world(0, plan::trace::WorldEvent::Paused)
-            .wait(1_000)
-            .world(0, plan::trace::WorldEvent::Resumed);
-        let request =
-            if has_timed_out { HistoryEvent::EpochRequestTimedOut } else { HistoryEvent::EpochRequested };
-        trace.client(PRODUCER, request).node(0, epoch(0));
-        trace
-            .client(PRODUCER, HistoryEvent::EpochReceived { producer_id: 7, producer_epoch: 0 })
-            .wait(quiet_ms);
-        if has_arrived {
-            trace.node(0, epoch(1));
-        }
-        trace.exit(PRODUCER, ExitReason::fatal("PRODUCER_FENCED"));
-        trace.verdict("no-fatal-errors")
-    };
-    assert_explained(&finding(true, true, 0), CauseKind::Blocked);
-    assert_violated(&finding(false, true, 0));
-    assert_violated(&finding(true, false, 0));
-    assert_violated(&finding(true, true, 600_000));
+    assert_explained(&finding(true, 20_000, ClientError::Timeout), CauseKind::Blocked);
+    assert_violated(&finding(true, 19_000, ClientError::Timeout));
+    assert_violated(&finding(false, 20_000, ClientError::Timeout));
+    assert_violated(&finding(true, 20_000, ErrorCode::UnknownServerError.into()));
 }

@@ -7,6 +7,7 @@ use broker::trace::{
     TransactionState,
 };
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use broker::wire::ErrorCode;
 use plan::history::HistoryEvent;
 use plan::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind::CommittedSuffixLost;
@@ -194,7 +195,7 @@ fn a_lost_member_id_explains_only_the_fencing_of_the_process_that_received_it() 
         let mut coordinator = Coordinator::new(group_config(), OFFSETS_TOPIC);
         let trace = &mut write(coordinator.assign(1)).trace;
         trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written: true });
-        trace.halt(CONSUMER, "FENCED_INSTANCE_ID");
+        trace.halt(CONSUMER, ErrorCode::FencedInstanceId);
         coordinator.trace.verdict("no-fatal-errors")
     };
     assert_explained(&fenced(|one| join(one.isolate()).fail_over()), CommittedSuffixLost);
@@ -229,16 +230,16 @@ fn lost_transaction_state_explains_nothing_after_two_more_commits() {
 
 #[test]
 fn lost_transaction_state_explains_only_the_exit_of_a_fenced_or_unknown_producer() {
-    let finding = |error: &str| {
+    let finding = |error: ErrorCode| {
         let config = config().with_producer(|one| one.transactional_id = Some("copy".to_owned()));
         let mut coordinator = Coordinator::new(config, TRANSACTION_STATE_TOPIC);
         coordinator.transact(0, 0).isolate().transact(1, 1).fail_over();
         coordinator.trace.halt(PRODUCER, error);
         coordinator.trace.verdict("no-fatal-errors")
     };
-    assert_explained(&finding("PRODUCER_FENCED"), CommittedSuffixLost);
-    assert_explained(&finding("INVALID_PRODUCER_ID_MAPPING"), CommittedSuffixLost);
-    assert_violated(&finding("UNKNOWN_SERVER_ERROR"));
+    assert_explained(&finding(ErrorCode::ProducerFenced), CommittedSuffixLost);
+    assert_explained(&finding(ErrorCode::InvalidProducerIdMapping), CommittedSuffixLost);
+    assert_violated(&finding(ErrorCode::UnknownServerError));
 }
 
 /// Offset 0 is aborted, and the transaction at offset 2 is aborted after the batch at offset 3 was lost. A

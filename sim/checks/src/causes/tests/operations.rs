@@ -5,10 +5,10 @@ use broker::ids::TopicPartition;
 use broker::io::ExitReason;
 use broker::time::Duration;
 use broker::trace::{Load, Observation};
-use broker::wire::ApiKey;
+use broker::wire::{ApiKey, ErrorCode};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
-use plan::trace::{CrashMode, WorldEvent};
+use plan::trace::{CrashMode, EventData, RequestPart, WorldEvent};
 use reports::model::CauseKind;
 use scenarios::model::FaultType;
 
@@ -17,9 +17,10 @@ use crate::CheckResult;
 use crate::fixture::*;
 use crate::properties::group::fixture::{GROUP, group_config};
 
-fn injected(api: ApiKey, error: &str) -> WorldEvent {
-    let (fault, error) = ("error".to_owned(), error.to_owned());
-    WorldEvent::ErrorInjected { fault, api, error, is_applied: false, broker: HostId(0) }
+fn injected(api: ApiKey, error: ErrorCode) -> WorldEvent {
+    let (fault, error) = ("error".to_owned(), error.into());
+    let parts = vec![RequestPart::Batch(values(0..1)[0]), RequestPart::Partition(log().topic_id, 0)];
+    WorldEvent::ErrorInjected { fault, api, error, is_applied: false, broker: HostId(0), parts }
 }
 
 #[test]
@@ -136,18 +137,18 @@ fn a_log_recovery_may_last_only_as_long_as_the_declared_size_requires() {
 
 #[test]
 fn an_injected_error_explains_no_record_that_is_sent_later() {
-    let (mut trace, error) = (TraceBuilder::started(config()), "INVALID_TOPIC_EXCEPTION");
+    let (mut trace, error) = (TraceBuilder::started(config()), ErrorCode::InvalidTopicException);
     trace
         .world(PRODUCER, injected(ApiKey::Produce, error))
         .wait(1)
         .send(values(0..1))
-        .fail(error, values(0..1));
+        .fail(error.into(), values(0..1));
     assert_violated(&trace.verdict("writes-succeed"));
 }
 
 #[test]
 fn an_injected_unknown_id_explains_fencing_only_until_the_next_transaction() {
-    let finding = |error: &str, begins_again: bool| {
+    let finding = |error: ErrorCode, begins_again: bool| {
         let mut trace = TraceBuilder::started(config());
         trace
             .wait(1)
@@ -157,17 +158,17 @@ fn an_injected_unknown_id_explains_fencing_only_until_the_next_transaction() {
         if begins_again {
             trace.client(PRODUCER, HistoryEvent::TransactionBegun);
         }
-        trace.halt(PRODUCER, "PRODUCER_FENCED");
+        trace.halt(PRODUCER, ErrorCode::ProducerFenced);
         trace.verdict("no-fatal-errors")
     };
-    assert_explained(&finding("INVALID_PRODUCER_ID_MAPPING", false), CauseKind::Blocked);
-    assert_violated(&finding("NOT_COORDINATOR", false));
-    assert_violated(&finding("INVALID_PRODUCER_ID_MAPPING", true));
+    assert_explained(&finding(ErrorCode::InvalidProducerIdMapping, false), CauseKind::Blocked);
+    assert_violated(&finding(ErrorCode::NotCoordinator, false));
+    assert_violated(&finding(ErrorCode::InvalidProducerIdMapping, true));
 }
 
 #[test]
 fn an_injected_offset_out_of_range_resets_only_the_position_that_the_consumer_had_then() {
-    let result = |error: &str, is_positioned_again: bool| {
+    let result = |error: ErrorCode, is_positioned_again: bool| {
         let at = |offset, reason| HistoryEvent::Positioned { partition: partition(), offset, reason };
         let mut trace = TraceBuilder::started(config());
         trace.write(0, &[1, 2], batch(0, 8, 0, 1)).commit(0, 0, 0, 8);
@@ -180,7 +181,7 @@ fn an_injected_offset_out_of_range_resets_only_the_position_that_the_consumer_ha
         trace.client(CONSUMER, at(0, PositionReason::Reset));
         trace.outcome("reads-monotonic")
     };
-    assert_eq!(result("OFFSET_OUT_OF_RANGE", false), CheckResult::Held);
-    assert_eq!(result("NOT_LEADER_OR_FOLLOWER", false), CheckResult::Violated);
-    assert_eq!(result("OFFSET_OUT_OF_RANGE", true), CheckResult::Violated);
+    assert_eq!(result(ErrorCode::OffsetOutOfRange, false), CheckResult::Held);
+    assert_eq!(result(ErrorCode::NotLeaderOrFollower, false), CheckResult::Violated);
+    assert_eq!(result(ErrorCode::OffsetOutOfRange, true), CheckResult::Violated);
 }

@@ -3,6 +3,7 @@
 use broker::ids::NodeId;
 use broker::time::Instant;
 use broker::trace::Observation;
+use broker::wire::ErrorCode;
 use plan::history::HistoryEvent;
 use plan::trace::CrashMode;
 use reports::model::CauseKind;
@@ -96,7 +97,8 @@ fn every_permitted_reason_is_kept_and_counted() {
     for reasons in [Findings::MAX_VIOLATIONS as u64 + 1, 300] {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0]).send(values(0..2 * reasons)).wait(120_000);
-        (0..2 * reasons).for_each(|n| _ = trace.fail(&format!("ERROR_{}", n % reasons), values(n..n + 1)));
+        (0..2 * reasons)
+            .for_each(|n| _ = trace.fail(ErrorCode::Unknown((n % reasons) as i16).into(), values(n..n + 1)));
         let finding = trace.verdict("writes-succeed");
         assert_explained(&finding, CauseKind::SendFailed);
         assert_eq!((finding.permitted.len() as u64, finding.count), (reasons, 2 * reasons));

@@ -8,6 +8,7 @@ use broker::metadata::GROUP_VERSION;
 use broker::share::DeadLetterDrop;
 use broker::time::Duration;
 use broker::trace::{AppendRole, ConfigResource, MetadataEvent, Observation, QuorumRole};
+use broker::wire::ClientError;
 use broker::wire::share::RecordState;
 use plan::history::{Acks, HistoryEvent, PositionReason, Value};
 use plan::trace::{CrashMode, WorldEvent};
@@ -256,9 +257,9 @@ fn client_setting(case: Case) -> Finding {
 fn send_failed(case: Case) -> Finding {
     let mut trace = TraceBuilder::started(config());
     trace.elect(Some(0), 0, &[0]).send(values(0..1)).wait(if case == Outside { 119_998 } else { 119_999 });
-    trace.fail("TimeoutException", values(0..1));
+    trace.fail(ClientError::Timeout, values(0..1));
     if case == After {
-        trace.send(values(1..2)).fail("TimeoutException", values(1..2));
+        trace.send(values(1..2)).fail(ClientError::Timeout, values(1..2));
     }
     trace.verdict("writes-succeed")
 }

@@ -1,5 +1,6 @@
 //! Tests which causes count as the same behaviour.
 
+use broker::wire::ClientError;
 use plan::history::Acks;
 
 use crate::causes::Cause;
@@ -7,7 +8,7 @@ use crate::causes::blocked::BlockReason;
 use crate::causes::blocked::permanent::HostLoss;
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::client_setting::aborts::AbortReason;
-use crate::causes::committed_suffix_lost::{CopyLimit, LossReason, LossRemedy, StorageFailure};
+use crate::causes::committed_suffix_lost::{CopyLimit, CrashPattern, LossReason, StorageFailure};
 use crate::causes::outages::RootCause;
 use crate::causes::retention::RetentionRule;
 use crate::causes::send_failed::{Delay, Limit, SendFailure};
@@ -16,12 +17,12 @@ use crate::causes::sequence_reset::ResetTrigger;
 /// Returns causes that all differ in their behaviour. Their hosts, counts and limits depend on `n`.
 fn causes(n: u8) -> Vec<Cause> {
     let lost = |failure| {
-        let (copies, remedy) = (CopyLimit::Required(n.into()), LossRemedy::Flush);
-        Cause::CommittedSuffixLost(LossReason::AllCopies { copies, replicas: n.into(), failure, remedy })
+        let (copies, crashes) = (CopyLimit::Required(n.into()), CrashPattern::Unsynced);
+        Cause::CommittedSuffixLost(LossReason::AllCopies { copies, replicas: n.into(), failure, crashes })
     };
     let expired = |root| {
         let limit = Limit::DeliveryTimeout { ms: n.into(), delay: Some(Delay::Outage(root)) };
-        Cause::SendFailed(SendFailure { error: "TimeoutException".into(), limit })
+        Cause::SendFailed(SendFailure { error: ClientError::Timeout, limit, names: Default::default() })
     };
     let aborted =
         |cause| Cause::ClientSetting(ClientSetting::Aborted(AbortReason::Error(Some(Box::new(cause)))));

@@ -144,9 +144,9 @@ impl ReadsMonotonic {
             return;
         };
         findings.evaluations += 1;
-        let injected = model.client(host).injected.get("OFFSET_OUT_OF_RANGE");
+        let injected = model.client(host).injected_out_of_range(&log.id);
         // A position at the log end offset is valid: the consumer waits for more records.
-        if injected.is_none_or(|(event, _)| *event < set_at)
+        if injected.is_none_or(|event| event < set_at)
             && !was_beyond_end
             && (log.start..=log.committed.end()).contains(&next)
         {

@@ -536,8 +536,12 @@ mod tests {
                     .update_members(1, &[("a", Some(1), &[])])
                     .update_members(3, &[("a", None, &[]), ("b", Some(3), &[])]);
                 trace.coordinate(1).update_members(0, &[]).coordinate(next);
-                let members =
-                    vec![MemberSnapshot { member: found.into(), epoch: Some(1), partitions: Vec::new() }];
+                let members = vec![MemberSnapshot {
+                    member: found.into(),
+                    instance: None,
+                    epoch: Some(1),
+                    partitions: Vec::new(),
+                }];
                 trace.node(
                     next as u32,
                     Observation::GroupMembers { group: GROUP.into(), group_epoch: 1, is_all: true, members },

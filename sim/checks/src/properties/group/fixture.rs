@@ -130,6 +130,7 @@ impl TraceBuilder {
                 topic_id: TopicId::from_u128(7),
             };
             MemberSnapshot {
+                instance: None,
                 member: Arc::from(*member),
                 epoch: *epoch,
                 partitions: numbers.iter().map(log).collect(),

@@ -685,7 +685,11 @@ mod tests {
             let result = trace.verdict("leader-complete");
             let permitted = &result.permitted[0];
             assert_eq!(permitted.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
-            assert_eq!(permitted.cause.text().suggestion.as_deref(), Some("a reassignment to 3 replicas"));
+            let crate::Cause::CommittedSuffixLost(reason) = permitted.cause else { panic!("{permitted:?}") };
+            assert_eq!(
+                reason.crashes(),
+                Some(crate::causes::committed_suffix_lost::CrashPattern::Reduced { failed: 1 })
+            );
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use broker::ids::{LogId, TopicId, TopicPartition};
 use broker::trace::{BatchSummary, Observation, TransactionState, TruncationReason};
+use broker::wire::ErrorCode;
 use plan::history::{MirrorEvent, PositionReason};
 use state::sites::RecordDigest;
 
@@ -82,7 +83,7 @@ fn a_retry_explains_only_the_duplicates_of_its_batch() {
         let retry = MirrorEvent::Retried {
             partition: source(),
             upstream: (2, 3),
-            error: "NETWORK_EXCEPTION".to_owned(),
+            error: ErrorCode::NetworkException.into(),
         };
         Trace::new().copy(0..4).mirror(retry).write(again).finding("mirror-copies-once").result
     };
@@ -92,8 +93,11 @@ fn a_retry_explains_only_the_duplicates_of_its_batch() {
 #[test]
 fn a_retry_is_overtaken_only_with_several_requests_in_flight() {
     let result = |requests, upstream| {
-        let retry =
-            MirrorEvent::Retried { partition: source(), upstream, error: "NOT_ENOUGH_REPLICAS".to_owned() };
+        let retry = MirrorEvent::Retried {
+            partition: source(),
+            upstream,
+            error: ErrorCode::NotEnoughReplicas.into(),
+        };
         let mut trace = Trace::with(&format!("producer.max.in.flight.requests.per.connection = {requests}"));
         trace.read(0..4).mirror(retry).write(2..4).write(0..2).finding("mirror-copies-once").result
     };

@@ -7,6 +7,7 @@
 use broker::collections::VecSet;
 use broker::time::{Duration, Instant};
 use broker::trace::{Observation, ProduceRejection};
+use broker::wire::ErrorCode;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
@@ -139,8 +140,8 @@ impl Check for RetriesLegal {
         let description = match step.sent_at {
             // The parts of a batch that is split are new batches.
             _ if step.retries >= limits.retries
-                && limits.counts_retry(error)
-                && error != "MESSAGE_TOO_LARGE" =>
+                && limits.counts_retry(*error)
+                && *error != ErrorCode::MessageTooLarge =>
             {
                 format!(
                     "was sent {} times, last after {error}, which is more than retries={} allows",
@@ -149,9 +150,9 @@ impl Check for RetriesLegal {
                 )
             }
             Some(sent_at)
-                if error == "REQUEST_TIMED_OUT"
+                if *error == ErrorCode::RequestTimedOut
                     && !can_time_out(host, sent_at, limits, model)
-                    && !model.client(host).was_injected(error, sent_at) =>
+                    && !model.client(host).was_injected_into(ErrorCode::RequestTimedOut, records.1) =>
             {
                 format!(
                     "got {error} after {} ms, expected no timeout before request.timeout.ms={}",
@@ -199,9 +200,9 @@ mod tests {
         }
     }
 
-    fn retried(error: &str) -> HistoryEvent {
+    fn retried(error: ErrorCode) -> HistoryEvent {
         let records = (values(0..1)[0], values(0..1)[0]);
-        HistoryEvent::Retried { partition: partition(), records, error: error.to_owned() }
+        HistoryEvent::Retried { partition: partition(), records, error: error.into() }
     }
 
     #[test]
@@ -209,7 +210,7 @@ mod tests {
         for (retries, expected) in [(2, Held), (3, Violated)] {
             let mut trace = TraceBuilder::started(config().with_producer(|one| one.limits.retries = 2));
             trace.send(values(0..1));
-            (0..retries).for_each(|_| _ = trace.client(PRODUCER, retried("NETWORK_EXCEPTION")));
+            (0..retries).for_each(|_| _ = trace.client(PRODUCER, retried(ErrorCode::NetworkException)));
             assert_eq!(trace.outcome("retries-legal"), expected, "{retries} retries");
         }
     }
@@ -218,7 +219,7 @@ mod tests {
     fn a_request_does_not_time_out_early() {
         for (ms, expected) in [(30_000, Held), (1_000, Violated)] {
             let mut trace = TraceBuilder::started(config());
-            trace.send(values(0..1)).wait(ms).client(PRODUCER, retried("REQUEST_TIMED_OUT"));
+            trace.send(values(0..1)).wait(ms).client(PRODUCER, retried(ErrorCode::RequestTimedOut));
             assert_eq!(trace.outcome("retries-legal"), expected, "{ms} ms");
         }
     }

@@ -332,6 +332,7 @@ impl Check for NoDuplicates {
 #[cfg(test)]
 mod tests {
     use broker::ids::{NodeId, TopicId};
+    use broker::wire::{ClientError, ErrorCode};
     use reports::model::Anomaly as Harm;
     use state::NotIdempotent;
 
@@ -389,9 +390,9 @@ mod tests {
     #[test]
     fn records_resent_with_new_sequences_may_be_duplicated() {
         for (error, handed_over, wanted) in [
-            ("REQUEST_TIMED_OUT", 1..3, CheckResult::PermittedLoss),
-            ("REQUEST_TIMED_OUT", 1..2, CheckResult::Violated),
-            ("TimeoutException", 1..3, CheckResult::Violated),
+            (ErrorCode::RequestTimedOut.into(), 1..3, CheckResult::PermittedLoss),
+            (ErrorCode::RequestTimedOut.into(), 1..2, CheckResult::Violated),
+            (ClientError::Timeout, 1..3, CheckResult::Violated),
         ] {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0]).send(values(handed_over)).wait(120_000).fail(error, values(1..2));

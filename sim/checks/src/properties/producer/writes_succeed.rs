@@ -4,9 +4,10 @@
 //! - `no-fatal-errors`: no client exits with an error.
 
 use broker::ids::TopicPartition;
-use plan::history::{Acks, DUPLICATE_SEQUENCE, FENCED_INSTANCE_ID, HistoryEvent, Value};
+use broker::wire::{ClientError, ErrorCode};
+use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{ACKED_BY_DELETED_TOPIC, EndOfRun, Model, Rejection, Step};
+use state::{EndOfRun, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::properties::log::report_absent;
@@ -24,7 +25,7 @@ pub struct WritesSucceed;
 fn report_failed(
     event: &TraceEvent,
     partition: TopicPartition,
-    (error, values): (&str, &[Value]),
+    (error, values): (&ClientError, &[Value]),
     model: &Model,
     findings: &mut Findings,
 ) {
@@ -34,8 +35,8 @@ fn report_failed(
         return;
     };
     let kind = match writer.transactional_id {
-        None if error != ACKED_BY_DELETED_TOPIC => AnomalyKind::Failed,
-        Some(_) if Rejection::of(error).is_some() => AnomalyKind::Rejected,
+        None if *error != ClientError::AckedByDeletedTopic => AnomalyKind::Failed,
+        Some(_) if error.is_rejection() => AnomalyKind::Rejected,
         _ => return,
     };
     let (name, records) = (model.name(host), values.len() as u64);
@@ -54,7 +55,7 @@ impl Check for WritesSucceed {
         Interest::ACKED.and(Interest::FAILED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         match &event.data {
             EventData::Client(HistoryEvent::Failed { partition, error, values, .. }) => {
                 report_failed(event, partition.clone(), (error, values), model, findings);
@@ -76,10 +77,9 @@ impl Check for WritesSucceed {
                 is_idempotent,
             }) => {
                 findings.count_comparison(values.len() as u64);
-                let is_injected = event
-                    .host
-                    .zip(step.sent_at)
-                    .is_some_and(|(host, at)| model.client(host).was_injected(DUPLICATE_SEQUENCE, at));
+                let is_injected = event.host.zip(values.last()).is_some_and(|(host, last)| {
+                    model.client(host).was_injected_into(ErrorCode::DuplicateSequenceNumber, *last)
+                });
                 if base_offset.is_none()
                     && *acks != Acks::None
                     && !is_injected
@@ -121,13 +121,14 @@ impl Check for NoFatalErrors {
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host.filter(|host| !model.is_server(*host)) else { return };
+        let fenced = ClientError::Code(ErrorCode::FencedInstanceId);
         let error = match &event.data {
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
-                if !kind.is_controlled_shutdown() && reason.error() != Some(FENCED_INSTANCE_ID) =>
+                if !kind.is_controlled_shutdown() && reason.client_error() != Some(fenced) =>
             {
                 reason.to_string()
             }
-            EventData::Client(HistoryEvent::GroupFenced { .. }) => FENCED_INSTANCE_ID.to_owned(),
+            EventData::Client(HistoryEvent::GroupFenced { .. }) => fenced.to_string(),
             EventData::World(_) => return findings.count_comparison(1),
             _ => return,
         };
@@ -149,7 +150,9 @@ impl Check for NoFatalErrors {
 mod tests {
     use broker::io::ExitReason;
     use broker::time::Duration;
-    use plan::history::Acks;
+    use broker::trace::{MemberSnapshot, Observation};
+    use plan::history::{Acks, RetryLimit};
+    use plan::trace::{CoordinatorError, RequestPart};
     use reports::model::Anomaly as Harm;
     use state::CheckerConfig;
 
@@ -178,7 +181,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config().with_producer(|one| one.limits.retries = 2));
             trace.send(values(0..4)).retry(values(2..4));
             (0..retries).for_each(|_| _ = trace.retry(values(0..2)));
-            trace.fail("NOT_ENOUGH_REPLICAS", values(0..2));
+            trace.fail(ErrorCode::NotEnoughReplicas.into(), values(0..2));
             assert_eq!(trace.outcome("writes-succeed"), expected, "after {retries} retries");
         }
     }
@@ -200,7 +203,7 @@ mod tests {
             let sent_at = trace.send(values(0..2)).at();
             meanwhile(&mut trace);
             let left = 120_001 - (trace.at() - sent_at).as_millis() as u64;
-            trace.wait(left).fail("TimeoutException", values(0..2));
+            trace.wait(left).fail(ClientError::Timeout, values(0..2));
             assert_eq!(trace.outcome(NAME), expected, "case {number}");
         }
     }
@@ -219,14 +222,13 @@ mod tests {
     #[test]
     fn a_producer_refuses_a_record_only_for_its_size_or_a_full_buffer() {
         for (error, bytes, in_flight, expected) in [
-            ("RecordTooLargeException", Some((1 << 20) + 1), 0, CheckResult::PermittedLoss),
-            ("RecordTooLargeException", Some(1 << 20), 0, CheckResult::Violated),
-            ("BufferExhaustedException", None, 2_048, CheckResult::PermittedLoss),
-            ("BufferExhaustedException", None, 2_047, CheckResult::Violated),
+            (ClientError::RecordTooLarge, Some((1 << 20) + 1), 0, CheckResult::PermittedLoss),
+            (ClientError::RecordTooLarge, Some(1 << 20), 0, CheckResult::Violated),
+            (ClientError::BufferExhausted, None, 2_048, CheckResult::PermittedLoss),
+            (ClientError::BufferExhausted, None, 2_047, CheckResult::Violated),
         ] {
             let mut trace = TraceBuilder::started(config());
-            let (topic, value, error) =
-                ("orders".into(), Value::new(PRODUCER_NUMBER, 9_999), error.to_owned());
+            let (topic, value) = ("orders".into(), Value::new(PRODUCER_NUMBER, 9_999));
             trace.send(values(0..in_flight)).wait(60_000);
             trace.client(
                 PRODUCER,
@@ -241,8 +243,8 @@ mod tests {
         let config = short_timeout_config().with_setting("cleanup.policy", "compact");
         let mut trace = TraceBuilder::with(config.with_producer(|one| one.limits.has_keys = false));
         trace.send(values(1..9)).ack(0, values(1..3)).wait(5_000);
-        trace.fail("TimeoutException", values(3..5)).fail("TimeoutException", values(5..7));
-        trace.fail("INVALID_RECORD", values(7..9));
+        trace.fail(ClientError::Timeout, values(3..5)).fail(ClientError::Timeout, values(5..7));
+        trace.fail(ErrorCode::InvalidRecord.into(), values(7..9));
         let result = trace.verdict(NAME);
         assert_eq!((result.result, result.examined), (CheckResult::PermittedLoss, 8));
         let listed: Vec<_> = result.permitted.iter().map(|one| (one.records, one.reason.as_str())).collect();
@@ -257,23 +259,18 @@ mod tests {
     #[test]
     fn a_send_that_fails_before_any_limit_is_reached_is_a_violation() {
         for error in [
-            "TimeoutException",
-            "INVALID_RECORD",
-            "MESSAGE_TOO_LARGE",
-            "RECORD_LIST_TOO_LARGE",
-            "INVALID_TIMESTAMP",
+            ClientError::Timeout,
+            ErrorCode::InvalidRecord.into(),
+            ErrorCode::MessageTooLarge.into(),
+            ErrorCode::RecordListTooLarge.into(),
+            ErrorCode::InvalidTimestamp.into(),
         ] {
             let mut trace = TraceBuilder::started(short_timeout_config());
             // The setting that the producer blames does not count.
-            let (setting, values) = (Some("delivery.timeout.ms=5000".to_owned()), values(1..3));
+            let (setting, values) = (Some(RetryLimit::DeliveryTimeout(Duration::from_secs(5))), values(1..3));
             trace.send(values.clone()).wait(4_000);
-            let failed = HistoryEvent::Failed {
-                partition: partition(),
-                is_definite: true,
-                error: error.to_owned(),
-                setting,
-                values,
-            };
+            let failed =
+                HistoryEvent::Failed { partition: partition(), is_definite: true, error, setting, values };
             trace.client(PRODUCER, failed);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated, "{error}");
         }
@@ -282,7 +279,7 @@ mod tests {
     #[test]
     fn a_timeout_below_min_insync_replicas_names_that_setting() {
         let mut trace = TraceBuilder::started(short_timeout_config());
-        trace.elect(Some(0), 0, &[0]).send(values(3..5)).wait(5_000).fail("TimeoutException", values(3..5));
+        trace.elect(Some(0), 0, &[0]).send(values(3..5)).wait(5_000).fail(ClientError::Timeout, values(3..5));
         let reason = trace.verdict(NAME).permitted[0].reason.clone();
         assert_eq!(
             reason,
@@ -315,7 +312,7 @@ mod tests {
     fn record_refused_by_the_client_has_no_partition() {
         let mut trace =
             TraceBuilder::with(config().with_producer(|one| one.limits.max_record_bytes = 2 << 20));
-        let (error, setting) = ("RecordTooLargeException".to_owned(), "max.request.size=1048576".to_owned());
+        let (error, setting) = (ClientError::RecordTooLarge, "max.request.size=1048576".to_owned());
         let value = values(3..4)[0];
         trace.client(
             PRODUCER,
@@ -329,7 +326,7 @@ mod tests {
         let mut config = config();
         config.producers[0].transactional_id = Some("copy".to_owned());
         let mut trace = TraceBuilder::with(config);
-        trace.fail("the transaction was aborted", values(3..5));
+        trace.fail(ClientError::TransactionAborted, values(3..5));
         assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
     }
 
@@ -356,36 +353,62 @@ mod tests {
     fn an_instance_id_is_unreleased_only_within_a_session_after_a_crash() {
         let crash = StopKind::Crash(scenarios::model::CrashMode::Process);
         let leave = StopKind::Halt { reason: ExitReason::ControlledShutdown };
-        for (kind, down_ms, expected) in [
-            (crash.clone(), 2_000, CheckResult::PermittedLoss),
-            (crash, 50_000, CheckResult::Violated),
-            (leave, 2_000, CheckResult::Violated),
+        for (kind, down_ms, epoch, expected) in [
+            (crash.clone(), 2_000, None, CheckResult::Violated),
+            (crash.clone(), 2_000, Some(-2), CheckResult::Violated),
+            (crash.clone(), 2_000, Some(1), CheckResult::PermittedLoss),
+            (crash, 50_000, Some(1), CheckResult::Violated),
+            (leave, 2_000, Some(1), CheckResult::Violated),
         ] {
             let mut config = group_config();
             let group = config.groups.get_mut(GROUP).unwrap();
             (group.is_static, group.session_timeout.1) = (true, Duration::from_secs(45));
             let mut trace = TraceBuilder::started(config);
             trace.coordinate(0).owns(1, vec![partition()]);
+            let instance = Some("static".into());
+            let members = vec![MemberSnapshot {
+                member: "old".into(),
+                instance: instance.clone(),
+                epoch,
+                partitions: Vec::new(),
+            }];
+            trace.node(
+                0,
+                Observation::GroupMembers { group: GROUP.into(), group_epoch: 1, is_all: true, members },
+            );
             trace.world(CONSUMER, WorldEvent::Stopped { kind }).wait(down_ms);
             trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });
-            let kind = StopKind::Halt { reason: ExitReason::fatal("UNRELEASED_INSTANCE_ID") };
-            trace.world(CONSUMER, WorldEvent::Stopped { kind });
+            let (api, error) =
+                (broker::wire::ApiKey::ConsumerGroupHeartbeat, ErrorCode::UnreleasedInstanceId.into());
+            let response =
+                CoordinatorError { broker: plan::HostId(0), api, error, requested_at: trace.at(), instance };
+            trace.world(CONSUMER, WorldEvent::ErrorReceived(response)).halt(CONSUMER, error);
             assert_eq!(trace.outcome("no-fatal-errors"), expected, "after {down_ms} ms");
         }
     }
 
     #[test]
-    fn an_injected_error_explains_only_that_error_of_that_client() {
-        for (host, error, expected) in [
-            (PRODUCER, "INVALID_TOPIC_EXCEPTION", CheckResult::PermittedLoss),
-            (PRODUCER, "UNKNOWN_SERVER_ERROR", CheckResult::Violated),
-            (CONSUMER, "INVALID_TOPIC_EXCEPTION", CheckResult::Violated),
+    fn an_injected_error_explains_only_that_error_of_that_batch() {
+        for (host, batch, error, expected) in [
+            (PRODUCER, 0, ErrorCode::InvalidTopicException.into(), CheckResult::PermittedLoss),
+            (PRODUCER, 0, ErrorCode::UnknownServerError.into(), CheckResult::Violated),
+            (PRODUCER, 1, ErrorCode::InvalidTopicException.into(), CheckResult::Violated),
+            (CONSUMER, 0, ErrorCode::InvalidTopicException.into(), CheckResult::Violated),
         ] {
             let (fault, api, broker) = ("f".to_owned(), broker::wire::ApiKey::Produce, plan::HostId(0));
-            let injected =
-                WorldEvent::ErrorInjected { fault, api, error: error.to_owned(), is_applied: false, broker };
+            let injected = WorldEvent::ErrorInjected {
+                fault,
+                api,
+                error,
+                is_applied: false,
+                broker,
+                parts: vec![RequestPart::Batch(values(0..2)[batch])],
+            };
             let mut trace = TraceBuilder::started(config());
-            trace.send(values(0..1)).world(host, injected).fail("INVALID_TOPIC_EXCEPTION", values(0..1));
+            trace
+                .send(values(0..1))
+                .world(host, injected)
+                .fail(ErrorCode::InvalidTopicException.into(), values(0..1));
             assert_eq!(trace.outcome(NAME), expected, "{error} for {host}");
         }
     }
@@ -394,12 +417,13 @@ mod tests {
     fn an_injected_error_explains_only_an_immediate_exit() {
         for (ms, expected) in [(0, CheckResult::PermittedLoss), (1_000, CheckResult::Violated)] {
             let (api, broker) = (broker::wire::ApiKey::JoinGroup, plan::HostId(0));
-            let (fault, error) = ("f".to_owned(), "INVALID_GROUP_ID".to_owned());
-            let kind = StopKind::Halt { reason: ExitReason::fatal(&error) };
+            let (fault, error) = ("f".to_owned(), ErrorCode::InvalidGroupId.into());
+            let kind = StopKind::Halt { reason: ExitReason::client(error) };
             let mut trace = TraceBuilder::started(group_config());
-            trace
-                .wait(1)
-                .world(CONSUMER, WorldEvent::ErrorInjected { fault, api, error, is_applied: false, broker });
+            trace.wait(1).world(
+                CONSUMER,
+                WorldEvent::ErrorInjected { fault, api, error, is_applied: false, broker, parts: Vec::new() },
+            );
             trace.wait(ms).at_same_time().world(CONSUMER, WorldEvent::Stopped { kind });
             assert_eq!(trace.outcome("no-fatal-errors"), expected, "after {ms} ms");
         }
@@ -409,14 +433,17 @@ mod tests {
     fn an_exit_is_explained_only_if_its_error_was_legitimate() {
         for (largest_record, reason, expected) in [
             (100, ExitReason::ControlledShutdown, CheckResult::Held),
-            (2 << 20, ExitReason::fatal("MESSAGE_TOO_LARGE"), CheckResult::PermittedLoss),
-            (100, ExitReason::fatal("MESSAGE_TOO_LARGE"), CheckResult::Violated),
-            (2 << 20, ExitReason::fatal("INVALID_TXN_STATE"), CheckResult::Violated),
+            (2 << 20, ExitReason::client(ErrorCode::MessageTooLarge), CheckResult::PermittedLoss),
+            (100, ExitReason::client(ErrorCode::MessageTooLarge), CheckResult::Violated),
+            (2 << 20, ExitReason::client(ErrorCode::InvalidTxnState), CheckResult::Violated),
         ] {
             let mut trace = TraceBuilder::started(
                 transform_config().with_producer(|one| one.limits.max_record_bytes = largest_record),
             );
-            trace.send(values(1..2)).fail("MESSAGE_TOO_LARGE", values(1..2)).exit(PRODUCER, reason.clone());
+            trace
+                .send(values(1..2))
+                .fail(ErrorCode::MessageTooLarge.into(), values(1..2))
+                .exit(PRODUCER, reason.clone());
             assert_eq!(trace.outcome("no-fatal-errors"), expected, "{largest_record} {reason}");
         }
     }

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
+use broker::wire::ClientError;
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
 use state::ledger::Reader;
 use state::ranges::RangeSet;
-use state::{ACKED_BY_DELETED_TOPIC, EndOfRun, GroupSpec, LogModel, Model, Step};
+use state::{EndOfRun, GroupSpec, LogModel, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest};
@@ -329,7 +330,8 @@ impl Check for ExactlyOnce {
                     .into_iter()
                     .for_each(|log| self.on_ack(log, (*base..).zip(values.iter().copied())));
             }
-            EventData::Client(HistoryEvent::Failed { error, .. }) if error != ACKED_BY_DELETED_TOPIC => {}
+            EventData::Client(HistoryEvent::Failed { error, .. })
+                if *error != ClientError::AckedByDeletedTopic => {}
             // These records were acknowledged by a topic that has been deleted.
             EventData::Client(
                 HistoryEvent::Acked { partition, values, .. }
@@ -378,6 +380,7 @@ mod tests {
     use broker::ids::{NodeId, TopicId, TopicPartition};
     use broker::io::ExitReason;
     use broker::trace::{AppendRole, Election, MetadataEvent};
+    use broker::wire::ErrorCode;
     use plan::Misconfiguration;
     use plan::history::{Acks, HistoryEvent, PositionReason};
     use plan::trace::{CrashMode, EventData, WorldEvent};
@@ -694,15 +697,18 @@ mod tests {
 
     #[test]
     fn kip_1050_an_application_may_exit_when_its_output_can_never_be_written() {
-        const ERROR: &str = "RECORD_LIST_TOO_LARGE";
+        const ERROR: ErrorCode = ErrorCode::RecordListTooLarge;
         for (batch_size, reason, wanted) in [
-            (2 << 30, ExitReason::fatal(ERROR), (CheckResult::PermittedLoss, 2)),
-            (16_384, ExitReason::fatal(ERROR), (CheckResult::Violated, 0)),
+            (2 << 30, ExitReason::client(ERROR), (CheckResult::PermittedLoss, 2)),
+            (16_384, ExitReason::client(ERROR), (CheckResult::Violated, 0)),
             (2 << 30, ExitReason::ControlledShutdown, (CheckResult::Violated, 0)),
         ] {
             let mut trace =
                 copied(transform_config().with_producer(|one| one.limits.batch_size = batch_size));
-            trace.poll_output(0, values(1..2)).fail(ERROR, values(2..4)).exit(PRODUCER, reason.clone());
+            trace
+                .poll_output(0, values(1..2))
+                .fail(ERROR.into(), values(2..4))
+                .exit(PRODUCER, reason.clone());
             let result = trace.verdict(NAME);
             assert_eq!((result.result, result.explained), wanted, "{batch_size} {reason}");
         }

@@ -48,9 +48,13 @@ struct Reported {
 /// Extra time allowed for writing the abort.
 const SLACK: Duration = Duration::from_secs(10);
 
-/// Returns the `transaction.timeout.ms` of each producer that has this id.
-fn timeouts<'a>(transactional_id: &'a str, model: &'a Model) -> impl Iterator<Item = Duration> {
-    model.config().producers_with_id(transactional_id).map(|producer| producer.transaction_timeout)
+/// Returns the `transaction.timeout.ms` of the producer that has the reported epoch of this id.
+fn timeout_of(transactional_id: &str, reported: &Reported, model: &Model) -> Option<Duration> {
+    let (config, owner) = (model.config(), model.epoch_owner(reported.producer));
+    let mut producers = config.producers_with_id(transactional_id);
+    let producer =
+        producers.find(|producer| Some(producer.host) == owner || !config.has_shared_id(producer.host));
+    producer.map(|producer| producer.transaction_timeout)
 }
 
 /// Returns by how much clock faults and rounding can change a time that a transaction coordinator measures
@@ -84,9 +88,8 @@ impl TransactionTimeouts {
     }
 
     fn timed_out(&self, event: &TraceEvent, key: (HostId, Arc<str>), model: &Model, findings: &mut Findings) {
-        let after =
-            self.reported.get(&key).filter(|reported| reported.is_open).and_then(|reported| reported.after);
-        let Some((after, timeout)) = after.zip(timeouts(&key.1, model).min()) else { return };
+        let Some(reported) = self.reported.get(&key).filter(|reported| reported.is_open) else { return };
+        let Some((after, timeout)) = reported.after.zip(timeout_of(&key.1, reported, model)) else { return };
         let error = measurement_error(&key.1, after, model);
         findings.count_comparison(1);
         if (event.at - after).saturating_add(error) < timeout {
@@ -143,9 +146,11 @@ impl Check for TransactionTimeouts {
             let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, id).map(|log| model.log(log));
             let log =
                 log.filter(|log| log.newest_epoch == reported.coordinator_epoch && model.is_writable(log));
-            let (Some(log), Some(fault_free_since), Some(timeout)) =
-                (log, log.and_then(|log| model.partition_fault_free_since(log)), timeouts(id, model).max())
-            else {
+            let (Some(log), Some(fault_free_since), Some(timeout)) = (
+                log,
+                log.and_then(|log| model.partition_fault_free_since(log)),
+                timeout_of(id, reported, model),
+            ) else {
                 continue;
             };
             let scan = config.nodes().map(|node| node.transaction_abort_interval).max().unwrap_or_default();

@@ -10,9 +10,9 @@ use broker::idle::IdleTimers;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
-use broker::wire::{ApiKey, ErrorCode, Response};
+use broker::wire::{ApiKey, ClientError, ErrorCode, Response};
 use plan::config::{ConsumerConfig, GroupProtocol};
-use plan::history::{COMMIT_FAILED, HistoryEvent, REBALANCING, error_name};
+use plan::history::HistoryEvent;
 use scenarios::model::ClientLibrary;
 
 use super::coordinator::{Coordinator, RequestTag};
@@ -172,7 +172,7 @@ impl GroupConsumer {
         self.membership.expire_session(now);
         let answered = self.commit_behind_join.take_if(|_| self.membership.stage != Stage::Joining);
         if answered.is_some_and(|generation| generation < self.membership.generation) {
-            self.offsets.fail(error_name(ErrorCode::IllegalGeneration), out);
+            self.offsets.fail(ErrorCode::IllegalGeneration.into(), out);
         }
         let is_member = self.membership.stage == Stage::Stable;
         if is_member && self.poll_deadline().is_some_and(|until| until <= now) {
@@ -301,10 +301,10 @@ impl GroupConsumer {
         let is_rejoining = member.remote.is_none() && matches!(member.stage, Stage::Joining | Stage::Syncing);
         let error = match member.member.library.is_java() {
             _ if member.stage == Stage::Closed || !member.is_lost && !is_rejoining => return,
-            true if member.is_lost => COMMIT_FAILED.to_owned(),
-            true => REBALANCING.to_owned(),
+            true if member.is_lost => ClientError::CommitFailed,
+            true => ClientError::Rebalancing,
             false if member.remote.is_some() => return,
-            false if member.is_lost || member.generation < 0 => error_name(ErrorCode::UnknownMemberId),
+            false if member.is_lost || member.generation < 0 => ErrorCode::UnknownMemberId.into(),
             false => {
                 self.commit_behind_join = (member.stage == Stage::Joining).then_some(member.generation);
                 return;
@@ -314,7 +314,7 @@ impl GroupConsumer {
     }
 
     /// Returns the error of the first commit that has failed since the last call.
-    pub fn take_commit_failure(&mut self) -> Option<String> {
+    pub fn take_commit_failure(&mut self) -> Option<ClientError> {
         self.offsets.failure.take()
     }
 

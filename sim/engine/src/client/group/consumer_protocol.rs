@@ -21,7 +21,7 @@ use broker::wire::messages::consumer_group_heartbeat_response::Assignment;
 use broker::wire::messages::{ConsumerGroupHeartbeatRequest, GroupId, TopicName};
 use broker::wire::streams::StreamsGroupHeartbeatRequest;
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
-use plan::history::{HistoryEvent, error_name};
+use plan::history::HistoryEvent;
 use plan::seed::Seed;
 use rand::RngCore;
 
@@ -241,8 +241,7 @@ impl Membership {
                 coordinator.back_off(now);
                 // The group is of another type, and cannot be converted.
                 if error_code == ErrorCode::GroupIdNotFound.code() {
-                    out.history
-                        .push(HistoryEvent::JoinRefused { error: error_name(ErrorCode::GroupIdNotFound) });
+                    out.history.push(HistoryEvent::JoinRefused { error: ErrorCode::GroupIdNotFound.into() });
                 }
             }
             return self.on_error_code(ApiKey::ConsumerGroupHeartbeat, error_code, coordinator, now);

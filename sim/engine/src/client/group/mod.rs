@@ -50,4 +50,4 @@ pub use assignor::Assignor;
 pub use consumer::{GroupConsumer, GroupMember};
 pub(super) use custom_assignor::{AssignmentRound, MemberPayload};
 pub use metadata::GroupMetadata;
-pub(super) use streams_protocol::TaskAssignmentResult;
+pub(super) use streams_protocol::{InvalidTopics, TaskAssignmentResult};

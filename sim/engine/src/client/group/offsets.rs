@@ -10,8 +10,8 @@ use broker::wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, Offs
 use broker::wire::messages::{
     GroupId, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, TopicName,
 };
-use broker::wire::{ApiKey, ErrorCode, NO_ERROR};
-use plan::history::{HistoryEvent, error_name};
+use broker::wire::{ApiKey, ClientError, ErrorCode, NO_ERROR};
+use plan::history::HistoryEvent;
 
 use super::coordinator::{Coordinator, RequestTag};
 use super::membership::{Membership, Stage};
@@ -36,7 +36,7 @@ pub(super) struct Offsets {
     unknown: VecSet<TopicPartition>,
     is_fetching: bool,
     /// The error of the first failed commit that the application has not been told of.
-    pub failure: Option<String>,
+    pub failure: Option<ClientError>,
 }
 
 impl Offsets {
@@ -56,8 +56,8 @@ impl Offsets {
     }
 
     /// Reports a commit that has failed with this error.
-    pub fn fail(&mut self, error: String, out: &mut Outputs) {
-        self.failure.get_or_insert_with(|| error.clone());
+    pub fn fail(&mut self, error: ClientError, out: &mut Outputs) {
+        self.failure.get_or_insert(error);
         out.history.push(HistoryEvent::CommitFailed { error });
     }
 
@@ -160,7 +160,7 @@ impl Offsets {
             !is_retried(*error) && !member.reaction(ApiKey::OffsetCommit, *error).is_fatal
         };
         if let Some(error) = ErrorCode::try_from_code(first).filter(is_failure) {
-            self.fail(error_name(error), out);
+            self.fail(error.into(), out);
         }
         first
     }

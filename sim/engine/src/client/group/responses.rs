@@ -7,7 +7,7 @@ use broker::defects::Defect;
 use broker::time::Instant;
 use broker::wire::messages::{JoinGroupResponse, SyncGroupResponse};
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
-use plan::history::{HistoryEvent, error_name};
+use plan::history::HistoryEvent;
 
 use super::Assignor;
 use super::assignor::MemberAssignments;
@@ -100,7 +100,7 @@ impl Membership {
                 ErrorCode::try_from_code(response.error_code)
                 && !self.reaction(ApiKey::JoinGroup, error).is_fatal
             {
-                out.history.push(HistoryEvent::JoinRefused { error: error_name(error) });
+                out.history.push(HistoryEvent::JoinRefused { error: error.into() });
             }
             return self.on_error_code(ApiKey::JoinGroup, response.error_code, coordinator, now);
         }

@@ -6,10 +6,12 @@ use std::sync::Arc;
 
 use broker::collections::VecSet;
 use broker::ids::TopicPartition;
+use broker::io::ExitReason;
 use broker::wire::streams::{
     Status, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, TaskAssignment, TaskOffset, Tasks,
     Topology,
 };
+use serde::{Deserialize, Serialize};
 
 use super::GroupConsumer;
 use super::coordinator::Coordinator;
@@ -19,7 +21,22 @@ use super::coordinator::Coordinator;
 const MAX_MISSING_TOPIC_RESPONSES: u32 = 3;
 
 /// A member's task assignment, or the error that ends its application.
-pub type TaskAssignmentResult = Result<TaskAssignment, Arc<str>>;
+pub type TaskAssignmentResult = Result<TaskAssignment, InvalidTopics>;
+
+/// Why the tasks of an application cannot be assigned.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InvalidTopics {
+    /// Whether a topic is missing. Otherwise one has the wrong partition count.
+    pub is_missing: bool,
+    /// The assignor's message.
+    pub message: String,
+}
+
+impl From<InvalidTopics> for ExitReason {
+    fn from(InvalidTopics { is_missing, message }: InvalidTopics) -> Self {
+        ExitReason::InvalidTopics { is_missing, message }
+    }
+}
 
 /// The tasks of one member.
 #[derive(Debug)]
@@ -66,7 +83,11 @@ impl StreamsMembership {
             .or(missing.filter(|_| self.misses >= MAX_MISSING_TOPIC_RESPONSES));
         let assignment = response.active_tasks.clone().zip(response.standby_tasks.clone());
         let assignment = assignment.map(|(active, standby)| Ok(TaskAssignment { active, standby }));
-        let Some(target) = fatal.map(|status| Err(status.detail.clone())).or(assignment) else {
+        let invalid = |status: &Status| InvalidTopics {
+            is_missing: status.code == Status::MISSING_SOURCE_TOPICS,
+            message: status.detail.to_string(),
+        };
+        let Some(target) = fatal.map(|status| Err(invalid(status))).or(assignment) else {
             return false;
         };
         self.target = Some(target);

@@ -9,7 +9,7 @@ use broker::wire::messages::{
     CreatePartitionsRequest, DescribeConfigsRequest, IncrementalAlterConfigsRequest, TopicName,
 };
 use broker::wire::{ErrorCode, Response};
-use plan::history::{MirrorEvent, error_name};
+use plan::history::MirrorEvent;
 use scenarios::model::ConfigMap;
 
 use super::admin::{AdminClient, AdminResult, MAX_BACKOFF, REQUEST_TIMEOUT_MS, To, body, check, only, text};
@@ -212,7 +212,7 @@ impl SourceConnector<'_> {
         let Some(error) = result.err().filter(|error| *error != ErrorCode::RequestTimedOut) else {
             return result;
         };
-        let event = MirrorEvent::TopicConfigsRefused { topic: topic.into(), error: error_name(error) };
+        let event = MirrorEvent::TopicConfigsRefused { topic: topic.into(), error: error.into() };
         self.context.report_about(topic, event);
         Ok(())
     }

@@ -127,7 +127,7 @@ async fn create_producer(context: &Context, task: usize) -> TaskResult<Client<Pr
 
 fn error_of(producer: &Client<Producer>) -> Option<String> {
     match producer.inner.transaction() {
-        Some(TransactionStage::Fenced) => Some(producer.inner.fatal_error()),
+        Some(TransactionStage::Fenced) => Some(producer.inner.fatal_error().to_string()),
         Some(TransactionStage::Failed) => Some("TransactionAbortableException".to_owned()),
         _ => producer.fatal_error.clone(),
     }
@@ -375,7 +375,8 @@ impl<'a> SourceTask<'a> {
                 self.context.report_about(&own.source.topic, event);
             }
             HistoryEvent::Failed { partition, error, setting, values, .. } => {
-                let error = error + &setting.map(|setting| format!(" ({setting})")).unwrap_or_default();
+                let error =
+                    error.to_string() + &setting.map(|setting| format!(" ({setting})")).unwrap_or_default();
                 self.error.get_or_insert_with(|| error.clone());
                 let Some((&index, ends)) =
                     self.by_copy.get(&partition).zip(values.first().zip(values.last()))

@@ -5,13 +5,13 @@ use broker::ids::{TopicId, TopicPartition};
 use broker::time::Instant;
 use broker::wire::messages::ProduceResponse;
 use broker::wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
-use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
-use plan::history::{HistoryEvent, UNCOUNTED_ERRORS, UNLIMITED_RETRIES};
+use broker::wire::{ApiKey, ClientError, ErrorCode, NO_ERROR, Response};
+use plan::history::{HistoryEvent, RetryLimit, UNCOUNTED_ERRORS, UNLIMITED_RETRIES};
 
 use super::batch::{BatchId, ProducerBatch};
 use super::sender::{InFlightBatch, Producer};
 use super::sequences::Sequences;
-use crate::client::errors::{error_name, is_config_error, is_rejected_before_append};
+use crate::client::errors::{is_config_error, is_rejected_before_append};
 use crate::client::metadata::LeaderHint;
 use crate::client::network::RequestFailure;
 use crate::client::reactions::{ClientKind, Reaction, exit};
@@ -200,15 +200,11 @@ impl Producer {
             return self.acknowledge(id, None, out);
         }
         let setting = match (is_in_time, has_retries) {
-            (false, _) => Some(self.delivery_timeout_setting()),
-            (true, false) if error.is_retriable() => Some(format!("retries={}", self.config.retries)),
+            (false, _) => Some(RetryLimit::DeliveryTimeout(self.config.delivery_timeout)),
+            (true, false) if error.is_retriable() => Some(RetryLimit::Retries(self.config.retries)),
             (true, _) => None,
         };
         self.fail_batch_with(id, error, setting, has_retries, out);
-    }
-
-    fn delivery_timeout_setting(&self) -> String {
-        format!("delivery.timeout.ms={}", self.config.delivery_timeout.as_millis())
     }
 
     fn may_retry(&mut self, id: BatchId, error: ErrorCode, log_start: i64) -> bool {
@@ -233,7 +229,7 @@ impl Producer {
         let Some(batch) = self.accumulator.get(id).filter(|_| matters) else { return };
         let (partition, records) =
             (batch.partition.clone(), (batch.values[0], batch.values[batch.values.len() - 1]));
-        out.history.push(HistoryEvent::Retried { partition, records, error: error_name(error) });
+        out.history.push(HistoryEvent::Retried { partition, records, error: error.into() });
     }
 
     fn reenqueue(&mut self, id: BatchId, now: Instant) {
@@ -266,7 +262,7 @@ impl Producer {
         &mut self,
         id: BatchId,
         error: ErrorCode,
-        setting: Option<String>,
+        setting: Option<RetryLimit>,
         has_retries: bool,
         out: &mut Outputs,
     ) {
@@ -281,7 +277,7 @@ impl Producer {
             sequences.on_failed(&batch, error, has_retries);
         }
         let is_definite = !batch.is_uncertain;
-        report_failure(batch, is_definite, error_name(error), setting, out);
+        report_failure(batch, is_definite, error.into(), setting, out);
     }
 
     /// Fails every batch that is older than `delivery.timeout.ms`, including those in flight (KIP-91). librdkafka
@@ -301,17 +297,17 @@ impl Producer {
                 }
             }
             let is_definite = batch.attempts == 0;
-            let setting = Some(self.delivery_timeout_setting());
-            report_failure(batch, is_definite, "TimeoutException".to_owned(), setting, out);
+            let setting = Some(RetryLimit::DeliveryTimeout(self.config.delivery_timeout));
+            report_failure(batch, is_definite, ClientError::Timeout, setting, out);
         }
     }
 
     /// Fails all unfinished batches if `includes_sent`, otherwise only those never sent.
-    pub(super) fn drop_batches(&mut self, includes_sent: bool, reason: &str, out: &mut Outputs) {
+    pub(super) fn drop_batches(&mut self, includes_sent: bool, reason: ClientError, out: &mut Outputs) {
         for id in self.accumulator.unfinished(includes_sent) {
             if let Some(batch) = self.accumulator.remove(id) {
                 let is_definite = batch.attempts == 0;
-                report_failure(batch, is_definite, reason.to_owned(), None, out);
+                report_failure(batch, is_definite, reason, None, out);
             }
         }
     }
@@ -327,8 +323,8 @@ impl Producer {
 fn report_failure(
     batch: ProducerBatch,
     is_definite: bool,
-    error: String,
-    setting: Option<String>,
+    error: ClientError,
+    setting: Option<RetryLimit>,
     out: &mut Outputs,
 ) {
     let (partition, values) = (batch.partition, batch.values);

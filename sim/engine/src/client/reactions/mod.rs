@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use broker::io::{Effect, ExitReason};
-use broker::wire::{ApiKey, ErrorCode, REJECTABLE};
+use broker::wire::{ApiKey, ClientError, ErrorCode, REJECTABLE};
 use plan::history::error_codes;
 use scenarios::model::ClientLibrary;
 
@@ -82,7 +82,7 @@ impl Reaction {
                 .get(&[&*library, &*client, &*format!("{api:?}"), &*error_name(error)])
                 .map(|words| Reaction::parse(words))
         };
-        let is_retriable = error.is_retriable() || error == ConcurrentTransactions;
+        let is_retriable = ClientError::Code(error).is_retriable();
         cell(error).or_else(|| cell(UnknownServerError).filter(|_| !is_retriable)).unwrap_or(Reaction {
             rediscovers: matches!(error, NotCoordinator | CoordinatorNotAvailable | RequestTimedOut),
             refreshes: means_stale_metadata(error),
@@ -106,7 +106,7 @@ impl Reaction {
 
 /// Ends the client's process with a fatal error.
 pub(super) fn exit(error: ErrorCode, out: &mut Outputs) {
-    out.effects.push(Effect::Halt { reason: ExitReason::fatal(error_name(error)) });
+    out.effects.push(Effect::Halt { reason: ExitReason::client(error) });
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use broker::wire::share::acknowledge_type::{GAP, RENEW};
 use broker::wire::share::*;
 use broker::wire::{ErrorCode, Request, Response};
 use plan::config::ShareConsumerConfig;
-use plan::history::{ShareMemberEvent, error_name};
+use plan::history::ShareMemberEvent;
 
 use super::record;
 use super::records::{Acknowledgements, ShareRecords, encode, read};
@@ -76,7 +76,7 @@ pub(super) struct Fetcher {
 
 fn fail(acknowledgements: ByPartition, error: ErrorCode, out: &mut Outputs) {
     for (log, offsets) in acknowledgements {
-        let (count, error) = (offsets.len() as u64, error_name(error));
+        let (count, error) = (offsets.len() as u64, error.into());
         record(ShareMemberEvent::AcknowledgeFailed { log, count, error }, out);
     }
 }

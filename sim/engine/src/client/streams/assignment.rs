@@ -11,7 +11,7 @@ use streams::assignor::{Assignor, InstanceTasks, RUNNING, TaskId, TaskOffsetSums
 
 use super::Application;
 use super::end_offsets::EndOffsets;
-use crate::client::group::{AssignmentRound, MemberPayload};
+use crate::client::group::{AssignmentRound, InvalidTopics, MemberPayload};
 
 /// The substitute for an unknown end offset: so large that tasks stay where they are
 /// (`FallbackPriorTaskAssignor`).
@@ -42,7 +42,7 @@ pub(super) struct Assignment {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rejoins: bool,
     /// Why the application cannot run.
-    pub error: Option<String>,
+    pub error: Option<InvalidTopics>,
 }
 
 pub(super) fn encode_user_data(value: &impl Serialize) -> Bytes {
@@ -122,7 +122,7 @@ impl PendingAssignment {
         Some(payloads.collect())
     }
 
-    fn partitions(&self, application: &Application) -> Result<Vec<u32>, String> {
+    fn partitions(&self, application: &Application) -> Result<Vec<u32>, InvalidTopics> {
         let topology = &application.topology;
         let existing = |name: &str| match self.round.partition_counts.get(name) {
             Some(count) => Some(*count as u32),
@@ -133,7 +133,9 @@ impl PendingAssignment {
         };
         let unused =
             |name: &str| topology.find(name).filter(|id| topology.subtopology_of(*id).is_none()).map(|_| 1);
-        topology.partitions(|name| existing(name).or_else(|| unused(name))).map_err(|(_, reason)| reason)
+        topology.partitions(|name| existing(name).or_else(|| unused(name))).map_err(|(id, message)| {
+            InvalidTopics { is_missing: existing(&topology.topics[id].name).is_none(), message }
+        })
     }
 }
 

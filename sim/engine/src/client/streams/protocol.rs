@@ -67,6 +67,6 @@ pub(super) fn assignment(assigned: TaskAssignmentResult) -> Assignment {
             standby: ids(&assigned.standby),
             ..Assignment::default()
         },
-        Err(reason) => Assignment { error: Some(reason.to_string()), ..Assignment::default() },
+        Err(reason) => Assignment { error: Some(reason.clone()), ..Assignment::default() },
     }
 }

@@ -11,7 +11,8 @@ use broker::defects::Defect;
 use broker::ids::TopicPartition;
 use broker::io::{Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
-use plan::history::{BlockingCall, HistoryEvent, StreamEvent};
+use broker::wire::{ClientError, ErrorCode};
+use plan::history::{BlockingCall, HistoryEvent, RetryLimit, StreamEvent};
 
 use self::rounds::Rounds;
 use super::assignment::{Assignment, PendingAssignment, Subscription, decode_user_data, encode_user_data};
@@ -31,12 +32,12 @@ const TOPICS_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The errors of an offset commit that say nothing about membership, and so end the thread
 /// (`TaskExecutor.commitOffsetsOrTransaction`).
-const FATAL_COMMIT_ERRORS: [&str; 5] = [
-    "GROUP_AUTHORIZATION_FAILED",
-    "INVALID_COMMIT_OFFSET_SIZE",
-    "OFFSET_METADATA_TOO_LARGE",
-    "TOPIC_AUTHORIZATION_FAILED",
-    "UNKNOWN_SERVER_ERROR",
+const FATAL_COMMIT_ERRORS: [ErrorCode; 5] = [
+    ErrorCode::GroupAuthorizationFailed,
+    ErrorCode::InvalidCommitOffsetSize,
+    ErrorCode::OffsetMetadataTooLarge,
+    ErrorCode::TopicAuthorizationFailed,
+    ErrorCode::UnknownServerError,
 ];
 
 #[derive(Debug, Clone, PartialEq)]
@@ -145,13 +146,13 @@ impl StreamThread {
                 HistoryEvent::Failed { setting: Some(setting), .. }
                     if stage.is_none()
                         || stage == Some(TransactionStage::Failed)
-                            && setting.starts_with("delivery.timeout.ms") =>
+                            && matches!(setting, RetryLimit::DeliveryTimeout(_)) =>
                 {
                     timeout = Some(Failure::SendTimeout)
                 }
                 HistoryEvent::Failed { error, .. } if stage.is_none() => {
                     has_failed = true;
-                    self.shutdown_reason.get_or_insert_with(|| ExitReason::fatal(error.clone()));
+                    self.shutdown_reason.get_or_insert_with(|| ExitReason::client(*error));
                 }
                 HistoryEvent::TransactionEnded { is_committed }
                     if matches!(self.stage, Stage::Committing(_)) =>
@@ -174,7 +175,8 @@ impl StreamThread {
         }
         self.collector.clear();
         let producer = &mut self.collector.producer;
-        self.shutdown_reason = producer.config_error().map(ExitReason::fatal).or(self.shutdown_reason.take());
+        self.shutdown_reason =
+            producer.config_error().map(ExitReason::client).or(self.shutdown_reason.take());
         match producer.transaction() {
             Some(TransactionStage::Fenced) => {
                 self.is_initialising = true;
@@ -189,7 +191,7 @@ impl StreamThread {
         match self.collector.send(&self.application, self.now, out) {
             Ok(()) => {}
             Err(SendError::RecordTooLarge { .. }) => {
-                self.shutdown_reason = Some(ExitReason::fatal("RecordTooLargeException"));
+                self.shutdown_reason = Some(ExitReason::client(ClientError::RecordTooLarge));
                 self.handle_lost_tasks(shared, out);
             }
             Err(_) => return false,
@@ -214,12 +216,14 @@ impl StreamThread {
                 // A checkpoint after a failed commit would skip what the task's next owner has written.
                 // Differs from Kafka: `TaskManager` does write one if the last commit of a shutdown fails.
                 match self.consumer.take_commit_failure() {
-                    Some(error) if FATAL_COMMIT_ERRORS.contains(&error.as_str()) => {
-                        self.shutdown_reason = Some(ExitReason::fatal(error));
+                    Some(ClientError::Code(error)) if FATAL_COMMIT_ERRORS.contains(&error) => {
+                        self.shutdown_reason = Some(ExitReason::client(error));
                         self.handle_lost_tasks(shared, out);
                     }
                     // The offsets of a deleted topic are given up; those of any other failure are sent again.
-                    Some(error) if !error.starts_with("UNKNOWN_TOPIC") => {}
+                    Some(error)
+                        if error != ErrorCode::UnknownTopicOrPartition
+                            && error != ErrorCode::UnknownTopicId => {}
                     _ if self.consumer.is_lost() => {}
                     _ => self.tasks.committed(),
                 }
@@ -271,7 +275,7 @@ impl StreamThread {
             self.tasks.assign(&given, &partitions, shared, out);
             let probe_at = given.is_warming.then(|| now + self.application.config.probing_interval);
             self.probe_at = given.rejoins.then_some(now).or(probe_at);
-            self.shutdown_reason = given.error.map(ExitReason::fatal).or(self.shutdown_reason.take());
+            self.shutdown_reason = given.error.map(ExitReason::from).or(self.shutdown_reason.take());
         }
         if !has_work && self.shutdown_reason.is_some() {
             self.tasks.assign(&Assignment::default(), &Default::default(), shared, out);

@@ -2,6 +2,7 @@
 
 use broker::io::Input;
 use broker::time::{Duration, Instant};
+use broker::wire::ClientError;
 use plan::HostId;
 use plan::history::{HistoryEvent, ShareMemberEvent, StreamEvent};
 use plan::trace::{CrashMode, EventData, StopKind, WorldEvent};
@@ -15,7 +16,7 @@ use crate::world::{Control, HostState};
 
 /// The errors with which a broker in ZooKeeper mode exits at startup, where one with KRaft would keep trying:
 /// its previous session has not expired yet, or it cannot reach ZooKeeper.
-const TRANSIENT_START_ERRORS: [&str; 2] = ["NodeExistsException", "ZooKeeperClientTimeoutException"];
+const TRANSIENT_START_ERRORS: [ClientError; 2] = [ClientError::NodeExists, ClientError::ZooKeeperTimeout];
 /// The time after which such a broker is started again. Source: ours.
 const START_RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -33,8 +34,8 @@ impl Director {
                 if kind.is_error_exit() =>
             {
                 let error = reason.error().unwrap_or_default();
-                self.exits.record(host, self.plan.host_name(thread), error, reason.detail(), now);
-                if TRANSIENT_START_ERRORS.contains(&error)
+                self.exits.record(host, self.plan.host_name(thread), &error, reason.detail(), now);
+                if reason.client_error().is_some_and(|error| TRANSIENT_START_ERRORS.contains(&error))
                     && !was_stopping
                     && !self.supervisors.contains_key(&host)
                 {

@@ -1,6 +1,7 @@
 //! What the scenario asks for and is not done yet: the default phase waits for it, and other phases report it.
 
 use broker::time::Instant;
+use broker::wire::{ClientError, ErrorCode};
 use plan::{HostId, PlannedProducer, PlannedTrigger};
 use reports::model::StuckOperation;
 use reports::time::seconds;
@@ -80,11 +81,11 @@ impl Director {
     /// Describes a rolling update that waits for a new member, if that has no protocol in common with an old
     /// member that is stopped only afterwards.
     fn stuck_update(&self, rolling: &RollingRestart, view: &ClusterView) -> Option<StuckOperation> {
-        const ERROR: &str = "INCONSISTENT_GROUP_PROTOCOL";
+        const ERROR: ClientError = ClientError::Code(ErrorCode::InconsistentGroupProtocol);
         let host = rolling.awaited().filter(|host| !view.is_ready(*host))?;
         let name = self.plan.host_name(host);
-        let is_refused = view.refusals.get(&host).is_some_and(|error| error == ERROR)
-            || self.exits.all.iter().any(|exit| exit.host == name && exit.error == ERROR);
+        let is_refused = view.refusals.get(&host) == Some(&ERROR)
+            || self.exits.all.iter().any(|exit| exit.host == name && exit.error == ERROR.to_string());
         let assignors = |host: HostId| {
             let config = &self.plan.members.iter().find(|one| one.host == host)?.config.typed().consumer;
             (!config.is_assigned_by_broker()).then_some(&config.assignors)

@@ -94,8 +94,6 @@ pub(super) struct Connection {
     pub(super) external: Option<Arc<Peer>>,
     /// The two ends: opener, then acceptor.
     pub(super) ends: [End; 2],
-    /// The incarnation of the opener's process.
-    pub(super) incarnation: u32,
     /// The opener's requests that have no response yet.
     pub(super) pending_requests: PendingRequests,
     /// The two directions: from the opener, then from the acceptor.

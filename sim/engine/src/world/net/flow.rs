@@ -2,14 +2,12 @@
 //! the connection.
 
 use broker::io::{ConnectionId, Input};
-use broker::wire::{Request, decode_request};
-use bytes::Bytes;
 use plan::HostId;
-use plan::trace::{EventData, HostState, WorldEvent};
+use plan::trace::EventData;
 
-use super::connection::{Connection, EndState, Segment};
+use super::connection::{EndState, Segment};
 use super::sim_net::{NetContext, RTO_MIN_US, SimNet};
-use crate::world::control::{EffectId, TrafficClass};
+use crate::world::control::EffectId;
 use crate::world::event_queue::{Event, NetEvent};
 
 /// The sender closes the connection when nothing was delivered for this long. Source: ours (`tcp_retries2`
@@ -106,13 +104,17 @@ impl SimNet {
                 connection.idle.active_at[1 - from] = ctx.now;
                 if from == 1 {
                     connection.pending_requests.on_response(&frame);
+                    let request = connection.take_coordinator_request(&frame);
                     if let Some(replacement) = connection.pending_requests.take_replacement(&frame) {
                         let (response, event) = replacement.deliver();
                         frame = response;
                         ctx.events.push((Some(HostId(target)), EventData::World(event)));
+                    } else if let Some(event) = request.and_then(|sent| sent.error_in(&frame, HostId(source)))
+                    {
+                        ctx.events.push((Some(HostId(target)), EventData::World(event)));
                     }
-                } else if connection.ends[0].state == EndState::Closed {
-                    report_late_request(ctx, connection, &frame);
+                } else if let Some(event) = connection.arrival_of(&frame) {
+                    ctx.events.push((Some(HostId(source)), EventData::World(event)));
                 }
                 *self.received[target as usize].entry(source).or_default() += frame.len() as u64;
                 ctx.hosts[target as usize].enqueue(Input::FrameReceived { connection: id, frame });
@@ -211,22 +213,5 @@ impl SimNet {
             return self.end_closed(ctx, slot, from);
         }
         self.transmit(ctx, slot, from);
-    }
-}
-
-/// Reports a request that arrives after its sender has given up the connection, if it can fence a producer.
-fn report_late_request(ctx: &mut NetContext<'_>, connection: &Connection, frame: &Bytes) {
-    let (client, broker, class) = connection.route(0);
-    if class == TrafficClass::Client
-        && let Ok((_, Request::InitProducerId(request))) = decode_request(frame.clone())
-        && request.transactional_id.is_some()
-        // The coordinator rejects a request that names an old epoch (KIP-360).
-        && request.producer_epoch < 0
-    {
-        let sender = &ctx.hosts[client as usize];
-        let is_of_stopped_process = sender.incarnation != connection.incarnation
-            || !matches!(sender.state, HostState::Up | HostState::Paused);
-        let event = WorldEvent::LateInitProducerId { broker: HostId(broker), is_of_stopped_process };
-        ctx.events.push((Some(HostId(client)), EventData::World(event)));
     }
 }

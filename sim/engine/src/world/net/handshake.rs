@@ -58,7 +58,6 @@ impl SimNet {
                 End { host, id, state: EndState::Open },
                 End { host: target.unwrap_or(host), id: ConnectionId::incoming(0), state: EndState::Closed },
             ],
-            incarnation: ctx.hosts[host as usize].incarnation,
             pending_requests: Default::default(),
             flows: [flow(), flow()],
             syn_rto_us,

@@ -3,12 +3,13 @@
 //! Responses must keep the order of their requests. So a request that must not be applied is replaced by an
 //! ApiVersions request, which has no effect, and the error takes the place of that response.
 
+use broker::log::Batch;
 use broker::wire::messages::ApiVersionsRequest;
-use broker::wire::{ErrorCode, decode_request, encode_request, encode_response, error_response};
+use broker::wire::{ErrorCode, Request, decode_request, encode_request, encode_response, error_response};
 use bytes::Bytes;
 use plan::HostId;
-use plan::history::error_name;
-use plan::trace::WorldEvent;
+use plan::history::Value;
+use plan::trace::{RequestPart, WorldEvent};
 
 use crate::world::control::ErrorRule;
 
@@ -41,6 +42,24 @@ pub(super) fn log_request(frame: &Bytes) {
     }
 }
 
+/// Returns the batches of a Produce request, or the partitions of a Fetch request.
+fn parts_of(request: &Request) -> Vec<RequestPart> {
+    let last_record = |bytes: &Bytes| Batch::parse(bytes).ok()?.map_records(Value::of_record)?.pop()?;
+    let mut parts = Vec::new();
+    if let Request::Produce(request) = request {
+        for data in request.topic_data.iter().flat_map(|topic| &topic.partition_data) {
+            parts.extend(data.records.as_ref().and_then(last_record).map(RequestPart::Batch));
+        }
+    } else if let Request::Fetch(request) = request {
+        for topic in &request.topics {
+            parts.extend(
+                topic.partitions.iter().map(|read| RequestPart::Partition(topic.topic_id, read.partition)),
+            );
+        }
+    }
+    parts
+}
+
 impl Replacement {
     /// Prepares the error for a request to `broker`. Returns `None` if the rule is for another `client.id`, or
     /// the request cannot get the error.
@@ -53,6 +72,7 @@ impl Replacement {
         let error = ErrorCode::try_from_code(rule.code)?;
         let response =
             encode_response(&error_response(&request, error)?, head.api_version, correlation_id).ok()?;
+        let parts = parts_of(&request);
         let request = match rule.is_applied {
             true => frame.clone(),
             false => {
@@ -62,9 +82,10 @@ impl Replacement {
         let event = WorldEvent::ErrorInjected {
             fault: fault.to_owned(),
             api: head.api_key,
-            error: error_name(error),
+            error: error.into(),
             is_applied: rule.is_applied,
             broker,
+            parts,
         };
         Some(Replacement { request, correlation_id, response, client_id: client_id.to_string(), event })
     }

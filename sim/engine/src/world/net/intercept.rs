@@ -11,6 +11,7 @@ use plan::HostId;
 use plan::trace::{EventData, WorldEvent};
 
 use super::connection::{Connection, Phase, Segment};
+use super::coordinators::CoordinatorRequest;
 use super::injected_errors::{Replacement, log_request};
 use super::sim_net::{NetContext, SimNet};
 use crate::world::control::{EffectId, InFlightMessage, Intercept, InterceptAction, TrafficClass};
@@ -22,22 +23,23 @@ pub(super) struct PendingRequests {
     pending: VecDeque<(i32, i16)>,
     /// The injected errors that replace the responses to some of the pending requests.
     replacements: Vec<Replacement>,
+    pub to_coordinators: Vec<CoordinatorRequest>,
 }
 
 /// The maximum number of tracked requests (`acks=0` gets no response); the oldest are forgotten.
 const MAX_PENDING_REQUESTS: usize = 1_024;
 
-fn be_i16(frame: &[u8], at: usize) -> Option<i16> {
+pub(super) fn be_i16(frame: &[u8], at: usize) -> Option<i16> {
     Some(i16::from_be_bytes(frame.get(at..at + 2)?.try_into().ok()?))
 }
 
-fn be_i32(frame: &[u8], at: usize) -> Option<i32> {
+pub(super) fn be_i32(frame: &[u8], at: usize) -> Option<i32> {
     Some(i32::from_be_bytes(frame.get(at..at + 4)?.try_into().ok()?))
 }
 
 /// Returns the API key and correlation id of a request, which follow the length in every header version. A pull
 /// query has a negative key, and is no Kafka request.
-fn request_head(frame: &[u8]) -> Option<(i16, i32)> {
+pub(super) fn request_head(frame: &[u8]) -> Option<(i16, i32)> {
     Some((be_i16(frame, 4).filter(|api_key| *api_key >= 0)?, be_i32(frame, 8)?))
 }
 

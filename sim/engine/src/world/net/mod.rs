@@ -20,6 +20,7 @@
 //! | `sim_net.rs` | [`SimNet`]: all connections and the operations on them |
 
 mod connection;
+mod coordinators;
 mod external;
 mod flow;
 mod handshake;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::io::{Address, ConnectionId, Input};
+use broker::time::Instant;
 use bytes::Bytes;
 use plan::HostId;
 use plan::trace::EventData;
@@ -127,6 +128,9 @@ impl SimNet {
         }
         if from == 0 && connection.class != TrafficClass::ZooKeeper {
             connection.pending_requests.on_request(&frame);
+        }
+        if from == 0 && connection.class == TrafficClass::Client {
+            connection.on_client_request(&frame, Instant(ctx.now));
         }
         let flow = &mut connection.flows[from];
         let is_blocked = flow.in_flight < flow.fifo.len();

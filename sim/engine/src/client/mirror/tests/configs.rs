@@ -1,5 +1,6 @@
 //! The configs of copies, and those of a flow.
 
+use broker::wire::ErrorCode;
 use broker::wire::messages::IncrementalAlterConfigsRequest;
 
 use super::*;
@@ -47,7 +48,8 @@ fn a_tiered_topic_loses_all_its_configs_on_a_target_without_tiered_storage() {
     sites.write(0..10);
     sites.start(NODE);
     sites.pass(10);
-    let refusal = MirrorEvent::TopicConfigsRefused { topic: "t".into(), error: "INVALID_CONFIG".into() };
+    let refusal =
+        MirrorEvent::TopicConfigsRefused { topic: "t".into(), error: ErrorCode::InvalidConfig.into() };
     assert_eq!(sites.events().filter(|event| **event == refusal).count(), 3, "the creation and two syncs");
     assert_eq!((sites.copy(0), sites.overrides(B, "A.t")), (vec![(0, 9)], map("")));
 }

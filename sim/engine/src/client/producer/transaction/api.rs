@@ -2,11 +2,11 @@
 
 use broker::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition};
 use broker::time::Instant;
+use broker::wire::{ClientError, ErrorCode};
 use plan::history::HistoryEvent;
 
 use super::state::{Coordinator, PendingOffsets};
 use super::{TransactionManager, TransactionStage};
-use crate::client::errors::error_name;
 use crate::client::group::GroupMetadata;
 use crate::client::producer::Producer;
 use crate::client::producer::sequences::Sequences;
@@ -28,28 +28,23 @@ impl Producer {
         self.transactions.as_ref().map(|transactions| transactions.stage)
     }
 
-    /// Returns whether an InitProducerId request has timed out since the last call.
-    pub fn take_init_timeout(&mut self) -> bool {
-        self.transactions.as_mut().is_some_and(|own| std::mem::take(&mut own.has_init_timed_out))
-    }
-
-    /// Returns the name of the error, if records were rejected for a configuration problem that retries
+    /// Returns the error, if records were rejected for a configuration problem that retries
     /// cannot fix. The application should exit with it (KIP-1050).
-    pub fn config_error(&self) -> Option<String> {
-        self.transactions.as_ref()?.config_error.map(error_name)
+    pub fn config_error(&self) -> Option<ErrorCode> {
+        self.transactions.as_ref()?.config_error
     }
 
-    /// Returns the name of the error that led to [`TransactionStage::Fenced`].
-    pub fn fatal_error(&self) -> String {
+    /// Returns the error that led to [`TransactionStage::Fenced`].
+    pub fn fatal_error(&self) -> ClientError {
         self.transactions
             .as_ref()
             .and_then(|own| own.fenced_by)
-            .map_or("TimeoutException".to_owned(), error_name)
+            .map_or(ClientError::Timeout, ClientError::Code)
     }
 
     /// Gives up the transaction after a timeout. Only [`Producer::restart`] recovers from that.
     pub fn time_out(&mut self, out: &mut Outputs) {
-        self.fail_fatally("TimeoutException", out);
+        self.fail_fatally(ClientError::Timeout, out);
     }
 
     /// Returns whether a timeout led to [`TransactionStage::Fenced`].
@@ -134,7 +129,7 @@ impl Producer {
     pub fn restart(&mut self, now: Instant, out: &mut Outputs) {
         self.transactions = self.transactions.as_ref().map(TransactionManager::restarted);
         self.sequences = Some(Sequences::default());
-        self.drop_batches(true, "KafkaException", out);
+        self.drop_batches(true, ClientError::Closed, out);
         self.pump(now, out);
     }
 
@@ -161,7 +156,7 @@ impl Producer {
             return self.time_out(out);
         }
         if transactions.drops_unsent() {
-            self.drop_batches(false, "TransactionAbortedException", out);
+            self.drop_batches(false, ClientError::TransactionAborted, out);
         }
         self.send_transaction_request(now, out);
     }

@@ -3,8 +3,7 @@
 use broker::ids::TopicPartition;
 use broker::io::Address;
 use broker::time::Instant;
-use broker::wire::messages::{AddPartitionsToTxnResponse, FindCoordinatorResponse, TxnOffsetCommitResponse};
-use broker::wire::{ErrorCode, NO_ERROR, Response};
+use broker::wire::{ClientError, ErrorCode, Response, first_error};
 use plan::history::HistoryEvent;
 
 use super::TransactionStage;
@@ -25,15 +24,13 @@ impl Producer {
         out: &mut Outputs,
     ) {
         let failure = result.as_ref().ok().and_then(|response| {
-            error_of(response).map(|error| (error, self.reaction(response.api_key(), error)))
+            first_error(response).map(|error| (error, self.reaction(response.api_key(), error)))
         });
         let Some(transactions) = self.transactions.as_mut().filter(|own| own.incarnation == tag.incarnation)
         else {
             return;
         };
         transactions.is_in_flight = false;
-        transactions.has_init_timed_out |=
-            tag.step == Step::InitProducerId && matches!(result, Err(RequestFailure::TimedOut));
         let Ok(response) = result else {
             transactions.forget_coordinator(tag.step);
             return self.schedule_retry(now);
@@ -148,14 +145,14 @@ impl Producer {
             Some(transactions) if is_fenced => {
                 tracing::debug!(target: "requests", "{} fails with {error:?}", transactions.coordinator.key);
                 transactions.fenced_by = Some(error);
-                self.fail_fatally("ProducerFencedException", out);
+                self.fail_fatally(ClientError::Fenced, out);
             }
             _ => exit(error, out),
         }
     }
 
     /// Fails the producer permanently: [`TransactionStage::Fenced`].
-    pub(super) fn fail_fatally(&mut self, error: &str, out: &mut Outputs) {
+    pub(super) fn fail_fatally(&mut self, error: ClientError, out: &mut Outputs) {
         let Some(transactions) = &mut self.transactions else { return };
         let was_open = !matches!(transactions.stage, TransactionStage::Starting | TransactionStage::Ready);
         let outcome = transactions.likely_outcome();
@@ -167,46 +164,4 @@ impl Producer {
             transactions.stage = TransactionStage::Fenced;
         }
     }
-}
-
-/// Returns the first error in a response.
-fn error_of(response: &Response) -> Option<ErrorCode> {
-    let code = match response {
-        Response::FindCoordinator(found) => first_of_found(found),
-        Response::InitProducerId(given) => given.error_code,
-        Response::AddPartitionsToTxn(added) => first_of_added(added),
-        Response::AddOffsetsToTxn(added) => added.error_code,
-        Response::TxnOffsetCommit(committed) => first_of_committed(committed),
-        Response::EndTxn(ended) => ended.error_code,
-        _ => NO_ERROR,
-    };
-    ErrorCode::try_from_code(code)
-}
-
-fn first(codes: impl Iterator<Item = i16>) -> i16 {
-    codes.into_iter().find(|code| *code != NO_ERROR).unwrap_or(NO_ERROR)
-}
-
-fn first_of_found(response: &FindCoordinatorResponse) -> i16 {
-    match response.coordinators.first() {
-        Some(found) => found.error_code,
-        None => ErrorCode::CoordinatorNotAvailable.code(),
-    }
-}
-
-/// Returns the first error, preferring others to OPERATION_NOT_ATTEMPTED, which only means that another
-/// partition failed.
-fn first_of_added(response: &AddPartitionsToTxnResponse) -> i16 {
-    let partitions =
-        response.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
-    let codes = partitions.map(|partition| partition.partition_error_code);
-    let not_attempted = ErrorCode::OperationNotAttempted.code();
-    match first(codes.clone().filter(|code| *code != not_attempted)) {
-        NO_ERROR => first(codes),
-        code => code,
-    }
-}
-
-fn first_of_committed(response: &TxnOffsetCommitResponse) -> i16 {
-    first(response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code))
 }

@@ -107,8 +107,6 @@ pub(in crate::client::producer) struct TransactionManager {
     pub(super) needs_epoch: bool,
     /// The error of a batch that will be rejected until a config changes.
     pub config_error: Option<ErrorCode>,
-    /// Whether an InitProducerId request has timed out since the application last asked.
-    pub(super) has_init_timed_out: bool,
     pub(super) is_in_flight: bool,
     pub(super) incarnation: u32,
     pub(super) failures: u32,
@@ -130,7 +128,6 @@ impl TransactionManager {
             is_commit_sent: false,
             needs_epoch: false,
             config_error: None,
-            has_init_timed_out: false,
             is_in_flight: false,
             incarnation: 0,
             fenced_by: None,

@@ -111,7 +111,7 @@ impl StreamThread {
         self.handle_lost_tasks(shared, out);
         if !is_replaced {
             self.tasks.assign(&Default::default(), &Default::default(), shared, out);
-            self.shutdown_reason = Some(ExitReason::fatal(call.exception()));
+            self.shutdown_reason = Some(ExitReason::client(call.exception()));
             self.stage = Stage::Closing { awaits_consumer: false };
         }
     }
