@@ -30,10 +30,7 @@ fn assert_files_are_valid(seeds: u64) {
             // A ZooKeeper cluster and a KRaft cluster share `[broker.config]`, and each ignores a part of it.
             let is_shared = |code: &str| code == "scn::unmodelled_config" && text.contains("[[cluster]]");
             let warnings = &parsed.warnings;
-            assert!(
-                warnings.diagnostics.iter().all(|warning| is_shared(&warning.code)),
-                "{warnings}\n{text}"
-            );
+            assert!(warnings.diagnostics.iter().all(|warning| is_shared(warning.code)), "{warnings}\n{text}");
             Plan::build(&parsed, Seed(seed)).unwrap_or_else(|error| panic!("{error}\n{text}"));
         }
     }

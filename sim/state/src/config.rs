@@ -661,7 +661,7 @@ impl CheckerConfig {
     }
 
     pub(crate) fn is_transactional(&self, topic: &str) -> bool {
-        self.settings.transactional_copies.iter().any(|copy| copy == topic)
+        self.plan.transactional_copies.iter().any(|copy| copy == topic)
             || self.groups.values().any(|group| group.output_topic.as_deref() == Some(topic))
             || self.producers.iter().any(|one| one.transactional_id.is_some() && one.topic == topic)
     }

@@ -44,7 +44,7 @@ impl Sends {
             HistoryEvent::Failed { partition, error, values, .. } => {
                 let batch = ValueRange { first: *values.first()?, last: *values.last()? };
                 let producer = model.config().producer_of(batch.first)?;
-                if let Some(limit) = refusal(host, *error, partition, batch.last, model) {
+                if let Some(limit) = refusal(host, *error, partition, batch.last, observed) {
                     (error, limit)
                 } else {
                     let stall = self.stalled_for(batch.first, partition, observed).unwrap_or_default();
@@ -114,8 +114,9 @@ fn refusal(
     error: ClientError,
     partition: &TopicPartition,
     last: Value,
-    model: &Model,
+    observed: Observed<'_>,
 ) -> Option<Limit> {
+    let model = observed.model;
     let (code, limits) = (error.code()?, &model.config().producer_of(last)?.limits);
     if !error.is_retriable() && model.client(host).was_injected_into(code, last) {
         return Some(Limit::Injected);
@@ -123,7 +124,7 @@ fn refusal(
     if code == ErrorCode::UnknownTopicOrPartition && limits.is_librdkafka {
         return model.deleted_logs(partition).next().map(|_| Limit::DeletedPartition);
     }
-    topic_limit(code, limits, model.past_topic_configs(&partition.topic))
+    topic_limit(code, limits, &leader_configs(partition, observed))
 }
 
 /// Returns whether a later record was acknowledged before this one because the leader did not know the producer's

@@ -45,8 +45,9 @@ impl Appended {
     /// Returns whether a replica may have expired the producer whose last batch this is. Brokers expire
     /// producers every `producer.id.expiration.check.interval.ms`, and when they rebuild a log's state.
     fn may_have_expired(&self, log: usize, host: HostId, model: &Model) -> bool {
-        let expires_at_ms =
-            self.max_timestamp.saturating_add(model.config().producer_id_expiration.as_millis() as i64);
+        let expires_at_ms = self
+            .max_timestamp
+            .saturating_add(model.config().broker().producer_id_expiration.as_millis() as i64);
         let check = model.log(log).replica(host).map(|replica| replica.producer_expiry);
         check.is_some_and(|check| check.event > self.event && check.clock_ms >= expires_at_ms)
     }

@@ -151,11 +151,10 @@ impl Coverage {
             EventData::World(WorldEvent::Stopped { kind }) if kind.is_controlled_shutdown() => {
                 self.shutdowns += 1
             }
-            EventData::World(WorldEvent::FaultFired { kind, .. })
-                if matches!(kind, FaultType::Partition | FaultType::PartitionSites) =>
-            {
-                self.partitions += 1
-            }
+            EventData::World(WorldEvent::FaultFired {
+                kind: FaultType::Partition | FaultType::PartitionSites,
+                ..
+            }) => self.partitions += 1,
             _ => {}
         }
         self.partition(step, model);

@@ -79,7 +79,7 @@ impl Remedies<'_> {
         let waits_for_follower =
             needs_isr && rest >= NOTABLE && waits.time_until_first_commit(partition, last) > rest * 3 / 4;
         let in_producer = match self.lowest_quota(&producers, from) {
-            _ if unconnected.is_some() && !rest.is_zero() => unconnected.map(|list| RootCause::from(list)),
+            _ if unconnected.is_some() && !rest.is_zero() => unconnected.map(RootCause::from),
             _ if paused > rest / 2 => Some(RootCause::ProducerPaused),
             _ if dropped.is_some() => dropped,
             Some(quota) => main_cause(&times, to - from).is_none().then_some(quota),

@@ -48,6 +48,8 @@ pub(super) fn suggestion(cause: &MirrorCause) -> Option<&'static str> {
             OtherCluster { has_moved: false, .. } => Some("a failover of the groups too"),
             OtherCluster { .. } => Some("a [[mirror]] from that site, and a failover to the cluster with the smallest lag"),
             SharedTopic(_) => Some("a planned failover, or the default replication.policy.class"),
+            RenamedCopy(_) => Some("IdentityReplicationPolicy, which keeps the names of topics"),
+            CopiedByReplacedTask => Some("deleting only what MirrorMaker has copied"),
             StaleOffset(_) => Some("a new topic name, or resetting the group's offsets"),
             SourceDeleted => Some("a retention that outlasts any outage of MirrorMaker, and deleting only what it has copied"),
             SourceRewritten { is_recreated: true } => Some("a new topic name, or resetting the connector's offsets"),

@@ -17,9 +17,9 @@ use checks::causes::sequence_reset::ResetTrigger;
 use checks::causes::shares::{FailedAttempts, ShareCause};
 use checks::causes::topic_replaced::{Carryover, ReplacedTopic};
 use plan::history::STAYS_PAUSED;
-use plan::trace::MigrationBreakdown;
 use plan::{ClientNames, ClientRole, MetadataQuorum};
 use state::PermanentOutage;
+use state::cluster::MigrationBreakdown;
 use streams::reference::DifferenceCause;
 
 const CHANGE_LATER: &str = "postponing the config change until the ISR has recovered";

@@ -609,7 +609,7 @@ mod tests {
         assert!(sent(&cluster).is_empty());
         assert!((3..=5).contains(&load.gauge.refused()), "{}", load.gauge.refused());
         let history_len = |event: &HistoryEvent| match event {
-            HistoryEvent::Refused { error, setting, .. } => Some((error.clone(), setting.clone())),
+            HistoryEvent::Refused { error, setting, .. } => Some((*error, setting.clone())),
             _ => None,
         };
         let history_len: Vec<_> = cluster.history.iter().filter_map(history_len).collect();

@@ -17,7 +17,9 @@ mod share;
 mod tiered;
 
 pub use blocked::Blocked;
-pub use event::{CoordinatorError, EventData, HostFailure, HostState, RequestPart, StopKind, TraceEvent, WorldEvent};
+pub use event::{
+    CoordinatorError, EventData, HostFailure, HostState, RequestPart, StopKind, TraceEvent, WorldEvent,
+};
 pub use fingerprint::{Checkpoint, Fingerprint};
 pub use migration::MigrationStep;
 pub use scenarios::model::CrashMode;

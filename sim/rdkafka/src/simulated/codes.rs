@@ -4,7 +4,6 @@
 use broker::io::Effect;
 use broker::wire::ClientError;
 use engine::world::Outputs;
-use plan::history::{error_codes, error_name};
 
 macro_rules! codes {
     ($($name:ident = $code:literal,)+) => {

@@ -43,7 +43,9 @@ impl ClusterSet {
 
 /// Returns the hosts that an event of the network names.
 fn peers(data: &EventData) -> impl Iterator<Item = HostId> {
-    use WorldEvent::{DroppedConnectionUsed, ErrorInjected, InitProducerIdArrived, MessageDropped, MessageHeld};
+    use WorldEvent::{
+        DroppedConnectionUsed, ErrorInjected, InitProducerIdArrived, MessageDropped, MessageHeld,
+    };
     let (one, other) = match data {
         EventData::World(MessageHeld { from, to, .. } | MessageDropped { from, to, .. }) => {
             (Some(from), Some(to))

@@ -405,6 +405,16 @@ impl Cluster {
         self.hosts[host.0 as usize].incarnation.is_some()
     }
 
+    /// Returns whether a cluster in ZooKeeper mode has lost every broker that has ever run.
+    pub fn has_no_broker_left(&self, is_out_of_service: impl Fn(HostId) -> bool) -> bool {
+        let hosts = self.nodes().map(|(_, host)| host);
+        let mut brokers =
+            hosts.filter(|host| self.is_zookeeper_broker(*host) && self.has_booted(*host)).peekable();
+        self.is_zookeeper_mode()
+            && brokers.peek().is_some()
+            && brokers.all(|host| is_out_of_service(host) && self.state(host) != HostState::Up)
+    }
+
     /// Returns the current or last incarnation of a machine, counting from 0.
     pub fn incarnation(&self, host: HostId) -> u32 {
         self.hosts[host.0 as usize].incarnation.unwrap_or(0)

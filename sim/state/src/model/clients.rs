@@ -62,8 +62,8 @@ pub struct Client {
     pub is_in_round: bool,
     /// The longest round of a stream thread since its last commit.
     longest_round: Duration,
-    /// When a stream thread last lost the work of a long round, and how long that round took.
-    lost_round: (Instant, Duration),
+    /// When a long poll was last processed, or a stream thread lost the work of a long round, and how long that took.
+    long_poll: (Instant, Duration),
     /// Whether this incarnation of a stream thread has begun to work. It waits for the instance's global tables.
     pub is_thread_started: bool,
     /// How many of this process's consumer and producer know brokers beyond `bootstrap.servers`.
@@ -117,11 +117,17 @@ pub struct DeletedReads {
 }
 
 impl Client {
-    /// Returns the time of the last poll's processing. A stream thread that has lost the work of a round reaches the same
-    /// records again through shorter rounds, so the lost one counts for twice its length.
+    /// Returns the time of the last poll's processing. A member that has lost the work of a long poll reaches the same
+    /// records again through shorter polls, so the long one counts for twice its length.
     fn repeated_processing_time(&self, now: Instant) -> Duration {
-        let (lost_at, lost) = self.lost_round;
-        self.processing_time.max(if now - lost_at < lost * 2 { lost } else { Duration::ZERO })
+        let (ended_at, took) = self.long_poll;
+        self.processing_time.max(if now - ended_at < took * 2 { took } else { Duration::ZERO })
+    }
+
+    fn note_long_poll(&mut self, now: Instant, took: Duration) {
+        if took > self.repeated_processing_time(now) / 2 {
+            self.long_poll = (now, took);
+        }
     }
 
     /// Returns whether a fault has answered a request with this error at or after a time.
@@ -392,14 +398,16 @@ impl Model {
             }
             HistoryEvent::Stream(StreamEvent::Closed { is_clean, .. }) => {
                 let round = std::mem::take(&mut client.longest_round);
-                if !is_clean && round > client.repeated_processing_time(event.at) / 2 {
-                    client.lost_round = (event.at, round);
+                if !is_clean {
+                    client.note_long_poll(event.at, round);
                 }
             }
             HistoryEvent::Derived { .. } => {
+                client.note_long_poll(event.at, event.at - client.polled_at);
                 client.processing_time = client.processing_time.max(event.at - client.polled_at)
             }
             HistoryEvent::Processed { .. } => {
+                client.note_long_poll(event.at, event.at - client.polled_at);
                 (client.processing_time, client.is_processing) = (event.at - client.polled_at, false)
             }
             HistoryEvent::Polled { partition, records } => {

@@ -75,8 +75,7 @@ impl Model {
                 );
                 let elapsed = self.elapsed_on(host, last);
                 // A check before its interval has passed explains nothing.
-                if self.config.settings.nodes.iter().any(|node| node.producer_id_expiration_check <= elapsed)
-                {
+                if self.config.nodes().any(|node| node.producer_id_expiration_check <= elapsed) {
                     self.on_producer_expiry(event, index, host);
                 }
             }

@@ -99,9 +99,7 @@ impl Model {
     /// Returns whether all brokers in ZooKeeper mode are gone for good. With no controller, the znodes keep
     /// their last leaders.
     pub fn has_no_broker_left(&self) -> bool {
-        let is_gone = |(_, host)| self.out_of_service.contains_key(&host) && !self.is_running(host);
-        let mut brokers = self.cluster.nodes().filter(|(_, host)| self.cluster.is_zookeeper_broker(*host));
-        self.cluster.is_zookeeper_mode() && brokers.all(is_gone)
+        self.cluster.has_no_broker_left(|host| self.out_of_service.contains_key(&host))
     }
 
     /// Returns whether at least half of the ZooKeeper servers are out of service.

@@ -68,8 +68,9 @@ impl ClusterState {
         self.is_out_of_service(host) && self.cluster.state(host) != HostState::Up
     }
 
-    fn has_no_broker(&self) -> bool {
-        self.cluster.nodes().all(|(_, host)| self.is_gone(host))
+    /// See [`Cluster::has_no_broker_left`](crate::cluster::Cluster::has_no_broker_left).
+    pub fn has_no_broker_left(&self) -> bool {
+        self.cluster.has_no_broker_left(|host| self.is_out_of_service(host))
     }
 
     /// Returns whether the ISR of a partition cannot change, so that an operator may wait for it in vain.
@@ -96,11 +97,12 @@ impl ClusterState {
             return true;
         }
         // The ZooKeeper controller completes a reassignment in several writes after the last ISR change.
-        if self.cluster.is_zookeeper_mode() && is_completing_reassignment(state) && !self.has_no_broker() {
+        if self.cluster.is_zookeeper_mode() && is_completing_reassignment(state) && !self.has_no_broker_left()
+        {
             return false;
         }
         // Without any broker there is no ZooKeeper controller, which would remove the leader.
-        if state.leader.is_none() || self.cluster.is_zookeeper_mode() && self.has_no_broker() {
+        if state.leader.is_none() || self.has_no_broker_left() {
             return self.blocked[0].unreadable.contains(partition);
         }
         let lost = || self.out_of_service.iter().filter_map(|host| self.node_of(*host));

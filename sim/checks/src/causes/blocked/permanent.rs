@@ -137,7 +137,11 @@ pub fn host_blocks(known: &[Blocking], model: &Model) -> Vec<Blocking> {
         let writers = config.producers.iter().filter(|one| spec.members.contains(&one.host));
         let mut ids = writers.filter_map(|one| one.transactional_id.as_ref());
         let (offsets, transactions) = config.outline.internal_replication;
-        let brokers = model.cluster().nodes().filter(|(node, _)| model.is_serving(*node)).count() as i32;
+        let brokers = model
+            .cluster()
+            .nodes()
+            .filter(|(node, _)| model.is_serving(*node) && !model.is_node_out_of_service(*node))
+            .count() as i32;
         if brokers < offsets && model.offsets_log(name).is_none()
             || brokers < transactions
                 && ids.any(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id).is_none())

@@ -106,10 +106,9 @@ impl Behaviour for LossReason {
         source: "KIP-966, `unclean.leader.election.enable`",
     }];
 
-    const LIMITS: &[&str] = &[
-        "**Lost transaction state** covers all records and commits of that producer until two further \
-        transactions have committed.",
-    ];
+    const LIMITS: &[&str] =
+        &["**Lost transaction state** covers all records and commits of that producer until two further \
+        transactions have committed."];
 
     fn kind(&self) -> CauseKind {
         CauseKind::CommittedSuffixLost

@@ -12,7 +12,7 @@ mod stored_state;
 
 use broker::trace::Observation;
 use plan::history::{HistoryEvent, ShareMemberEvent};
-use plan::trace::EventData;
+use plan::trace::{EventData, WorldEvent};
 use reports::model::CauseKind;
 use state::{EndOfRun, Model, ShareKey};
 

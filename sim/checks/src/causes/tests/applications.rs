@@ -307,7 +307,7 @@ fn an_exit_explains_the_abort_only_of_the_transaction_that_it_leaves_open() {
 #[test]
 fn an_expired_transactional_id_explains_an_abort_only_after_an_idle_period() {
     let finding = |idle_ms| {
-let config = transactional_config().with_node_setting("transactional.id.expiration.ms", "10000");
+        let mut config = transactional_config().with_node_setting("transactional.id.expiration.ms", "10000");
         config.has_steady_network = true;
         let mut trace = TraceBuilder::started(config);
         trace.wait(600_000).client(PRODUCER, HistoryEvent::TransactionBegun);

@@ -8,7 +8,7 @@ use broker::trace::{Load, Observation};
 use broker::wire::{ApiKey, ErrorCode};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
-use plan::trace::{CrashMode, EventData, RequestPart, WorldEvent};
+use plan::trace::{CrashMode, RequestPart, WorldEvent};
 use reports::model::CauseKind;
 use scenarios::model::FaultType;
 

@@ -64,10 +64,7 @@ impl Trace {
                 .insert(name.trim().to_owned(), value.trim_matches([' ', '\'']).to_owned());
         }
         let plan = Plan::build(&parsed, Seed(1)).unwrap();
-        let config_of = |own: &Plan| CheckerConfig {
-            hosts: own.hosts.iter().map(|host| host.kind.clone()).collect(),
-            ..crate::fixture::config()
-        };
+        let config_of = |own: &Plan| CheckerConfig { plan: own.clone(), ..crate::fixture::config() };
         let model =
             SiteModel::new(&plan, plan.sites.as_ref().unwrap(), plan.clusters().map(config_of).collect());
         let data = EventData::World(WorldEvent::PhaseStarted { name: "run".to_owned() });

@@ -189,7 +189,7 @@ impl Trace {
     }
 
     pub fn finding(&mut self, check: &str) -> Finding {
-        std::mem::replace(&mut self.0, TraceBuilder::new()).verdict(check)
+        std::mem::take(&mut self.0).verdict(check)
     }
 
     #[track_caller]

@@ -79,7 +79,7 @@ impl ControllerActs {
 
     /// Returns what is due for a broker's replica, and the interval of the task that does it.
     fn duty(&self, index: usize, node: NodeId, model: &Model) -> Option<(Duty, Duration)> {
-        let (log, host, brokers) = (model.log(index), model.host_of(node)?, &model.config().settings.brokers);
+        let (log, host, config) = (model.log(index), model.host_of(node)?, model.config());
         let state = log.partition.as_ref().filter(|_| log.resent_write.is_none())?;
         // StopReplica is not sent again by a later controller, nor ControlledShutdown after a few attempts.
         let was_heard = |at: &Instant| *at > self.works_from + model.round_trip() * ROUND_TRIPS;
@@ -100,10 +100,10 @@ impl ControllerActs {
         if let Some(at) = self.shutdowns.get(&host) {
             let has_asked = was_heard(at)
                 && model.is_serving(node)
-                && brokers.get(&host)?.controlled_shutdown_max_retries > 0;
+                && config.node(host)?.controlled_shutdown_max_retries > 0;
             return (has_asked && log.changed_at < *at).then_some((Duty::RemoveStopping, Duration::ZERO));
         }
-        let controller = brokers.get(&model.cluster().controller()?)?;
+        let controller = config.node(model.cluster().controller()?)?;
         let is_due = controller.auto_leader_rebalance
             && state.replicas[0] == node
             && state.leader != Some(node)
@@ -132,8 +132,8 @@ impl ControllerActs {
         let replaced = before
             .leader
             .filter(|old| state.leader.is_some_and(|new| new != *old) && state.isr.contains(old))?;
-        let is_requested = self.has_election_request
-            || config.settings.brokers.values().any(|broker| broker.auto_leader_rebalance);
+        let is_requested =
+            self.has_election_request || config.nodes().any(|broker| broker.auto_leader_rebalance);
         (!is_requested).then(|| {
             format!(
                 "leader {replaced} is replaced, expected no election with auto.leader.rebalance.enable=false"
@@ -160,8 +160,7 @@ impl ControllerActs {
 
     /// Waits for the sessions and the requests that may have been lost.
     fn interrupt(&mut self, model: &Model) {
-        let request_timeout =
-            model.config().settings.brokers.values().map(|broker| broker.request_timeout).max();
+        let request_timeout = model.config().nodes().map(|broker| broker.request_timeout).max();
         self.works_from = model.now() + model.broker_session_timeout() + request_timeout.unwrap_or_default();
     }
 

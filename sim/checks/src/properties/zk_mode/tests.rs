@@ -276,10 +276,7 @@ fn a_broker_that_fails_or_shuts_down_leaves_the_isr() {
 #[test]
 fn leaders_are_rebalanced_as_configured() {
     for (is_enabled, seconds, expected) in [(true, 290, Held), (true, 320, Violated), (false, 0, Violated)] {
-        let mut config = config();
-        for broker in config.settings.brokers.values_mut() {
-            broker.auto_leader_rebalance = is_enabled;
-        }
+        let config = config().with_node_setting("auto.leader.rebalance.enable", &is_enabled.to_string());
         let mut trace = started_with(config);
         trace.elect(Some(1), 1, &[0, 1, 2]);
         assert_eq!(trace.outcome_after_idling(seconds, "controller-acts"), expected, "{seconds}");

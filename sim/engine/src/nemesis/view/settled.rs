@@ -122,7 +122,10 @@ impl ClusterView {
             if blocked.unwritable.contains(partition) {
                 let has_no_leader =
                     blocked.stuck.contains(partition) && self.leader_replica(partition).is_none();
-                return self.is_quorum_lost() || has_no_leader || self.is_replicated(partition);
+                return self.is_quorum_lost()
+                    || self.has_no_broker_left()
+                    || has_no_leader
+                    || self.is_replicated(partition);
             }
             let led =
                 self.leader_replica(partition).filter(|replica| replica.log_end == replica.high_watermark);
