@@ -22,10 +22,10 @@ pub(super) fn add_moved_clients(
     scenario: &Scenario,
 ) -> Result<(), PlanError> {
     let (cluster, next_number) = (plans.len() - 1, next_writer(plans));
-    let obstacle = if cluster == 0 { None } else { home.why_groups_cannot_move(&plans[cluster]) };
+    let refusal = if cluster == 0 { None } else { home.why_groups_cannot_move(&plans[cluster]) };
     let mut moves_producers = cluster > 0 && sites.accepts_clients(cluster);
     let mut moves_groups = moves_producers
-        && obstacle.is_none()
+        && refusal.is_none()
         && home.share_groups.is_empty()
         && home.members.iter().all(|member| member.number().is_none());
     for fault in &scenario.faults {
@@ -43,7 +43,7 @@ pub(super) fn add_moved_clients(
         }
         moves_producers = true;
         moves_groups |= failover.clients != MovedClients::Producers;
-        if moves_groups && let Some(reason) = &obstacle {
+        if moves_groups && let Some(reason) = &refusal {
             return refuse(reason.clone());
         }
     }

@@ -165,7 +165,7 @@ impl Model {
             || self.firings.requests().any(|(_, operation)| is_set_by(operation))
     }
 
-    /// Returns whether whoever creates a topic may give it this value. Any broker may create the topic of a coordinator,
+    /// Returns whether the creator of a topic may give it this value. Any broker may create the topic of a coordinator,
     /// with its own `min.insync.replicas` (`AutoTopicCreationManager`).
     fn is_set_by_creator(&self, topic: &str, name: &str, value: Option<&str>) -> bool {
         let is_min_isr = |count: i32| name == MIN_ISR && value == Some(&count.to_string());

@@ -89,9 +89,14 @@ pub(super) struct Settings {
 
 impl Settings {
     pub(super) fn new(plan: &Plan) -> Settings {
-        let topics = initial_overrides(plan).into_iter().chain([(ANY_TOPIC.to_owned(), ConfigMap::new())]);
-        let values = topics.map(|(topic, own)| (ConfigResource::Topic(topic), own)).collect();
-        let mut settings = Settings { values, ..Settings::default() };
+        let mut settings = Settings::default();
+        for (topic, own) in
+            initial_overrides(plan).into_iter().chain([(ANY_TOPIC.to_owned(), ConfigMap::new())])
+        {
+            // Unlike a topic that appears later, these never have the configs of `ANY_TOPIC`.
+            settings.topics.insert(topic.clone(), TopicSettings::default());
+            settings.values.insert(ConfigResource::Topic(topic), own);
+        }
         settings.resolve_nodes(plan);
         settings
     }

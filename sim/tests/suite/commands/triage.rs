@@ -183,8 +183,9 @@ fn a_regression_is_kept_while_it_reproduces_a_failure() {
     prints(&["suite", "--regressions"], 1, "BROKEN");
     prints(&["suite", "--regressions", "--prune"], 0, "2 of 2");
 
-    fs::write(dir.path().join(file), text.replacen(": ", ": once upon a time ", 1)).unwrap();
-    prints(&["suite", "--regressions"], 1, "not for the reason");
+    let loss = read(&root(), "scenarios/replaced-disk.toml");
+    fs::write(dir.path().join(file), format!("tags = ['acked-writes-durable', 'weak-ack']\n{loss}")).unwrap();
+    prints(&["suite", "--regressions"], 1, "not for the cause");
 
     let fixed = text.replace("\"K01\"", "");
     fs::write(dir.path().join(file), &fixed).unwrap();

@@ -16,7 +16,7 @@ use super::exit_cause::{CommitFailure, ExitCause};
 use crate::anomaly::Subject;
 use crate::causes::blocked::BlockReason;
 use crate::causes::blocked::failed_commits::Generations;
-use crate::causes::blocked::refused_members::{Obstacle, OldSession, has_twin};
+use crate::causes::blocked::refused_members::{OldSession, RefusalReason, has_twin};
 use crate::causes::client_setting::aborts::expired_id;
 use crate::causes::deleted_by_request::has_deleted_sequence;
 use crate::causes::partial_metadata::partial_topology;
@@ -170,16 +170,16 @@ impl Exits {
         let (own, error, scope) =
             (self.clients.get_mut(&host)?, reason.client_error(), Subject::Client(host).whole());
         let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));
-        let obstacle = error.and_then(|error| context.refusals.obstacle_of(host, error.code()?, model));
+        let refusal = error.and_then(|error| context.refusals.reason_for(host, error.code()?, model));
         own.end_transaction(host, model);
-        let taint = if let Some(cause) = own.cause_of_error(host, reason, obstacle, model) {
+        let taint = if let Some(cause) = own.cause_of_error(host, reason, refusal, model) {
             Taint::caused_by(exited(error?, cause), scope, exit)
         } else if let Some((fencing, request)) = context.fencings.of_process(host)
             && error.is_some_and(is_fencing_error)
         {
             Taint::new(Cause::Blocked(BlockReason::Fenced(fencing)), scope, event.event)
                 .with_responsible([request, exit])
-        } else if let Some(Obstacle::OversizedBatch(..)) = obstacle {
+        } else if let Some(RefusalReason::OversizedBatch(..)) = refusal {
             context.refusals.oversized(host, Subject::Client(host), model)?
         } else if let Some(cause) = own.cause_of_writer(host, reason, model) {
             Taint::caused_by(cause, scope, exit)
@@ -250,7 +250,7 @@ impl Incarnation {
         &self,
         host: HostId,
         reason: &ExitReason,
-        obstacle: Option<&Obstacle>,
+        refusal: Option<&RefusalReason>,
         model: &Model,
     ) -> Option<ExitCause> {
         use ErrorCode::*;
@@ -265,7 +265,7 @@ impl Incarnation {
             _ if model.client(host).was_injected(error, self.received_since(model.now())) => {
                 ExitCause::Injected
             }
-            UnreleasedInstanceId | GroupMaxSizeReached if obstacle.is_none() => return None,
+            UnreleasedInstanceId | GroupMaxSizeReached if refusal.is_none() => return None,
             FencedInstanceId if !has_twin(host, group?, model) => return None,
             _ if group.is_some_and(|group| group.refusals.contains(&(host, error))) => {
                 ExitCause::RefusedConfig
@@ -274,7 +274,7 @@ impl Incarnation {
             ProducerFenced if self.has_abandoned_transaction => ExitCause::AbandonedTransaction,
             ProducerFenced if self.has_retried_bump(host, model) => ExitCause::RetriedBump,
             OutOfOrderSequenceNumber if self.has_explained_gap => ExitCause::SequenceGap,
-            UnknownServerError if matches!(obstacle, Some(Obstacle::FailedUpgrade)) => {
+            UnknownServerError if matches!(refusal, Some(RefusalReason::FailedUpgrade)) => {
                 ExitCause::FailedUpgrade
             }
             _ => return None,

@@ -30,7 +30,7 @@ type Members = VecMap<Arc<str>, Option<Arc<str>>>;
 
 /// What has kept a coordinator from accepting a request.
 #[derive(Debug, Clone)]
-pub enum Obstacle {
+pub enum RefusalReason {
     /// The group is full, or another member has the `group.instance.id`.
     Members,
     /// A classic group could not be upgraded.
@@ -46,9 +46,9 @@ pub struct Refusals {
     /// The committed members of each consumer or streams group.
     members: VecMap<Arc<str>, Members>,
     /// By broker and group, the last failure that is answered with `UNKNOWN_SERVER_ERROR`.
-    failures: VecMap<(HostId, Arc<str>), (Instant, Obstacle)>,
+    failures: VecMap<(HostId, Arc<str>), (Instant, RefusalReason)>,
     /// The last justified refusal of each process, until it has succeeded with such a request.
-    refused: VecMap<HostId, (CoordinatorError, Obstacle)>,
+    refused: VecMap<HostId, (CoordinatorError, RefusalReason)>,
 }
 
 impl Refusals {
@@ -58,11 +58,11 @@ impl Refusals {
         match &event.data {
             EventData::Node(Observation::GroupBatchTooLarge { group, bytes }) => {
                 let text = format!("{OFFSETS_TOPIC} rejects a batch of {bytes} bytes for group {group}");
-                let obstacle = Obstacle::OversizedBatch(*bytes, ContributingEvent::event(event, text));
-                self.failures.insert((host, group.clone()), (event.at, obstacle));
+                let refusal = RefusalReason::OversizedBatch(*bytes, ContributingEvent::event(event, text));
+                self.failures.insert((host, group.clone()), (event.at, refusal));
             }
             EventData::Node(Observation::GroupUpgradeFailed { group }) => {
-                self.failures.insert((host, group.clone()), (event.at, Obstacle::FailedUpgrade));
+                self.failures.insert((host, group.clone()), (event.at, RefusalReason::FailedUpgrade));
             }
             EventData::Node(Observation::GroupAssigned { group, .. }) => _ = self.members.remove(group),
             EventData::Node(Observation::GroupMembers { group, is_all, members, .. })
@@ -83,10 +83,10 @@ impl Refusals {
             EventData::World(WorldEvent::ErrorReceived(response)) => {
                 self.refused
                     .retain(|process, (earlier, _)| *process != host || earlier.error != response.error);
-                if let Some(obstacle) =
-                    config.group_of(host).and_then(|group| self.obstacle(group, response, model))
+                if let Some(refusal) =
+                    config.group_of(host).and_then(|group| self.refusal(group, response, model))
                 {
-                    self.refused.insert(host, (response.clone(), obstacle));
+                    self.refused.insert(host, (response.clone(), refusal));
                 }
             }
             EventData::Client(
@@ -105,7 +105,7 @@ impl Refusals {
     }
 
     /// Returns what justifies an error in the response to a member of this group.
-    fn obstacle(&self, group: &str, response: &CoordinatorError, model: &Model) -> Option<Obstacle> {
+    fn refusal(&self, group: &str, response: &CoordinatorError, model: &Model) -> Option<RefusalReason> {
         let log = model.log(model.offsets_log(group)?);
         // A coordinator decides by what it has written, which is reported only once it is committed.
         let is_unchanged = model.is_coordinator(response.broker, group)
@@ -114,8 +114,8 @@ impl Refusals {
         let members = if is_unchanged { self.members.get(group) } else { None };
         let is_justified = match response.error.code()? {
             ErrorCode::UnknownServerError => {
-                let (at, obstacle) = self.failures.get(&(response.broker, group.into()))?;
-                return (*at >= response.requested_at).then(|| obstacle.clone());
+                let (at, refusal) = self.failures.get(&(response.broker, group.into()))?;
+                return (*at >= response.requested_at).then(|| refusal.clone());
             }
             ErrorCode::GroupMaxSizeReached => {
                 members.is_none_or(|all| all.len() >= model.config().groups[group].max_size)
@@ -125,21 +125,20 @@ impl Refusals {
             }
             _ => false,
         };
-        is_justified.then_some(Obstacle::Members)
+        is_justified.then_some(RefusalReason::Members)
     }
 
     /// Returns what has justified this error, if the current process of a member has received it.
-    pub fn obstacle_of(&self, host: HostId, error: ErrorCode, model: &Model) -> Option<&Obstacle> {
-        let (response, obstacle) = self.refused.get(&model.config().process_of(host))?;
-        (response.error == error && response.requested_at >= model.client(host).started_at)
-            .then_some(obstacle)
+    pub fn reason_for(&self, host: HostId, error: ErrorCode, model: &Model) -> Option<&RefusalReason> {
+        let (response, refusal) = self.refused.get(&model.config().process_of(host))?;
+        (response.error == error && response.requested_at >= model.client(host).started_at).then_some(refusal)
     }
 
     /// Returns the cause to record for `subject` if a member's last attempt has failed at a batch that exceeds the
     /// limit which the plan and the operator have set.
     pub fn oversized(&self, host: HostId, subject: Subject, model: &Model) -> Option<Taint> {
         let (group, process) = (model.config().group_of(host)?, model.config().process_of(host));
-        let (_, Obstacle::OversizedBatch(bytes, rejection)) = self.refused.get(&process)? else {
+        let (_, RefusalReason::OversizedBatch(bytes, rejection)) = self.refused.get(&process)? else {
             return None;
         };
         let limit = model.topic_configs(OFFSETS_TOPIC).iter().map(|config| config.max_message_bytes).min()?;

@@ -144,7 +144,7 @@ fn only_a_request_that_is_handled_after_its_own_newest_fences_a_producer() {
         assert_explained(&abort(&[1, 0]), CauseKind::ClientSetting);
         assert_explained(&exit(&[1, 0], ErrorCode::ProducerFenced), CauseKind::Blocked);
         assert_violated(&exit(&[1, 0], ErrorCode::InvalidRecord));
-        // Nobody has sent request 2.
+        // No client has sent request 2.
         for handled in [&[0, 1][..], &[1], &[1, 2]] {
             assert_violated(&abort(handled));
             assert_violated(&exit(handled, ErrorCode::ProducerFenced));

@@ -32,7 +32,14 @@ struct Coordinator {
 }
 
 impl Coordinator {
-    fn new(config: CheckerConfig, topic: &str) -> Coordinator {
+    fn new(mut config: CheckerConfig, topic: &str) -> Coordinator {
+        if topic == TRANSACTION_STATE_TOPIC {
+            // Replaces the topic's own `unclean.leader.election.enable=false`.
+            config
+                .plan
+                .topics
+                .push(plan::PlannedTopic { name: topic.to_owned(), ..config.plan.topics[0].clone() });
+        }
         let log = LogId { partition: TopicPartition::new(topic, 0), topic_id: TopicId::from_u128(78) };
         let trace = TraceBuilder::started(config.with_unclean_elections());
         let mut coordinator = Coordinator { trace, log, leader: 0, ends: [0; 2], is_isolated: false };

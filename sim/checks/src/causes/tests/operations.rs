@@ -141,8 +141,8 @@ fn an_injected_error_explains_no_record_that_is_sent_later() {
     trace
         .world(PRODUCER, injected(ApiKey::Produce, error))
         .wait(1)
-        .send(values(0..1))
-        .fail(error.into(), values(0..1));
+        .send(values(1..2))
+        .fail(error.into(), values(1..2));
     assert_violated(&trace.verdict("writes-succeed"));
 }
 

@@ -103,7 +103,7 @@ fn every_permitted_reason_is_kept_and_counted() {
         assert_explained(&finding, CauseKind::SendFailed);
         assert_eq!((finding.permitted.len() as u64, finding.count), (reasons, 2 * reasons));
         for (n, loss) in finding.permitted.iter().enumerate() {
-            assert!(loss.reason.contains(&format!("then ERROR_{n} ")) && loss.records == 2, "{loss:?}");
+            assert!(loss.reason.contains(&format!("then UNKNOWN({n}) ")) && loss.records == 2, "{loss:?}");
         }
     }
 }

@@ -336,6 +336,7 @@ mod tests {
         fn a_broker_may_stay_eligible_after_the_elr_feature_is_disabled() {
             let mut trace = lossy();
             trace.register_partition(|state| state.elr = nodes(&[2]));
+            trace.feature("eligible.leader.replicas.version", 1);
             trace.feature("eligible.leader.replicas.version", 0).register(2);
             assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
         }

@@ -80,7 +80,10 @@ impl ControllerActs {
     /// Returns what is due for a broker's replica, and the interval of the task that does it.
     fn duty(&self, index: usize, node: NodeId, model: &Model) -> Option<(Duty, Duration)> {
         let (log, host, config) = (model.log(index), model.host_of(node)?, model.config());
-        let state = log.partition.as_ref().filter(|_| log.resent_write.is_none())?;
+        let state = log
+            .partition
+            .as_ref()
+            .filter(|_| log.resent_write.is_none() && model.election_block(log).is_none())?;
         // StopReplica is not sent again by a later controller, nor ControlledShutdown after a few attempts.
         let was_heard = |at: &Instant| *at > self.works_from + model.round_trip() * ROUND_TRIPS;
         if !state.replicas.contains(&node) {

@@ -265,17 +265,17 @@ fn a_broker_that_fails_or_shuts_down_leaves_the_isr() {
         [(&stopping, true, Held), (&stopping, false, Violated), (&failing, false, Violated)]
     {
         let mut trace = started();
-        trace.wait(10_000).node(2, event.clone());
+        trace.wait(30_000).node(2, event.clone());
         if leaves {
             trace.elect(Some(0), 1, &[0, 1]);
         }
-        assert_eq!(trace.outcome_after_idling(20, "controller-acts"), expected, "{event:?}");
+        assert_eq!(trace.outcome_after_idling(30, "controller-acts"), expected, "{event:?}");
     }
 }
 
 #[test]
 fn leaders_are_rebalanced_as_configured() {
-    for (is_enabled, seconds, expected) in [(true, 290, Held), (true, 320, Violated), (false, 0, Violated)] {
+    for (is_enabled, seconds, expected) in [(true, 290, Held), (true, 330, Violated), (false, 0, Violated)] {
         let config = config().with_node_setting("auto.leader.rebalance.enable", &is_enabled.to_string());
         let mut trace = started_with(config);
         trace.elect(Some(1), 1, &[0, 1, 2]);

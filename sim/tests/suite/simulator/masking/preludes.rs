@@ -97,7 +97,7 @@ pub const ALONE: &[Prelude] = &[
     of("false-duplicate", 5, &[(SendFailed, 1)], Needs::Topic),
     of("expired-offsets", 78, &[(StateExpired, 0)], Needs::Coordinator),
     of("expired-tombstones", 18, &[(StateExpired, 2)], Needs::Coordinator),
-    of("member-stays-down", 4, &[(Blocked, 5)], Needs::Coordinator),
+    of("member-stays-down", 4, &[(Blocked, 6)], Needs::Coordinator),
 ];
 
 /// The rows without a prelude.
@@ -111,10 +111,12 @@ const WITHOUT_PRELUDE: &[Row] = &[
     // These need a race inside the scenario's own share group, its migration, or its standby members.
     (StaleAuthority, 1),
     (Blocked, 1),
+    (Blocked, 4),
+    // It needs a lower message.max.bytes for the `__consumer_offsets` that the scenario uses too.
     (Blocked, 3),
     // These explain something only while a broker stays down or the object store stays slow.
-    (Blocked, 4),
-    (Blocked, 6),
+    (Blocked, 5),
+    (Blocked, 7),
 ];
 
 #[test]
