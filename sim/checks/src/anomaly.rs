@@ -420,4 +420,21 @@ impl Anomaly {
         self.evidence.extend(evidence);
         self
     }
+
+    /// Creates an anomaly at offsets of a log, whose only scope is these offsets of `subject`.
+    #[track_caller]
+    pub fn of_offsets(
+        kind: AnomalyKind,
+        subject: fn(usize) -> Subject,
+        log: usize,
+        offsets: Range<Offset>,
+        summary: String,
+    ) -> Anomaly {
+        Anomaly::new(kind, [subject(log).over(offsets.clone())], summary).at(log, offsets)
+    }
+
+    /// Reports the anomaly under a whole topic.
+    pub fn in_topic(self, topic: &str) -> Anomaly {
+        self.reported_under(TopicPartition::new(topic, crate::WHOLE_TOPIC))
+    }
 }

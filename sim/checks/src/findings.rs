@@ -70,18 +70,8 @@ impl Violation {
     /// Returns a violation that was detected at the end of the run.
     #[track_caller]
     pub fn detected_at_end(end: &EndOfRun, model: &Model, log: Option<usize>, summary: String) -> Violation {
-        Violation {
-            event: end.event,
-            at: end.at,
-            host: None,
-            partition: log.map(|log| model.log(log).id.partition.clone()),
-            offsets: None,
-            group: None,
-            is_about_stored_offset: false,
-            rule: Location::caller(),
-            summary,
-            steps: model.evidence(log, Self::MAX_EVIDENCE_STEPS),
-        }
+        let steps = model.evidence(log, Self::MAX_EVIDENCE_STEPS);
+        Violation { steps, ..Violation::detected_at(&end.as_event(), model, log, summary) }
     }
 
     /// Sets the consumer group concerned.
@@ -219,6 +209,39 @@ impl Findings {
         if count > 0 {
             *self.skipped.entry(reason).or_default() += count;
         }
+    }
+
+    /// Records a violation that this event shows, with the recent history of `log` as evidence.
+    #[track_caller]
+    pub fn report(&mut self, event: &TraceEvent, model: &Model, log: Option<usize>, summary: String) {
+        self.violation(Violation::detected_at(event, model, log, summary));
+    }
+
+    /// Like [`Findings::report`], for a violation that concerns a group.
+    #[track_caller]
+    pub fn report_in_group(
+        &mut self,
+        event: &TraceEvent,
+        model: &Model,
+        log: Option<usize>,
+        summary: String,
+        group: &str,
+    ) {
+        self.violation(Violation::detected_at(event, model, log, summary).in_group(group));
+    }
+
+    /// Like [`Findings::report`], for a violation that concerns these offsets.
+    #[track_caller]
+    pub fn report_offsets(
+        &mut self,
+        event: &TraceEvent,
+        model: &Model,
+        log: Option<usize>,
+        summary: String,
+        offsets: Range<Offset>,
+    ) {
+        let violation = Violation::detected_at(event, model, log, summary);
+        self.violation(violation.with_offsets(offsets.start, offsets.end));
     }
 }
 

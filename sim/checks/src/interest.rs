@@ -73,8 +73,17 @@ impl Interest {
     pub const NOTHING: Interest = Interest(0);
     /// The set of all event kinds.
     pub const ALL: Interest = Interest(u64::MAX);
-    /// No event.
-    pub const NONE: Interest = Interest(0);
+    /// A host started, stopped, was paused or resumed.
+    pub const HOST_STATE: Interest = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED);
+    /// A broker became the leader or a follower of a partition.
+    pub const REPLICA_ROLE: Interest = Interest::BECAME_LEADER.and(Interest::BECAME_FOLLOWER);
+    /// A leader proposed an ISR, or learned that one is committed.
+    pub const LEADER_ISR: Interest = Interest::ISR_PROPOSED.and(Interest::ISR_COMMITTED);
+    /// A consumer received records, a position or an end offset.
+    pub const READS: Interest = Interest::POLLED.and(Interest::POSITIONED);
+    /// A partition got a batch, or a log was truncated, opened, created or deleted.
+    pub const LOG_CONTENT: Interest =
+        Interest::PARTITION_APPENDED.and(Interest::TRUNCATED).and(Interest::LOG_OPENED);
     /// Any replica of a partition appended a batch.
     pub const PARTITION_APPENDED: Interest = Interest::LEADER_APPENDED.and(Interest::FOLLOWER_APPENDED);
     /// A batch was appended to any log.

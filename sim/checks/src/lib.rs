@@ -19,8 +19,7 @@
 //! | `anomaly.rs` | what a check reports when some behaviour of Kafka might explain it |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations and permitted losses |
-//! | `measure/` | [`Measurements`]: availability, and the progress of readers; [`Coverage`]: counters for `reach` |
-//! | `dense_map.rs` | a map from offsets to records, at eight bytes per entry |
+//! | `measure/` | [`Measurements`]: availability, and the progress of readers |
 //! | `fixture.rs` | `TraceBuilder`: hand-written traces for tests |
 //!
 //! # Example
@@ -30,7 +29,7 @@
 //!
 //! ```
 //! use broker::trace::Observation::Truncated;
-//! use kafkasim_checks::{Check, Findings, Interest, Violation};
+//! use kafkasim_checks::{Check, Findings, Interest};
 //! use state::{Model, Step};
 //! use plan::trace::{EventData, TraceEvent};
 //!
@@ -46,7 +45,7 @@
 //!         findings.count_comparison(1);
 //!         if to > from {
 //!             let summary = format!("{log} is truncated to offset {to}, expected at most {from}");
-//!             findings.violation(Violation::detected_at(event, model, step.log, summary));
+//!             findings.report(event, model, step.log, summary);
 //!         }
 //!     }
 //! }
@@ -58,7 +57,6 @@ pub mod anomaly;
 mod catalogue;
 pub mod causes;
 mod checker;
-mod dense_map;
 mod findings;
 pub mod fixture;
 mod interest;
@@ -73,10 +71,11 @@ pub use causes::{Cause, CauseRow};
 pub use checker::{Check, CheckResults, Checker};
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
-pub use measure::{Coverage, Measurements};
+pub use measure::Measurements;
 pub use properties::limits::WithinLimits;
 pub use reports::model::CheckResult;
 pub use scenarios::model::Level;
+pub use state::Coverage;
 
 #[cfg(test)]
 mod tests {

@@ -37,53 +37,25 @@ impl ExplainedAnomalies {
     pub fn classify(&mut self, findings: &mut Findings, event: &TraceEvent, model: &Model, taints: &Taints) {
         for anomaly in std::mem::take(&mut findings.anomalies) {
             let explanation = taints.explain(&anomaly, event.event);
-            match (anomaly.record_count, anomaly.log) {
-                (RecordCount::Readable { is_read_committed }, Some(log)) => {
-                    let count = |range: &Range<i64>| {
-                        model.log(log).readable_between(range.start, range.end, is_read_committed)
-                    };
-                    for part in explanation.parts.iter().filter(|part| count(&part.range) > 0) {
-                        self.add(&anomaly, part, (count(&part.range), Some(&part.range)), event, model);
-                    }
-                    for range in explanation.unexplained.iter().filter(|range| count(range) > 0) {
-                        findings.violation_with_count(
-                            count(range),
-                            violation(&anomaly, Some(range), event, model),
-                        );
-                    }
+            if let Some(count) = anomaly.fixed_count() {
+                let offsets = anomaly.offsets.as_ref();
+                match explanation.parts.first().filter(|_| explanation.unexplained.is_empty()) {
+                    Some(part) => self.add(&anomaly, part, (count, offsets), event, model),
+                    None if findings.violations.len() >= Findings::MAX_VIOLATIONS => findings.count += count,
+                    None => findings
+                        .violation_with_count(count.max(1), violation(&anomaly, offsets, event, model)),
                 }
-                (RecordCount::Each, _) => {
-                    let shift = anomaly
-                        .offsets
-                        .as_ref()
-                        .map_or(0, |offsets| offsets.start - anomaly.scopes[0].range.start);
-                    let records = |range: &Range<i64>| {
-                        ((range.end - range.start) as u64, range.start + shift..range.end + shift)
-                    };
-                    for (part, (count, offsets)) in
-                        explanation.parts.iter().map(|part| (part, records(&part.range)))
-                    {
-                        self.add(&anomaly, part, (count, Some(&offsets)), event, model);
-                    }
-                    for (count, offsets) in explanation.unexplained.iter().map(records) {
-                        findings
-                            .violation_with_count(count, violation(&anomaly, Some(&offsets), event, model));
-                    }
+                continue;
+            }
+            for part in &explanation.parts {
+                if let Some((count, offsets)) = anomaly.records_in(&part.range, model) {
+                    self.add(&anomaly, part, (count, Some(&offsets)), event, model);
                 }
-                (size, _) => {
-                    let (count, offsets) = (
-                        if let RecordCount::Fixed(count) = size { count } else { 1 },
-                        anomaly.offsets.as_ref(),
-                    );
-                    match explanation.parts.first().filter(|_| explanation.unexplained.is_empty()) {
-                        Some(part) => self.add(&anomaly, part, (count, offsets), event, model),
-                        None if findings.violations.len() >= Findings::MAX_VIOLATIONS => {
-                            findings.count += count
-                        }
-                        None => findings
-                            .violation_with_count(count.max(1), violation(&anomaly, offsets, event, model)),
-                    }
-                }
+            }
+            for (count, offsets) in
+                explanation.unexplained.iter().filter_map(|range| anomaly.records_in(range, model))
+            {
+                findings.violation_with_count(count, violation(&anomaly, Some(&offsets), event, model));
             }
         }
     }
@@ -206,4 +178,25 @@ fn violation(
     violation.steps.extend(evidence);
     sort_by_key(&mut violation.steps, |step| (step.event, step.at));
     violation
+}
+
+impl Anomaly {
+    /// Returns the number of records of an anomaly that is explained either as a whole or not at all.
+    fn fixed_count(&self) -> Option<u64> {
+        match self.record_count {
+            RecordCount::Fixed(count) => Some(count),
+            RecordCount::Readable { .. } if self.log.is_none() => Some(1),
+            _ => None,
+        }
+    }
+
+    /// Returns the number and the offsets of the records in a part of the first scope, unless none is readable.
+    fn records_in(&self, part: &Range<i64>, model: &Model) -> Option<(u64, Range<i64>)> {
+        if let RecordCount::Readable { is_read_committed } = self.record_count {
+            let count = model.log(self.log?).readable_between(part.start, part.end, is_read_committed);
+            return (count > 0).then(|| (count, part.clone()));
+        }
+        let shift = self.offsets.as_ref().map_or(0, |offsets| offsets.start - self.scopes[0].range.start);
+        Some(((part.end - part.start) as u64, part.start + shift..part.end + shift))
+    }
 }

@@ -1,15 +1,18 @@
 //! The entry point of the crate: follows a checker, and completes its results.
 
+use broker::ids::{LeaderEpoch, TopicPartition};
+use broker::time::Instant;
 use checks::causes::Observed;
 use checks::measure::readers::{Reader, Stalled};
-use checks::measure::{Meter, MeterObserver, changed_log, mirrors};
+use checks::measure::{Meter, MeterObserver, changed_log};
 use checks::{CheckResults, Checker, Measurements, PermittedLoss};
 use reports::model::WITHIN_LIMITS;
 use reports::time::seconds;
 use state::{EndOfRun, Model};
 
-use crate::measure::{groups, recreated, shares, streams, tiered};
+use crate::measure::{failovers, groups, mirrors, recreated, replication, shares, streams, tiered};
 use crate::notices::{applications, brokers, metadata_loss, migration};
+use crate::remedies::host_failures::HostFailures;
 use crate::remedies::partition_waits::PartitionWaits;
 use crate::remedies::{Remedies, exits};
 use crate::waits::WaitReasons;
@@ -41,6 +44,8 @@ impl Diagnosis {
 /// Diagnoses one run. Pass it to [`Checker::observe`] with every event, and finish it after the checker.
 #[derive(Debug, Default)]
 pub struct Diagnoser {
+    failovers: failovers::FailoverMeter,
+    replication: replication::ReplicationMeter,
     groups: groups::GroupMeter,
     shares: shares::ShareMeter,
     tiered: tiered::TieredMeter,
@@ -50,11 +55,14 @@ pub struct Diagnoser {
     migration_notices: migration::MigrationNotices,
     wait_reasons: WaitReasons,
     partition_waits: PartitionWaits,
+    host_failures: HostFailures,
 }
 
 impl MeterObserver for Diagnoser {
     fn observe(&mut self, observed: Observed<'_>, meter: &Meter) {
         let Observed { event, step, model } = observed;
+        self.failovers.observe(observed, meter);
+        self.replication.observe(observed);
         self.groups.observe(event, step.is_new_metadata, model);
         self.shares.observe(event, &meter.commit_times, model);
         self.streams.observe(event, model);
@@ -64,10 +72,25 @@ impl MeterObserver for Diagnoser {
         self.migration_notices.observe(event, model);
         self.wait_reasons.observe(observed, meter);
         self.partition_waits.observe(observed);
+        self.host_failures.observe(observed);
         if let Some((log, Some(from))) = changed_log(observed) {
             self.groups.on_records_lost(&model.log(log).id.partition, from);
             self.wait_reasons.on_records_lost(log, from);
         }
+    }
+
+    fn on_write(
+        &mut self,
+        partition: &TopicPartition,
+        epoch: LeaderEpoch,
+        since: Option<Instant>,
+        now: Instant,
+    ) {
+        self.failovers.on_write(partition, epoch, since, now);
+    }
+
+    fn on_read(&mut self, partition: &TopicPartition, epoch: LeaderEpoch, now: Instant) {
+        self.failovers.on_read(partition, epoch, now);
     }
 
     fn on_stall(&mut self, reader: &Reader, stall: &Stalled, model: &Model) {
@@ -80,6 +103,7 @@ impl Diagnoser {
     pub fn finish(mut self, checker: &Checker, results: &mut CheckResults, end: &EndOfRun) -> Diagnosis {
         let (model, measured) = (checker.model(), &mut results.measurements);
         let partition_waits = std::mem::take(&mut self.partition_waits);
+        let host_failures = std::mem::take(&mut self.host_failures);
         let mut symptoms = self.add_measurements(checker, measured, end);
         if results.stopped_at.is_some() {
             measured.remove_open_waits(model.now());
@@ -88,7 +112,7 @@ impl Diagnoser {
                 None => metadata_loss::of_lost_metadata(model.now(), model.cluster()),
             });
         }
-        let chooser = Remedies::new(checker.causes(), &partition_waits, model, measured, end);
+        let chooser = Remedies::new(checker.causes(), &partition_waits, &host_failures, model, measured, end);
         let losses = results.findings.iter().flat_map(|finding| &finding.permitted);
         let remedies =
             losses.map(|loss| (loss.clone(), chooser.of_cause(&loss.cause, &loss.partition.topic))).collect();
@@ -107,6 +131,13 @@ impl Diagnoser {
         end: &EndOfRun,
     ) -> Vec<Symptom> {
         let (model, meter, mut symptoms) = (checker.model(), checker.meter(), Vec::new());
+        measured.failovers = self.failovers.finish();
+        measured.isr_changes = self.replication.isr_changes;
+        measured.truncations = self.replication.truncations;
+        measured.controller_elections = self.replication.controller_elections;
+        if let (Some(sites), Some(mirroring)) = (&end.sites, &mut measured.mirroring) {
+            mirrors::add_details(sites, mirroring);
+        }
         measured.streams = self.streams.finish(end, model);
         measured.share_groups = self.shares.finish(model);
         measured.tiered_topics = self.tiered.finish(model);

@@ -12,15 +12,25 @@
 //! | `firings.rs` | [`Firings`]: the faults that have fired, and their ends |
 //! | [`ledger`] | the outcome of every record, and what each reader has processed |
 //! | `end_of_run.rs` | [`EndOfRun`]: how the run ended, and the final logs |
+//! | `partitions.rs` | queries on the committed state of a partition |
+//! | [`commit_times`] | when each record was committed |
+//! | `coverage.rs` | [`Coverage`]: counters for `reach` |
+//! | [`dense_map`] | a map from offsets to records, at eight bytes per entry |
+//! | `pull_tracker.rs` | [`PullTracker`]: what the client of pull queries has received |
 //! | [`ranges`] | sets and maps of offsets, stored as ranges |
 
 pub mod cluster;
+pub mod commit_times;
 mod config;
+mod coverage;
+pub mod dense_map;
 mod end_of_run;
 mod firings;
 pub mod ledger;
 mod model;
 pub mod outline;
+mod partitions;
+mod pull_tracker;
 pub mod ranges;
 pub mod run_state;
 mod stream_spec;
@@ -28,9 +38,12 @@ mod stream_spec;
 pub use config::{
     CheckerConfig, ConsumerSpec, GroupSpec, NotIdempotent, PoisonSpec, ProducerSpec, SendLimits,
 };
+pub use coverage::Coverage;
 pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord};
 pub use firings::{Firing, Firings};
 pub use model::sites::{FinalCluster, SiteModel};
 pub use model::*;
 pub use outline::PlanOutline;
+pub use partitions::{candidates, effective_min_isr, node_ids};
+pub use pull_tracker::PullTracker;
 pub use stream_spec::{StreamContents, StreamSpec};

@@ -16,7 +16,10 @@ pub trait Behaviour: PartialEq {
     const LIMITS: &[&str] = &[];
 
     /// Returns the name under which reports and scenarios know it.
-    fn kind(&self) -> CauseKind;
+    /// A type whose situations have several kinds must override this.
+    fn kind(&self) -> CauseKind {
+        Self::SITUATIONS[0].kind
+    }
 
     /// Returns the kinds of anomaly that it can produce.
     fn explains(&self) -> Explains;

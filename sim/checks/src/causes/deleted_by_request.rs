@@ -187,10 +187,6 @@ impl Behaviour for DeletionTarget {
         },
     ];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::DeletedByRequest
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         &[

@@ -5,7 +5,7 @@ use reports::model::{Anomaly as Harm, CauseKind};
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::Explains;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// A batch was damaged in a closed segment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -20,10 +20,6 @@ impl Behaviour for DamagedBatch {
         explains: "The damaged batch, which Kafka would serve",
         source: "`LogLoader`",
     }];
-
-    fn kind(&self) -> CauseKind {
-        CauseKind::DiskDamaged
-    }
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
@@ -44,9 +40,8 @@ impl Detector for DamagedBatch {
             let Some(log) = model.index_of(log) else { return };
             let scope = Subject::Log(log).over(batch.base_offset..batch.last_offset + 1);
             let fault = event.host.and_then(|host| model.fault_at(host, u64::MAX));
-            taints.add_for_current_event(
-                Taint::new(Cause::DiskDamaged(DamagedBatch), scope, event.event).with_responsible(fault),
-            );
+            taints
+                .add_for_current_event(Taint::new(DamagedBatch, scope, event.event).with_responsible(fault));
         }
     }
 }

@@ -54,11 +54,7 @@ impl Detector for ExternalClients {
         for ((log, id), progress) in &external.reads.groups {
             for (offsets, jump) in &progress.jumps {
                 let scope = Subject::Reads(*log, Reader::Group(id.clone())).over(offsets.clone());
-                taints.add(Taint::caused_by(
-                    Cause::ClientSetting(ClientSetting::PositionMoved),
-                    scope,
-                    jump.clone(),
-                ));
+                taints.add(Taint::caused_by(ClientSetting::PositionMoved, scope, jump.clone()));
             }
         }
         for (_, reads) in

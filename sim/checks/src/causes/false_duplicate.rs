@@ -8,7 +8,7 @@ use reports::model::CauseKind;
 use state::ContributingEvent;
 
 use super::behaviour::{Explains, LOST};
-use super::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use super::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
 use crate::anomaly::{AnomalyKind, Subject};
 
 /// A batch that no broker has received was reported as a duplicate.
@@ -24,10 +24,6 @@ impl Behaviour for FalseDuplicate {
         explains: "Lost records",
         source: "`Sender.completeBatch`",
     }];
-
-    fn kind(&self) -> CauseKind {
-        CauseKind::SendFailed
-    }
 
     fn explains(&self) -> Explains {
         &[&[(AnomalyKind::Lost, LOST)]]
@@ -58,11 +54,7 @@ impl Detector for FalseDuplicates {
                 };
                 for value in values {
                     let scope = Subject::Records(None).at(value.0 as i64);
-                    taints.add(Taint::caused_by(
-                        Cause::FalseDuplicate(FalseDuplicate),
-                        scope,
-                        response.clone(),
-                    ));
+                    taints.add(Taint::caused_by(FalseDuplicate, scope, response.clone()));
                 }
             }
             _ => {}

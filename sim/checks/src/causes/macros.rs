@@ -7,6 +7,12 @@ macro_rules! causes {
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum Cause { $($variant($details),)+ }
 
+        $(impl From<$details> for Cause {
+            fn from(details: $details) -> Cause {
+                Cause::$variant(details)
+            }
+        })+
+
         impl Cause {
             /// Returns every situation in which a cause occurs, in the order of [`CauseKind::ALL`].
             pub fn situations() -> Vec<CauseRow> {

@@ -29,10 +29,6 @@ impl Behaviour for ReplacedDisks {
         source: "KIP-853",
     }];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::MetadataLost
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         &[&[(Lost, LOST), (Incomplete, None)]]
@@ -93,10 +89,6 @@ impl Behaviour for MigrationBreakdown {
         explains: "The breakdown",
         source: "KIP-866, KAFKA-17146",
     }];
-
-    fn kind(&self) -> CauseKind {
-        CauseKind::MetadataLost
-    }
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;

@@ -25,10 +25,6 @@ impl Behaviour for ClearedElr {
         source: "KIP-966",
     }];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::NoEligibleLeader
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         &[&[(Lost, LOST), (OutputNotDelivered, None)], NO_PROGRESS]

@@ -38,7 +38,7 @@ impl Detector for OffsetResets {
     fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
         let Observed { event, model, .. } = observed;
         let taint = |request: &GroupRequest, scope: Scope| {
-            Taint::new(request.into(), scope, event.event).with_responsible([request.responsible.clone()])
+            Taint::new(request, scope, event.event).with_responsible([request.responsible.clone()])
         };
         let earlier = 0..event.event as i64;
         for moved in model.offset_moves().iter().rev().take_while(|one| one.event == event.event) {
@@ -115,10 +115,6 @@ impl Behaviour for ResetGroup {
         explains: "Unread records, duplicated output; after a deletion, missing commits",
         source: "KIP-122, KIP-229",
     }];
-
-    fn kind(&self) -> CauseKind {
-        CauseKind::OffsetsReset
-    }
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;

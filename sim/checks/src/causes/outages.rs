@@ -10,12 +10,12 @@ use broker::trace::{Observation, PartitionSnapshot};
 use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 use plan::history::HistoryEvent;
-use plan::trace::{CrashMode, EventData, StopKind, WorldEvent};
+use plan::trace::{EventData, StopKind, WorldEvent};
 use plan::{HostId, MetadataQuorum};
 use reports::model::OutageCause;
 use scenarios::model::{DiskMode, FaultAction, FaultType};
 use state::outline::Traffic;
-use state::{ElectionBlock, Firing, LogModel, Model};
+use state::{ElectionBlock, Firing, LogModel, Model, effective_min_isr};
 
 use crate::causes::Observed;
 use crate::causes::blocked::bootstrap::BootstrapWaits;
@@ -164,35 +164,20 @@ pub struct Outages {
     /// The nodes that did not serve requests when a host or a fault last changed. It is `None` if something else
     /// may stop writes too: a network or disk fault, or a lost quorum. Most partitions need no further evaluation.
     absent_nodes: Option<Vec<NodeId>>,
-    /// The time at which each log directory failed, and the logs that it had.
-    failed_log_dirs: Vec<(Instant, Vec<usize>)>,
     /// Why brokers in ZooKeeper mode wait for changes of the KRaft quorum, if they do.
     write_behind: Option<WriteBehind>,
     /// Each change of a leader, with its log.
     elections: Vec<(usize, Instant)>,
     /// Those of them that replaced a running leader whose ZooKeeper session had expired.
     pub zombie_elections: Vec<(usize, Instant)>,
-    /// The pauses of each client: their start, and their end if they have ended.
-    pauses: VecMap<HostId, Vec<(Instant, Option<Instant>)>>,
+    has_failed_log_dir: bool,
     pub bootstrap_waits: BootstrapWaits,
     /// By log and follower, the rate of the throttle that has delayed it since it left the ISR.
     throttles: VecMap<(usize, NodeId), i64>,
     /// The nodes that have run out of disk space since they last started.
     full_disks: VecSet<HostId>,
-    /// The brokers that have had an unclean shutdown or lost a log directory.
-    pub unclean_brokers: VecSet<HostId>,
-    /// The nodes that have lost a disk.
-    pub wiped_nodes: VecSet<HostId>,
-    /// The brokers that were shut down and have not been started again.
-    pub removed_brokers: VecSet<NodeId>,
-    /// Each set of brokers that were out of service or out of sync at once.
-    outage_sets: VecSet<Vec<NodeId>>,
-    /// Whether a node was ever paused, or stopped without a controlled shutdown.
-    pub has_unannounced_stop: bool,
     /// Whether a majority of the controllers ever had slow disks.
     pub had_slow_majority: bool,
-    /// Whether a majority of the voters was ever stopped.
-    pub has_lost_majority: bool,
 }
 
 impl Outages {
@@ -210,10 +195,12 @@ impl Outages {
                 self.had_slow_majority |= self.has_slow_majority(model);
                 self.update_all(model);
             }
-            (EventData::World(data), host) => self.on_world_event(data, host, model),
-            (EventData::Node(Observation::LogDirFailed { logs, .. }), Some(host)) => {
-                self.failed_log_dirs
-                    .push((model.now(), logs.iter().filter_map(|log| model.index_of(log)).collect()));
+            (EventData::World(data), Some(host)) if model.is_server(host) => {
+                self.on_server_event(data, host, model)
+            }
+            (EventData::World(_), _) => {}
+            (EventData::Node(Observation::LogDirFailed { .. }), Some(host)) => {
+                self.has_failed_log_dir = true;
                 self.on_error(host, model);
                 self.update_all(model);
             }
@@ -296,67 +283,10 @@ impl Outages {
         self.elections.iter().filter(move |(own, _)| *own == log).map(|(_, at)| *at)
     }
 
-    /// Returns the cause of an outage that began when a replicated log of its topic went offline on one broker, and
-    /// lasted for about `replica.lag.time.max.ms`. The other partitions wait behind that log's requests.
-    pub fn offline_follower(
-        &self,
-        topic: &str,
-        (from, to): (Instant, Instant),
-        model: &Model,
-    ) -> Option<RootCause> {
-        let lag = model.config().broker().replica_lag_time_max;
-        let is_replicated = |log: &LogModel| {
-            *log.id.partition.topic == *topic
-                && log.partition.as_ref().is_some_and(|state| state.replicas.len() > 1)
-        };
-        let is_start = |(at, logs): &(Instant, Vec<usize>)| {
-            from < *at + lag / 2
-                && *at < from + lag / 4
-                && to >= *at + lag * 3 / 4
-                && logs.iter().any(|log| is_replicated(model.log(*log)))
-        };
-        self.failed_log_dirs.iter().any(is_start).then_some(RootCause::OfflineFollower(lag))
-    }
-
-    /// Returns whether a replica of this log has been in a failed log directory.
-    pub fn had_offline_replica(&self, log: usize) -> bool {
-        self.failed_log_dirs.iter().any(|(_, logs)| logs.contains(&log))
-    }
-
-    /// Returns how long a client was paused during a period.
-    pub fn paused_time(&self, host: HostId, (from, to): (Instant, Instant)) -> Duration {
-        let pauses = self.pauses.get(&host).into_iter().flatten();
-        pauses.map(|(start, end)| to.min(end.unwrap_or(to)).saturating_since(from.max(*start))).sum()
-    }
-
-    /// Returns whether any client has been paused.
-    pub fn has_paused_client(&self) -> bool {
-        !self.pauses.is_empty()
-    }
-
-    fn track_pause(&mut self, host: HostId, data: &WorldEvent, now: Instant) {
-        match (data, self.pauses.get_mut(&host).and_then(|pauses| pauses.last_mut())) {
-            (WorldEvent::Paused, _) => self.pauses.entry(host).or_default().push((now, None)),
-            (WorldEvent::Resumed | WorldEvent::Stopped { .. }, Some((_, end @ None))) => *end = Some(now),
-            _ => {}
-        }
-    }
-
     /// Returns whether nodes stay out of service, and all of them because their disks are full.
     pub fn are_lost_nodes_full(&self, model: &Model) -> bool {
         let mut lost = model.out_of_service().filter(|(host, _)| model.is_server(*host)).peekable();
         lost.peek().is_some() && lost.all(|(host, _)| self.full_disks.contains(&host))
-    }
-
-    /// Returns the most brokers that were out of service or out of sync at once.
-    pub fn most_brokers_out(&self) -> usize {
-        self.outage_sets.iter().map(Vec::len).max().unwrap_or(0)
-    }
-
-    /// Like [`Outages::most_brokers_out`], but does not count the brokers that were removed.
-    pub fn most_remaining_brokers_out(&self) -> usize {
-        let remains = |node: &&NodeId| !self.removed_brokers.contains(*node);
-        self.outage_sets.iter().map(|set| set.iter().filter(remains).count()).max().unwrap_or(0)
     }
 
     /// Returns whether nothing keeps this log from accepting writes now.
@@ -388,49 +318,9 @@ impl Outages {
             && state.leader.is_some_and(|leader| is_working(log, leader, model))
     }
 
-    fn on_world_event(&mut self, data: &WorldEvent, host: Option<HostId>, model: &Model) {
-        match (data, host.filter(|host| model.is_server(*host)).map(|host| (host, model.node_of(host)))) {
-            (WorldEvent::Stopped { kind: StopKind::End }, _) => return,
-            (WorldEvent::Stopped { kind }, Some((_, node))) if kind.is_controlled_shutdown() => {
-                self.removed_brokers.extend(node.filter(|node| is_broker(*node, model)));
-            }
-            (WorldEvent::Stopped { kind }, Some((host, _))) if kind.is_error_exit() => {
-                self.on_error(host, model)
-            }
-            (WorldEvent::Stopped { .. } | WorldEvent::LogDirWiped { .. }, Some((host, _))) => {
-                let is_wiped = matches!(
-                    data,
-                    WorldEvent::LogDirWiped { .. }
-                        | WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Wipe) }
-                );
-                self.wiped_nodes.extend(is_wiped.then_some(host));
-                self.on_failure(host, model)
-            }
-            (WorldEvent::Started { .. }, Some((host, node))) => {
-                self.full_disks.remove(&host);
-                self.removed_brokers.retain(|removed| Some(*removed) != node);
-            }
-            (WorldEvent::Paused | WorldEvent::Resumed, Some(_)) => self.has_unannounced_stop = true,
-            (_, None) => return host.into_iter().for_each(|host| self.track_pause(host, data, model.now())),
-            _ => return,
-        }
-        self.update_all(model);
-        if matches!(data, WorldEvent::Stopped { .. } | WorldEvent::Paused) {
-            let (running, voters) = running_voters(model);
-            self.has_lost_majority |= running * 2 <= voters;
-            self.outage_sets.insert(brokers_out(model));
-        }
-    }
-
-    fn on_failure(&mut self, host: HostId, model: &Model) {
-        self.unclean_brokers.extend(model.node_of(host).filter(|node| is_broker(*node, model)).map(|_| host));
-        self.has_unannounced_stop = true;
-    }
-
     /// Records a failed log directory or an exit with an error. It counts as a full disk if a capacity limit is
     /// the only fault that can fail the node's writes.
     fn on_error(&mut self, host: HostId, model: &Model) {
-        self.on_failure(host, model);
         let has = |mode: DiskMode| {
             let mut own = model.active_faults().iter().filter(|fault| fault.targets.contains(&host));
             own.any(|fault| matches!(fault.action(), Some(FaultAction::Disk(disk)) if disk.mode == mode))
@@ -438,6 +328,20 @@ impl Outages {
         if has(DiskMode::Full) && !has(DiskMode::Error) {
             self.full_disks.insert(host);
         }
+    }
+
+    fn on_server_event(&mut self, data: &WorldEvent, host: HostId, model: &Model) {
+        match data {
+            WorldEvent::Stopped { kind: StopKind::End } => return,
+            WorldEvent::Stopped { kind } if kind.is_error_exit() => self.on_error(host, model),
+            WorldEvent::Started { .. } => _ = self.full_disks.remove(&host),
+            WorldEvent::Stopped { .. }
+            | WorldEvent::LogDirWiped { .. }
+            | WorldEvent::Paused
+            | WorldEvent::Resumed => {}
+            _ => return,
+        }
+        self.update_all(model);
     }
 
     fn on_partition_changed(&mut self, index: usize, before: Option<&PartitionSnapshot>, model: &Model) {
@@ -472,7 +376,7 @@ impl Outages {
 
     fn update_all(&mut self, model: &Model) {
         let (running, voters) = running_voters(model);
-        let has_fault = !self.failed_log_dirs.is_empty()
+        let has_fault = self.has_failed_log_dir
             || network_faults(model).next().is_some()
             || slow_disks(model).next().is_some();
         let absent = model
@@ -528,7 +432,7 @@ impl Outages {
         let is_full = |node: &NodeId| {
             model.host_of(*node).is_some_and(|host| self.full_disks.contains(&host)) && !works(node)
         };
-        let wanted = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
+        let wanted = effective_min_isr(state);
         let (running, voters) = running_voters(model);
         // Without such a fault, a running majority elects a controller as part of an ordinary failover.
         let quorum = model.cluster().quorum();
@@ -625,30 +529,8 @@ pub fn idle_connection(
     (used >= time && !used.is_zero()).then_some(RootCause::IdleConnection(timeout))
 }
 
-/// Returns whether a node has ever registered as a broker.
-fn is_broker(node: NodeId, model: &Model) -> bool {
-    model.cluster().is_fenced(node).is_some()
-}
-
-/// Returns the brokers that have ever registered.
-pub fn brokers(model: &Model) -> impl Iterator<Item = NodeId> {
-    let hosts = (0..model.config().plan.hosts.len() as u32).map(HostId);
-    hosts.filter_map(|host| model.node_of(host)).filter(|node| is_broker(*node, model))
-}
-
 fn is_working(log: &LogModel, node: NodeId, model: &Model) -> bool {
-    model.host_of(node).is_some_and(|host| model.is_running(host)) && !model.is_offline(log, node)
-}
-
-/// Returns the brokers that are stopped, fenced or missing from an ISR.
-fn brokers_out(model: &Model) -> Vec<NodeId> {
-    let is_out = |node: &NodeId| {
-        let mut states = model.logs().filter_map(|(_, log)| log.partition.as_ref());
-        !model.is_serving(*node)
-            || !model.host_of(*node).is_some_and(|host| model.is_running(host))
-            || states.any(|state| state.replicas.contains(node) && !state.isr.contains(node))
-    };
-    brokers(model).filter(is_out).collect()
+    model.is_node_running(node) && !model.is_offline(log, node)
 }
 
 /// Returns the number of running voters, and of all voters.

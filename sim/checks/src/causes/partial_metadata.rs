@@ -95,10 +95,6 @@ impl Behaviour for PartialTopic {
         a stream application for missing topics or wrong partition counts.",
     ];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::PartialMetadata
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
 

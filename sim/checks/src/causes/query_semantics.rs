@@ -27,10 +27,6 @@ impl Behaviour for QueryRule {
         result with uncommitted input, only the count is compared.",
     ];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::QuerySemantics
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         match self {

@@ -28,10 +28,6 @@ impl Behaviour for GrownTopic {
         source: "KIP-195",
     }];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::Repartitioned
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
 

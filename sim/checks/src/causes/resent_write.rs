@@ -5,7 +5,7 @@ use state::{LogModel, Model};
 
 use crate::anomaly::{Scope, Subject};
 use crate::causes::behaviour::{Explains, OUT_OF_SERVICE};
-use crate::causes::{Behaviour, Blocking, Cause, CauseRow, Detector, Taint, Taints};
+use crate::causes::{Behaviour, Blocking, CauseRow, Detector, Taint, Taints};
 
 /// The controller treats its applied write of a partition's first state, or of an ISR, as failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,10 +26,6 @@ impl Behaviour for AbandonedWrite {
         explains: "An ISR that cannot change, permanent unavailability, unresolved sends, unread records",
         source: "`findings/zookeeper-write-retry-is-not-recognised.sh`",
     }];
-
-    fn kind(&self) -> CauseKind {
-        CauseKind::ResentWrite
-    }
 
     fn explains(&self) -> Explains {
         OUT_OF_SERVICE
@@ -61,9 +57,5 @@ impl Detector for ResentWrites {
 /// state.
 pub fn resent_write(log: &LogModel, scope: Scope) -> Option<Taint> {
     let since = log.resent_write.as_ref()?.since.clone();
-    Some(Taint::caused_by(
-        Cause::ResentWrite(AbandonedWrite { is_first_state: log.is_unannounced() }),
-        scope,
-        since,
-    ))
+    Some(Taint::caused_by(AbandonedWrite { is_first_state: log.is_unannounced() }, scope, since))
 }

@@ -6,11 +6,11 @@
 use broker::ids::Offset;
 use plan::HostId;
 use reports::model::CauseKind;
-use state::{ContributingEvent, LogModel, Model};
+use state::{LogModel, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, LOST, same_variant};
-use crate::causes::{Behaviour, Cause, CauseRow, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Observed, Taint, Taints};
 
 /// The retention rule that deleted segments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,10 +31,6 @@ impl Behaviour for RetentionRule {
         explains: "The removal; records that are lost, unread, skipped or not copied",
         source: "`UnifiedLog.deleteOldSegments`",
     }];
-
-    fn kind(&self) -> CauseKind {
-        CauseKind::Retention
-    }
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
@@ -86,11 +82,7 @@ pub fn record_retention(
         let Some((rule, end)) = rule(log, host, next, model) else { continue };
         let description = format!("{} deletes offsets {from}..{to} of {}", model.name(host), log.id);
         let scope = Subject::Log(index).over(next..end.min(to));
-        taints.add(Taint::caused_by(
-            Cause::Retention(rule),
-            scope,
-            ContributingEvent::event(event, description),
-        ));
+        taints.add(Taint::at_event(rule, scope, event, description));
         next = next.max(end);
     }
 }

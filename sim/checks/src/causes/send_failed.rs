@@ -94,7 +94,7 @@ impl Sends {
         }
         let is_possible = model.is_writable(log)
             && !log.is_deleted
-            && model.deleted_logs(partition).next().is_none()
+            && !model.was_deleted(partition)
             && model.cluster().controller().is_some()
             && model.unusable_list(event.host?, |_| false).is_none()
             && config.quotas_of(event.host?).next().is_none()
@@ -390,10 +390,6 @@ impl Behaviour for SendFailure {
     const LIMITS: &[&str] =
         &["**Failed sends.** A producer that stays stuck after a fault is reported only once the \
         `writes-succeed` bound has passed."];
-
-    fn kind(&self) -> CauseKind {
-        CauseKind::SendFailed
-    }
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;

@@ -374,10 +374,6 @@ impl Behaviour for ResetTrigger {
         source: "KIP-360, KAFKA-14397, KAFKA-14312",
     }];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::SequenceReset
-    }
-
     fn explains(&self) -> Explains {
         &[RETRY_APPENDED]
     }

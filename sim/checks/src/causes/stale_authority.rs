@@ -45,10 +45,6 @@ impl Behaviour for StaleRole {
         source: "KIP-320, KIP-345, `CoordinatorLoaderImpl`, `StoreChangelogReader`",
     }];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::StaleAuthority
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         match self {
@@ -120,9 +116,9 @@ fn stale_end_offset_taint(
     let started = model.client(client).started;
     let mut stale =
         log.replicas.iter().filter(|(host, replica)| Some(**host) != leader && replica.led_until >= started);
-    stale.any(|(_, replica)| replica.high_watermark == end).then(|| {
-        Taint::new(Cause::StaleAuthority(StaleRole::Leader), Subject::Response(client).whole(), event.event)
-    })
+    stale
+        .any(|(_, replica)| replica.high_watermark == end)
+        .then(|| Taint::new(StaleRole::Leader, Subject::Response(client).whole(), event.event))
 }
 
 /// Taints an OffsetFetch response that may have stale offsets: the broker has been replaced as the group
@@ -143,12 +139,8 @@ fn on_offset_fetch(
     }
     let response =
         ContributingEvent::event(event, format!("{} returns stale offsets of {group}", model.name(broker)));
-    let stale = Taint::new(
-        Cause::StaleAuthority(StaleRole::Coordinator),
-        Subject::Response(client).whole(),
-        event.event,
-    )
-    .with_responsible(model.fault_at(broker, event.event).into_iter().chain([response]));
+    let stale = Taint::new(StaleRole::Coordinator, Subject::Response(client).whole(), event.event)
+        .with_responsible(model.fault_at(broker, event.event).into_iter().chain([response]));
     for (partition, offset) in offsets {
         let offset = offset.unwrap_or(0);
         let is_old =
@@ -207,7 +199,5 @@ pub fn fenced_by_late_join(
         format!("static member {} is fenced by a delayed join of its previous process", model.name(host)),
     );
     let is_recent = model.undisturbed_since().is_none_or(|since| event.at <= since + session);
-    is_recent.then(|| {
-        Taint::caused_by(Cause::StaleAuthority(StaleRole::LateJoin), Subject::Client(host).whole(), exit)
-    })
+    is_recent.then(|| Taint::caused_by(StaleRole::LateJoin, Subject::Client(host).whole(), exit))
 }

@@ -6,7 +6,7 @@ use broker::collections::VecMap;
 use broker::trace::{Observation, RecordKind};
 use plan::trace::EventData;
 use reports::model::CauseKind;
-use state::{ContributingEvent, OffsetExpiryTracker, RecordStatus};
+use state::{OffsetExpiryTracker, RecordStatus};
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{
@@ -61,10 +61,6 @@ impl Behaviour for Expiry {
             source: "KIP-534",
         },
     ];
-
-    fn kind(&self) -> CauseKind {
-        CauseKind::StateExpired
-    }
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
@@ -148,12 +144,7 @@ impl ExpiredState {
         for (expiry, subject, offsets) in markers.chain(stale) {
             let description =
                 format!("a follower of {} replicates a compacted log", observed.model.log(index).id);
-            let responsible = ContributingEvent::event(observed.event, description);
-            taints.add(Taint::caused_by(
-                Cause::StateExpired(expiry),
-                subject.over(offsets.clone()),
-                responsible,
-            ));
+            taints.add(Taint::at_event(expiry, subject.over(offsets.clone()), observed.event, description));
         }
     }
 
@@ -163,13 +154,10 @@ impl ExpiredState {
         let cause = Cause::StateExpired(Expiry::Offsets {
             minutes: model.config().broker().offsets_retention.as_secs() / 60,
         });
-        let rejoin = ContributingEvent::event(
-            event,
-            format!("group {group} is active again, and its offsets may have expired"),
-        );
+        let rejoin = format!("group {group} is active again, and its offsets may have expired");
         let earlier = 0..event.event as i64;
         let expired =
-            Taint::caused_by(cause, Subject::Membership(group.clone()).over(earlier.clone()), rejoin);
+            Taint::at_event(cause, Subject::Membership(group.clone()).over(earlier.clone()), event, rejoin);
         for (key, _) in
             model.commits_of(group).filter(|(key, _)| !self.offset_expiry.is_within_retention(key, model))
         {
@@ -206,11 +194,7 @@ fn expire_tombstones(index: usize, Observed { event, step, model }: Observed<'_>
             let expiry =
                 Expiry::Tombstone { ms, is_clock_ahead: model.clock_gain_of(host).as_millis() as i64 > ms };
             let description = format!("{} removes tombstones of {}", model.name(host), log.id);
-            Taint::caused_by(
-                Cause::StateExpired(expiry),
-                subject.clone().at(record.offset),
-                ContributingEvent::event(event, description),
-            )
+            Taint::at_event(expiry, subject.clone().at(record.offset), event, description)
         }));
     }
 }

@@ -9,7 +9,7 @@ use std::ops::Range;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use plan::history::{HistoryEvent, PositionReason, StreamEvent, Value};
 use plan::trace::EventData;
-use state::{ContributingEvent, EndOfRun, Model, StreamRecords, StreamSpec};
+use state::{EndOfRun, Model, StreamRecords, StreamSpec};
 
 use crate::anomaly::Subject;
 use crate::causes::client_setting::ClientSetting;
@@ -78,10 +78,11 @@ fn read_again(
     let first = repeated.next()?;
     let offsets = first.offset..repeated.next_back().unwrap_or(first).offset + 1;
     let what = format!("{} reads {partition} again from offset {}", model.name(event.host?), first.offset);
-    Some(Taint::caused_by(
-        Cause::ClientSetting(ClientSetting::AtLeastOnce),
+    Some(Taint::at_event(
+        ClientSetting::AtLeastOnce,
         Subject::Results(first.log, name.into()).over(offsets),
-        ContributingEvent::event(event, what),
+        event,
+        what,
     ))
 }
 
@@ -113,10 +114,11 @@ fn restored_from_stale_leader(
         return None;
     }
     let what = format!("{} gets end offset {end} of {changelog} from node {by}", model.name(event.host?));
-    Some(Taint::caused_by(
-        Cause::StaleAuthority(StaleRole::ChangelogLeader),
+    Some(Taint::at_event(
+        StaleRole::ChangelogLeader,
         Subject::Results(index, name.into()).over(end..log.committed.end()),
-        ContributingEvent::event(event, what),
+        event,
+        what,
     ))
 }
 

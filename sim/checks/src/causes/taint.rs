@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use broker::collections::{VecMap, sort_by_key};
+use plan::trace::TraceEvent;
 use reports::model::Anomaly as Harm;
 use state::ContributingEvent;
 
@@ -48,9 +49,9 @@ pub struct Taint {
 
 impl Taint {
     /// Creates an occurrence of `cause` that can explain anomalies in `scope` from trace event `opened` on.
-    pub fn new(cause: Cause, scope: Scope, opened: u64) -> Taint {
+    pub fn new(cause: impl Into<Cause>, scope: Scope, opened: u64) -> Taint {
         Taint {
-            cause,
+            cause: cause.into(),
             consequence: None,
             scope,
             only_blocks: false,
@@ -64,7 +65,7 @@ impl Taint {
 
     /// Creates an occurrence of `cause` that can explain anomalies in `scope` from the event `responsible`
     /// on.
-    pub fn caused_by(cause: Cause, scope: Scope, responsible: ContributingEvent) -> Taint {
+    pub fn caused_by(cause: impl Into<Cause>, scope: Scope, responsible: ContributingEvent) -> Taint {
         Taint::new(cause, scope, responsible.event).with_responsible([responsible])
     }
 
@@ -121,6 +122,11 @@ impl Taint {
             && self.closed.is_none()
             && self.only_blocks == next.only_blocks
             && (own.epoch, self.consequence, &self.cause) == (other.epoch, next.consequence, &next.cause)
+    }
+
+    /// Creates a taint that opens at this event, which is responsible for it and is described by `what`.
+    pub fn at_event(cause: impl Into<Cause>, scope: Scope, event: &TraceEvent, what: String) -> Taint {
+        Taint::caused_by(cause, scope, ContributingEvent::event(event, what))
     }
 }
 

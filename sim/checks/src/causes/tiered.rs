@@ -70,7 +70,7 @@ fn metadata_log(index: usize, model: &Model) -> Option<usize> {
 /// Returns whether an assigned replica lacks committed records below an offset.
 fn has_follower_below(log: &LogModel, offset: Offset, model: &Model) -> bool {
     log.partition.iter().flat_map(|state| &state.replicas).any(|node| {
-        let replica = model.host_of(*node).and_then(|host| log.replica(host));
+        let replica = model.replica_on(log, *node);
         replica.is_none_or(|replica| replica.chain.divergence_offset(&log.committed) < offset)
     })
 }
@@ -135,9 +135,7 @@ impl Detector for Tiered {
         {
             state.resets = (*offset, if state.resets.0 == *offset { state.resets.1 + 1 } else { 1 });
         }
-        let (EventData::Node(data), Some(index), Some(host)) = (&event.data, step.log, event.host) else {
-            return;
-        };
+        let Some((data, index, host)) = step.replica_event(event) else { return };
         if let Observation::Tiered(tiered) = data {
             return self.0.entry(index).or_default().on_change(
                 (index, host),
@@ -222,10 +220,7 @@ impl Tiered {
                 for subject in [Subject::Remote(index), Subject::Log(index)] {
                     let scope = subject.over(*first..state.upload_end);
                     let loss = taints.get(branch).responsible.clone();
-                    taints.add(
-                        Taint::new(Cause::SegmentsForgotten(ForgottenSegments), scope, event.event)
-                            .with_responsible(loss),
-                    );
+                    taints.add(Taint::new(ForgottenSegments, scope, event.event).with_responsible(loss));
                 }
             }
         }
@@ -356,7 +351,7 @@ impl TieredLog {
             fix: Fix::Broker("remote.fetch.max.wait.ms", (3 * latency.as_millis()).to_string()),
         };
         Some(Blocking::temporary(Taint::new(
-            Cause::Blocked(BlockReason::Setting(setting)),
+            BlockReason::Setting(setting),
             Subject::Remote(index).whole(),
             0,
         )))
@@ -377,11 +372,7 @@ fn on_read(
         let election =
             taints.at(&Subject::Branch(index), end).map(|fork| fork.responsible.clone()).unwrap_or_default();
         for subject in [Subject::Remote(index), Subject::Branch(index)] {
-            let taint = Taint::new(
-                Cause::Tiering(TieringDefect::DivergentRead),
-                subject.over(end..offsets.end),
-                event.event,
-            );
+            let taint = Taint::new(TieringDefect::DivergentRead, subject.over(end..offsets.end), event.event);
             taints.add(taint.with_responsible(election.clone()));
         }
     }

@@ -47,10 +47,6 @@ impl Behaviour for ReplacedTopic {
         source: "KIP-516, KAFKA-12257",
     }];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::TopicReplaced
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         match self.1 {
@@ -134,8 +130,7 @@ impl Detector for ReplacedTopics {
             EventData::Client(
                 HistoryEvent::Polled { partition, .. } | HistoryEvent::Positioned { partition, .. },
             ) => {
-                if (context.deleted_topics.contains_key(&*partition.topic)
-                    || model.deleted_logs(partition).next().is_some())
+                if (context.deleted_topics.contains_key(&*partition.topic) || model.was_deleted(partition))
                     && let Some(group) = model.config().group_of(host)
                 {
                     self.on_read(host, (group.into(), partition.clone()), context, observed, taints);

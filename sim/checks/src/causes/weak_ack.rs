@@ -17,7 +17,7 @@ use crate::causes::outages::RootCause;
 use crate::causes::scopes::records_of;
 use crate::causes::taint::TaintId;
 use crate::causes::weak_ack::unanswered::UnansweredWrites;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// A leader change, tracked until a producer can get no more acknowledgements from the previous leaders.
 #[derive(Debug)]
@@ -83,11 +83,7 @@ impl WeakAcks {
                 for (_, value) in records.filter(|(partition, _)| partitions.contains(partition)) {
                     let scope = Subject::Records(None).at(value.0 as i64);
                     // It is open from the start, so that this more specific reason is reported.
-                    taints.add(Taint::new(
-                        Cause::SentOnDroppedConnection(DroppedConnection(*idle_timeout)),
-                        scope,
-                        0,
-                    ));
+                    taints.add(Taint::new(DroppedConnection(*idle_timeout), scope, 0));
                 }
             }
             _ => {}
@@ -105,7 +101,7 @@ impl WeakAcks {
                 continue;
             }
             let scope = Subject::Records(Some(partition.clone())).over(records_of(producer));
-            let taint = taints.add(Taint::new(Cause::WeakAck(Acks::Leader), scope, event.event));
+            let taint = taints.add(Taint::new(Acks::Leader, scope, event.event));
             self.failovers.extend(taint.map(|taint| Failover {
                 log,
                 producer: producer.host,
@@ -144,10 +140,6 @@ impl Behaviour for Acks {
         explains: "Lost records",
         source: "`acks`",
     }];
-
-    fn kind(&self) -> CauseKind {
-        CauseKind::WeakAck
-    }
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
@@ -253,7 +245,7 @@ mod tests {
         let [one, other] =
             [ProducerSpec { number: first.number + 1, ..first.clone() }, first].map(|producer| {
                 let scope = Subject::Records(Some(partition())).over(records_of(&producer));
-                Taint::new(Cause::WeakAck(Acks::Leader), scope, 1)
+                Taint::new(Acks::Leader, scope, 1)
             });
         assert_ne!(taints.add(other), taints.add(one));
     }

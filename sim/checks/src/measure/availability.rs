@@ -8,7 +8,7 @@ use broker::trace::PartitionSnapshot;
 use plan::HostId;
 use plan::history::{Acks, InFlightRecords, Value, ValueRange};
 use reports::model::{Availability, Window};
-use state::Model;
+use state::{Model, effective_min_isr};
 
 use super::micros;
 use super::producer_waits::ProducerWaits;
@@ -140,7 +140,7 @@ impl AvailabilityTracker {
     /// every write until now, because its acknowledgement was needed.
     pub fn on_partition_changed(&mut self, at: Instant, state: &PartitionSnapshot, has_shrunk: bool) {
         self.registered_epoch = state.leader_epoch;
-        let wanted = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
+        let wanted = effective_min_isr(state);
         if !self.has_min_isr {
             self.recovered_at = at;
         }

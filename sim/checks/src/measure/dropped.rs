@@ -9,8 +9,8 @@ use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::{DropKind, DroppedRecords};
 use reports::time::seconds;
 use state::Model;
+use state::commit_times::CommitTimes;
 
-use super::commit_times::CommitTimes;
 use super::micros;
 
 /// The topic, number and reason of the records that one event dropped.

@@ -1,24 +1,22 @@
-//! The measurements that the limits and goals of `[expect]` need.
+//! The measurements that the limits of `[expect]` need.
 //!
 //! | file | contents |
 //! |---|---|
-//! | `mod.rs` | [`Meter`]: collects the [`Measurements`]: failovers, ISR changes, quorum elections |
+//! | `mod.rs` | [`Meter`]: collects the [`Measurements`] |
 //! | `cause.rs` | the fault that caused a leader change, and its time |
 //! | `availability.rs` | the availability of one partition: time without a leader, time without successful writes |
 //! | `producer_waits.rs` | write outages of a single producer |
 //! | `readers/` | the positions, stalls and lag of every reader |
 //! | `corrections.rs` | the outages that are added or removed at the end of the run |
-//! | `mirrors.rs` | flows, lost sites and failovers between clusters |
+//! | `mirrors.rs` | the stalls and lag of flows, and the interruptions in failovers between clusters |
 //! | `dropped.rs` | records that were never sent, or deleted early by retention |
-//! | `commit_times.rs` | when each record was committed |
-//! | `coverage.rs` | [`Coverage`]: counters for `reach` |
 
 use std::collections::BTreeMap;
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicPartition};
+use broker::ids::{LeaderEpoch, LogId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, TruncationReason};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
 use broker::wire::{ClientError, ErrorCode};
 use plan::HostId;
 use plan::history::{Acks, HistoryEvent, Value};
@@ -26,18 +24,15 @@ use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::model::{
     Availability, ControllerElection, DroppedRecords, Failover, Group, IsrChange, Truncation,
 };
+use state::commit_times::CommitTimes;
 
 mod availability;
 mod cause;
-pub mod commit_times;
 pub mod corrections;
-mod coverage;
 mod dropped;
 pub mod mirrors;
 mod producer_waits;
 pub mod readers;
-#[cfg(test)]
-mod tests;
 
 use state::{EndOfRun, Model, PartitionStep, Step};
 
@@ -46,8 +41,6 @@ use crate::causes::Observed;
 use availability::AvailabilityTracker;
 use cause::FailoverCauses;
 use readers::{Reader, ReaderProgress, Readers, Stalled};
-
-pub use coverage::Coverage;
 
 /// All measurements of a run, in the form that reports use. The checker leaves those empty that no limit needs, and
 /// the crate `diagnosis` adds them once all checks have finished.
@@ -85,24 +78,16 @@ pub struct Measurements {
     pub mirroring: Option<reports::model::Mirroring>,
 }
 
-/// The current measurement state of one partition.
-#[derive(Debug, Clone, Default)]
-struct PartitionMeter {
-    tracker: AvailabilityTracker,
-    /// The leader's last proposal of an ISR, until it is committed.
-    proposed: Vec<NodeId>,
-    /// The indexes of the failovers after which no write has been acknowledged yet.
-    unacked: Vec<usize>,
-    /// The indexes of the failovers after which no record has been read yet.
-    unread: Vec<usize>,
-}
-
 /// Follows the measurements of a run, without being able to change them.
 pub trait MeterObserver {
     /// Processes an event. The model has seen it, and the meter has not.
     fn observe(&mut self, _observed: Observed<'_>, _meter: &Meter) {}
     /// Processes a stall that has just ended.
     fn on_stall(&mut self, _reader: &Reader, _stall: &Stalled, _model: &Model) {}
+    /// Processes a write that the leader of an epoch has acknowledged, with the time since which writes had waited.
+    fn on_write(&mut self, _: &TopicPartition, _: LeaderEpoch, _since: Option<Instant>, _now: Instant) {}
+    /// Processes a delivery of records by the leader of an epoch.
+    fn on_read(&mut self, _: &TopicPartition, _: LeaderEpoch, _now: Instant) {}
 }
 
 impl MeterObserver for () {}
@@ -111,13 +96,12 @@ impl MeterObserver for () {}
 #[derive(Debug, Clone, Default)]
 pub struct Meter {
     measured: Measurements,
-    partitions: VecMap<TopicPartition, PartitionMeter>,
-    fenced_at: VecMap<NodeId, Instant>,
+    partitions: VecMap<TopicPartition, AvailabilityTracker>,
     causes: FailoverCauses,
     /// The progress of every reader.
     pub readers: Readers,
     /// When each record was committed.
-    pub commit_times: commit_times::CommitTimes,
+    pub commit_times: CommitTimes,
     /// When a partition of `__transaction_state` last changed.
     transaction_log_changed_at: Instant,
     /// The start and the end of the time for which each application was blocked since its last record.
@@ -127,7 +111,7 @@ pub struct Meter {
 }
 
 impl Meter {
-    /// The frequent kinds of events that no measurement or [`Coverage`] counter depends on.
+    /// The frequent kinds of events that no measurement or coverage counter depends on.
     pub(crate) const IGNORED: Interest = Interest::APPENDED
         .and(Interest::FLUSHED)
         .and(Interest::FETCHER)
@@ -151,59 +135,25 @@ impl Meter {
         observer.observe(observed, self);
         self.readers.observe(event, model);
         dropped::count(&mut self.measured.dropped_records, event, &self.commit_times, model);
-        if let (Some(log), EventData::Node(observation)) = (step.log, &event.data) {
-            self.on_log_event(event, log, observation, step, model);
-        }
         if let Some((log, lost_from)) = changed_log(observed) {
             self.commit_times.entry(log).or_default().set_end(model.log(log).committed.end(), event.at);
             self.readers.on_log_changed(log, lost_from, model);
             self.end_outage_at_abort(log, model);
         }
         match (&event.data, event.host) {
-            (EventData::Node(observation), Some(host)) => self.node(event, host, observation, step, model),
-            (EventData::Client(data), Some(host)) => self.on_client_event(event, host, data, model),
+            (EventData::Node(observation), Some(host)) => self.node(host, observation, observed),
+            (EventData::Client(data), Some(host)) => self.on_client_event(event, host, data, model, observer),
             (EventData::World(data), host) => self.on_world_event(event, host, data, model),
             _ => {}
         }
         self.readers.report_stalls(observer, model);
     }
 
-    /// Tracks the truncations of a partition's replicas.
-    fn on_log_event(
-        &mut self,
-        event: &TraceEvent,
-        index: usize,
-        observation: &Observation,
-        step: &Step,
-        model: &Model,
-    ) {
-        let log = model.log(index);
-        let removed = match observation {
-            Observation::Truncated { from, to, .. } => Some(*to..*from),
-            _ => step.reopened.as_ref().map(|reopened| reopened.unchanged_end..reopened.previous_end),
-        };
-        if let Some((removed, host)) =
-            removed.filter(|removed| !removed.is_empty() && !log.id.is_metadata()).zip(event.host)
-        {
-            let is_replication = matches!(observation, Observation::Truncated { reason, .. } if *reason != TruncationReason::Recovery);
-            self.measured.truncations.push(Truncation {
-                t_us: event.at.0,
-                event: event.event,
-                node: model.name(host),
-                partition: log.id.partition.to_string(),
-                offsets: [removed.start, removed.end - 1].map(reports::model::Offset),
-                is_recovery: !is_replication,
-            });
-        }
-    }
-
     fn node(
         &mut self,
-        event: &TraceEvent,
         host: HostId,
         observation: &Observation,
-        step: &Step,
-        model: &Model,
+        Observed { event, step, model }: Observed<'_>,
     ) {
         match observation {
             Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
@@ -211,43 +161,17 @@ impl Meter {
             }
             Observation::LogDirFailed { logs, .. } => {
                 for log in logs.iter().filter(|log| leads(host, log, model)) {
-                    self.partitions
-                        .entry(log.partition.clone())
-                        .or_default()
-                        .tracker
-                        .on_leader_lost(event.at);
+                    self.tracker(&log.partition).on_leader_lost(event.at);
                 }
-            }
-            Observation::IsrProposed { log, to, .. } => {
-                self.partitions.entry(log.partition.clone()).or_default().proposed.clone_from(to);
             }
             Observation::BecameLeader { log, leader_epoch, epoch_start, .. } if step.takeover.is_some() => {
-                let current = self.partitions.entry(log.partition.clone()).or_default();
-                current.tracker.on_become_leader(event.at, *leader_epoch, *epoch_start);
-                let matching = current.unacked.iter().rev().find_map(|index| {
-                    let failover = &self.measured.failovers[*index];
-                    (failover.new_epoch == *leader_epoch).then_some(*index)
-                });
-                if let Some(index) = matching {
-                    self.measured.failovers[index].leader_active_us.get_or_insert(event.at.0);
-                }
+                self.tracker(&log.partition).on_become_leader(event.at, *leader_epoch, *epoch_start);
             }
             Observation::FirstUndecided { log, offset } if leads(host, log, model) => {
-                let tracker = &mut self.partitions.entry(log.partition.clone()).or_default().tracker;
-                tracker.set_first_unstable_offset(event.at, *offset);
-            }
-            Observation::Truncated { log, from, to, reason } if *reason != TruncationReason::Recovery => {
-                self.truncated(&log.partition, (from - to).max(0) as u64);
+                self.tracker(&log.partition).set_first_unstable_offset(event.at, *offset);
             }
             Observation::BrokerState { state: "shutting-down" } => {
                 self.causes.mark_down(host, event.event, event.at)
-            }
-            Observation::ControllerActive { epoch, active: true } => {
-                if let Some(NodeId(leader)) = model.node_of(host) {
-                    let (t_us, node, event) = (event.at.0, model.name(host), Some(event.event));
-                    let election = ControllerElection { t_us, epoch: *epoch, leader, node, event };
-                    self.measured.controller_elections.push(election);
-                }
             }
             _ => {}
         }
@@ -256,7 +180,7 @@ impl Meter {
     /// Ends a read outage, as a delivery does, if an abort has just been committed that leaves nothing to read.
     fn end_outage_at_abort(&mut self, index: usize, model: &Model) {
         let log = model.log(index);
-        if let Some(PartitionMeter { tracker, .. }) = self.partitions.get_mut(&log.id.partition)
+        if let Some(tracker) = self.partitions.get_mut(&log.id.partition)
             && let Some(from) = tracker.ended_transaction.take()
             && log.first_readable(from, log.committed.end().max(from), true).is_none()
         {
@@ -266,7 +190,6 @@ impl Meter {
 
     fn on_metadata_record(&mut self, event: &TraceEvent, data: &MetadataEvent, step: &Step, model: &Model) {
         match data {
-            MetadataEvent::BrokerFenced { broker } => self.fenced(event.at, *broker, model),
             MetadataEvent::BrokerUnfenced { broker } => {
                 if let Some(host) = model.host_of(*broker) {
                     self.causes.mark_up(host);
@@ -278,43 +201,16 @@ impl Meter {
                 }
             }
             MetadataEvent::TopicDeleted { topic, .. } => {
-                for (_, current) in
+                for (_, tracker) in
                     self.partitions.iter_mut().filter(|(partition, _)| *partition.topic == **topic)
                 {
-                    current.tracker.finish(event.at, model);
-                    let availability = std::mem::take(&mut current.tracker.availability);
-                    *current = PartitionMeter::default();
-                    current.tracker.availability = availability;
+                    tracker.finish(event.at, model);
+                    let availability = std::mem::take(&mut tracker.availability);
+                    *tracker = AvailabilityTracker::default();
+                    tracker.availability = availability;
                 }
             }
             _ => {}
-        }
-    }
-
-    /// Attributes truncated records to the partition's latest failover, regardless of which leader wrote
-    /// them.
-    fn truncated(&mut self, partition: &TopicPartition, records: u64) {
-        let partition = partition.to_string();
-        let last = self.measured.failovers.iter_mut().rev().find(|failover| failover.partition == partition);
-        if let Some(failover) = last {
-            failover.truncated_records += records;
-        }
-    }
-
-    /// Records that a broker was fenced. The fencing record may follow the elections that it causes, in the
-    /// same batch.
-    fn fenced(&mut self, at: Instant, broker: NodeId, model: &Model) {
-        self.fenced_at.insert(broker, at);
-        let just_elected =
-            self.measured.failovers.iter_mut().rev().take_while(|failover| failover.elected_us == Some(at.0));
-        for failover in just_elected.filter(|failover| failover.old_leader == Some(broker.0)) {
-            failover.detected_us.get_or_insert(at.0);
-            if failover.fault_us.is_none() {
-                // The controller may notice a fault only after its end.
-                let fault = model.host_of(broker).and_then(|host| model.fault_at(host, u64::MAX));
-                (failover.cause, failover.fault_us) =
-                    fault.and_then(|start| Some((start.fault?, start.at.0))).unzip();
-            }
         }
     }
 
@@ -329,59 +225,34 @@ impl Meter {
         if *partition.topic == *broker::transaction::TRANSACTION_STATE_TOPIC {
             self.transaction_log_changed_at = event.at;
         }
-        let current = self.partitions.entry(partition.clone()).or_default();
         let Some(before) = &change.before else {
-            current.tracker.on_partition_changed(event.at, state, false);
-            return;
+            return self.tracker(partition).on_partition_changed(event.at, state, false);
         };
-        if before.isr != state.isr {
-            let reason = isr_reason(&current.proposed, before, state, change, model);
-            if has_same_members(&current.proposed, &state.isr) {
-                current.proposed.clear();
-            }
-            self.measured.isr_changes.push(IsrChange {
-                t_us: event.at.0,
-                partition: partition.to_string(),
-                from: ids(&before.isr),
-                to: ids(&state.isr),
-                reason: reason.to_owned(),
-                event: Some(event.event),
-            });
-        }
-        let new_leader = state.leader.filter(|leader| Some(*leader) != change.last_leader);
-        let cause = change
-            .last_leader
-            .and_then(|leader| model.host_of(leader))
-            .and_then(|host| self.causes.of(host, &model.firings));
-        let (cause, fault) = cause.unzip();
-        if new_leader.is_some() {
-            current.tracker.interrupt(fault.unwrap_or(event.at), "leader moved");
+        if state.leader.is_some() && state.leader != change.last_leader {
+            let since = self.failover_cause(change, model).map_or(event.at, |(_, at)| at);
+            self.tracker(partition).interrupt(since, "leader moved");
         }
         let has_shrunk = before.isr.iter().any(|member| !state.isr.contains(member));
-        current.tracker.on_partition_changed(event.at, state, has_shrunk);
-        let Some(new_leader) = new_leader else { return };
-        let detected = change.last_leader.and_then(|leader| self.fenced_at.get(&leader)).copied();
-        current.unacked.push(self.measured.failovers.len());
-        current.unread.push(self.measured.failovers.len());
-        self.measured.failovers.push(Failover {
-            partition: partition.to_string(),
-            cause,
-            old_leader: change.last_leader.map(|NodeId(id)| id),
-            new_leader: Some(new_leader.0),
-            old_epoch: before.leader_epoch,
-            new_epoch: state.leader_epoch,
-            unclean: change.election == Election::Unclean,
-            fault_us: fault.map(|at| at.0),
-            detected_us: detected.filter(|at| fault.is_some_and(|fault| *at >= fault)).map(|at| at.0),
-            elected_us: Some(event.at.0),
-            isr_before: ids(&before.isr),
-            isr_after: ids(&state.isr),
-            event: Some(event.event),
-            ..Failover::default()
-        });
+        self.tracker(partition).on_partition_changed(event.at, state, has_shrunk);
     }
 
-    fn on_client_event(&mut self, event: &TraceEvent, host: HostId, data: &HistoryEvent, model: &Model) {
+    /// Returns the fault that has cost a partition its last leader, and the time of that fault.
+    pub fn failover_cause(&self, change: &PartitionStep, model: &Model) -> Option<(String, Instant)> {
+        self.causes.of(model.host_of(change.last_leader?)?, &model.firings)
+    }
+
+    fn tracker(&mut self, partition: &TopicPartition) -> &mut AvailabilityTracker {
+        self.partitions.entry(partition.clone()).or_default()
+    }
+
+    fn on_client_event(
+        &mut self,
+        event: &TraceEvent,
+        host: HostId,
+        data: &HistoryEvent,
+        model: &Model,
+        observer: &mut dyn MeterObserver,
+    ) {
         match data {
             HistoryEvent::Blocked { time } => {
                 let since = Instant(event.at.0.saturating_sub(time.as_micros() as u64));
@@ -395,7 +266,7 @@ impl Meter {
                 let linger = || {
                     model.config().producer_of(values.first).map_or(Duration::ZERO, |one| one.limits.linger)
                 };
-                let tracker = &mut self.partitions.entry(partition.clone()).or_default().tracker;
+                let tracker = self.partitions.entry(partition.clone()).or_default();
                 // A producer whose other records still wait has not recovered.
                 if !self.failing.contains_key(&host) || model.client(host).in_flight <= values.count() {
                     let healed_at = self.failing.get(&host).and_then(|_| model.firings.healed_at(host));
@@ -407,7 +278,7 @@ impl Meter {
                 tracker.sent(host, *values, since, linger);
             }
             HistoryEvent::Failed { partition, values, error, .. } => {
-                let tracker = &mut self.partitions.entry(partition.clone()).or_default().tracker;
+                let tracker = self.partitions.entry(partition.clone()).or_default();
                 self.failing.entry(host).or_default().insert(partition.clone());
                 let is_fenced = model.config().is_fenced_send(host, *error);
                 match is_unrelated_to_outage(*error) && !is_fenced {
@@ -416,19 +287,16 @@ impl Meter {
                 }
             }
             HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {
-                self.on_acked(host, partition, (*acks, *base_offset), values, model)
+                self.on_acked(host, partition, (*acks, *base_offset), values, model, observer)
             }
             HistoryEvent::Polled { partition, records } => {
-                let Some(current) = self.partitions.get_mut(partition) else { return };
+                let Some(tracker) = self.partitions.get_mut(partition) else { return };
                 if model.config().is_standalone_consumer(host) {
-                    current.tracker.read(event.at, partition, model);
+                    tracker.read(event.at, partition, model);
                 }
                 let newest = records.last().map(|(offset, _)| *offset);
-                let Some(epoch) = newest.and_then(|newest| current.tracker.serving_epoch(newest)) else {
-                    return;
-                };
-                for index in take_completed(&mut current.unread, &self.measured.failovers, epoch) {
-                    self.measured.failovers[index].first_read_us = Some(event.at.0);
+                if let Some(epoch) = newest.and_then(|newest| tracker.serving_epoch(newest)) {
+                    observer.on_read(partition, epoch, event.at);
                 }
             }
             _ => {}
@@ -442,44 +310,33 @@ impl Meter {
         (acks, base_offset): (Acks, Option<Offset>),
         values: &[Value],
         model: &Model,
+        observer: &mut dyn MeterObserver,
     ) {
         let now = model.now();
-        let Some(current) = self.partitions.get_mut(partition) else { return };
-        let waited_since = current.tracker.oldest_pending_send();
-        let sent_at = current.tracker.complete(host, values, now);
-        current.tracker.producer_waits.count_from(host, Some(now));
+        let Some(tracker) = self.partitions.get_mut(partition) else { return };
+        let waited_since = tracker.oldest_pending_send();
+        let sent_at = tracker.complete(host, values, now);
+        tracker.producer_waits.count_from(host, Some(now));
         for failed in self.failing.remove(&host).iter().flatten() {
-            self.partitions.entry(failed.clone()).or_default().tracker.on_producer_recovered(
-                now,
-                sent_at,
-                model.firings.healed_at(host),
-            );
+            self.tracker(failed).on_producer_recovered(now, sent_at, model.firings.healed_at(host));
         }
-        let Some(current) = self.partitions.get_mut(partition) else { return };
+        let Some(tracker) = self.partitions.get_mut(partition) else { return };
         let newest = base_offset.map(|base| base + values.len() as Offset - 1);
         let is_on_leader = || newest.is_some_and(|newest| leader_has(partition, newest, model));
-        let proves_availability = current.tracker.proves_availability(acks, is_on_leader);
-        let epoch =
-            newest.filter(|_| proves_availability).and_then(|newest| current.tracker.serving_epoch(newest));
+        let proves_availability = tracker.proves_availability(acks, is_on_leader);
+        let epoch = newest.filter(|_| proves_availability).and_then(|newest| tracker.serving_epoch(newest));
         let Some(epoch) = epoch else {
-            return current
-                .tracker
-                .on_unproven_ack(now, sent_at.filter(|_| acks == Acks::Leader && !is_on_leader()));
+            return tracker.on_unproven_ack(now, sent_at.filter(|_| acks == Acks::Leader && !is_on_leader()));
         };
-        current.tracker.succeeded(now, waited_since);
-        for index in take_completed(&mut current.unacked, &self.measured.failovers, epoch) {
-            let failover = &mut self.measured.failovers[index];
-            failover.first_ack_us = Some(now.0);
-            let blocked_since = waited_since.map(|since| since.0).max(failover.fault_us);
-            failover.unavailable_us = since(blocked_since, failover.first_ack_us);
-        }
+        tracker.succeeded(now, waited_since);
+        observer.on_write(partition, epoch, waited_since, now);
     }
 
     fn on_world_event(&mut self, event: &TraceEvent, host: Option<HostId>, data: &WorldEvent, model: &Model) {
         let Some(host) = host else { return };
         if matches!(data, WorldEvent::Paused | WorldEvent::Resumed | WorldEvent::Started { .. }) {
             let from = (!matches!(data, WorldEvent::Paused)).then_some(event.at);
-            self.partitions.values_mut().for_each(|one| one.tracker.producer_waits.count_from(host, from));
+            self.partitions.values_mut().for_each(|tracker| tracker.producer_waits.count_from(host, from));
         }
         match data {
             WorldEvent::Stopped { kind: StopKind::End } => {}
@@ -488,7 +345,7 @@ impl Meter {
                 if matches!(data, WorldEvent::Stopped { .. }) {
                     self.partitions
                         .values_mut()
-                        .for_each(|current| current.tracker.on_producer_stopped(host, event.at));
+                        .for_each(|tracker| tracker.on_producer_stopped(host, event.at));
                 }
                 self.for_each_led_partition(host, model, |tracker| tracker.on_leader_lost(event.at));
             }
@@ -510,7 +367,7 @@ impl Meter {
         let Some(node) = model.node_of(host) else { return };
         for (_, log) in model.logs() {
             if log.partition.as_ref().is_some_and(|partition| partition.leader == Some(node)) {
-                apply(&mut self.partitions.entry(log.id.partition.clone()).or_default().tracker);
+                apply(self.tracker(&log.id.partition));
             }
         }
     }
@@ -518,15 +375,11 @@ impl Meter {
     /// Ends the run and returns the measurements.
     pub fn finish(&mut self, end: &EndOfRun, model: &Model) -> Measurements {
         self.measured.mirroring = end.sites.as_deref().map(mirrors::measure);
-        for (partition, mut current) in std::mem::take(&mut self.partitions) {
-            current.tracker.finish(end.at, model);
-            self.measured.availability.insert(partition.to_string(), current.tracker.availability);
+        for (partition, mut tracker) in std::mem::take(&mut self.partitions) {
+            tracker.finish(end.at, model);
+            self.measured.availability.insert(partition.to_string(), tracker.availability);
         }
         self.measured.readers = self.readers.finish(end.at, model);
-        for failover in &mut self.measured.failovers {
-            failover.detect_us = since(failover.fault_us, failover.detected_us);
-            failover.elect_us = since(failover.detected_us, failover.elected_us);
-        }
         std::mem::take(&mut self.measured)
     }
 }
@@ -565,71 +418,7 @@ fn leader_has(partition: &TopicPartition, offset: Offset, model: &Model) -> bool
     log.and_then(|log| log.replica(model.leader_of(log)?)).is_some_and(|leader| leader.chain.end() > offset)
 }
 
-/// Returns the time between two instants, if both are known.
-fn since(from: Option<u64>, to: Option<u64>) -> Option<u64> {
-    Some(to?.saturating_sub(from?))
-}
-
-fn ids(nodes: &[NodeId]) -> Vec<i32> {
-    nodes.iter().map(|node| node.0).collect()
-}
-
 /// Returns a duration in microseconds.
 pub fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
-}
-
-/// Removes and returns the open failovers up to `epoch`, whose leader has now served a client.
-fn take_completed(open: &mut Vec<usize>, failovers: &[Failover], epoch: LeaderEpoch) -> Vec<usize> {
-    let count = open.iter().take_while(|index| failovers[**index].new_epoch <= epoch).count();
-    open.drain(..count).collect()
-}
-
-fn has_same_members(one: &[NodeId], other: &[NodeId]) -> bool {
-    one.len() == other.len() && one.iter().all(|node| other.contains(node))
-}
-
-/// Returns the reason for an ISR change.
-fn isr_reason(
-    proposed: &[NodeId],
-    before: &PartitionSnapshot,
-    state: &PartitionSnapshot,
-    change: &PartitionStep,
-    model: &Model,
-) -> &'static str {
-    let leaves = |node: &&NodeId| !state.isr.contains(node);
-    let is_leaving =
-        |node: &NodeId| model.cluster().broker(*node).is_some_and(|broker| broker.is_shutting_down);
-    // The last member leaves without a proposal, because no leader is left to make one.
-    let is_zookeeper_mode = model.cluster().is_zookeeper_mode();
-    let is_proposed = match is_zookeeper_mode {
-        true => before.leader_epoch == state.leader_epoch && !has_same_members(&before.isr, &state.isr),
-        false => !proposed.is_empty() && has_same_members(proposed, &state.isr),
-    };
-    let is_released =
-        |node: &NodeId| state.removing.contains(node) && model.cluster().is_fenced(*node) == Some(false);
-    let joins = |node: &NodeId| !before.isr.contains(node);
-    match (is_proposed, change.election) {
-        (_, Election::Unclean) if state.isr == before.last_known_elr => "last known leader",
-        (_, Election::Unclean) => "unclean election",
-        (true, _) if state.isr.len() > before.isr.len() => "caught up",
-        (true, _) => "replica.lag.time.max.ms",
-        (false, _) if before.replicas != state.replicas => "reassignment",
-        (false, _) if state.isr.iter().any(joins) => "elected from the ELR",
-        (false, _) if before.isr.iter().filter(leaves).any(is_leaving) => "controlled shutdown",
-        (false, _)
-            if before
-                .isr
-                .iter()
-                .filter(leaves)
-                .any(|node| model.is_offline(model.log(change.log), *node)) =>
-        {
-            "log directory failed"
-        }
-        (false, _) if is_zookeeper_mode && before.isr.iter().filter(leaves).any(is_released) => {
-            "reassignment"
-        }
-        (false, _) if is_zookeeper_mode => "session expired",
-        (false, _) => "fenced",
-    }
 }

@@ -2,6 +2,7 @@
 
 mod acks;
 mod clocks;
+mod coverage;
 mod disturbances;
 mod summary;
 mod topics;

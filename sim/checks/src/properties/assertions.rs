@@ -3,7 +3,7 @@
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that no host panics, whether on a broker's `invariant!` assertion or on an unexpected error.
 /// Evaluated once per boot. Source: ours (DESIGN: a panic in a node is itself a violation).
@@ -24,7 +24,7 @@ impl Check for BrokerInvariants {
                 let name = event.host.map_or("a machine".to_owned(), |host| model.name(host));
                 let message = message.lines().next().unwrap_or_default();
                 let summary = format!("{name} panics: {message}");
-                findings.violation(Violation::detected_at(event, model, None, summary));
+                findings.report(event, model, None, summary);
             }
             _ => {}
         }

@@ -6,12 +6,12 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, Offset};
-use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TruncationReason};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, TruncationReason};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that each node has a snapshot on disk that ends at the start offset of its metadata log. A
 /// snapshot covers only committed records, its epoch is that of the last record it covers, and a leader never
@@ -55,9 +55,7 @@ impl Check for SnapshotAtLogStart {
             Observation::SnapshotWritten { offset, epoch, .. } => self.written(host, *offset, *epoch, model),
             Observation::SnapshotLoaded { offset, .. } => {
                 self.ends.entry(key).or_default().insert(*offset);
-                let leads = model
-                    .quorum_state(host)
-                    .is_some_and(|quorum_state| quorum_state.role == QuorumRole::Leader);
+                let leads = model.leads_quorum(host);
                 leads.then(|| {
                     format!("loaded a snapshot that ends at offset {offset} while it is the quorum leader")
                 })
@@ -80,7 +78,7 @@ impl Check for SnapshotAtLogStart {
         if let Some(description) = problem {
             let summary = format!("{}: {description}", model.name(host));
             let log = model.metadata_log().map(|(log, _)| log);
-            findings.violation(Violation::detected_at(event, model, log, summary));
+            findings.report(event, model, log, summary);
         }
     }
 }
@@ -167,14 +165,14 @@ impl Check for MetadataLogMatching {
         let summary =
             format!("{name}: {description} offset {offset} of the metadata log differs from that of {other}");
         let log = model.metadata_log().map(|(log, _)| log);
-        findings.violation(Violation::detected_at(event, model, log, summary));
+        findings.report(event, model, log, summary);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use broker::ids::{LogId, NodeId};
-    use broker::trace::Election;
+    use broker::trace::{Election, QuorumRole};
 
     use super::*;
     use crate::CheckResult;

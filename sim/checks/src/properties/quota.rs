@@ -11,7 +11,7 @@ use plan::history::Value;
 use plan::trace::{EventData, TraceEvent};
 use state::{CheckerConfig, Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that a client is throttled only while it has a quota, and no longer than it takes to
 /// bring its recent traffic on that broker down to the quota. Source: KIP-13, KIP-219,
@@ -132,7 +132,7 @@ impl Check for ThrottlingLegal {
         found.count_comparison(1);
         if let Some(problem) = problem.filter(|_| self.reported.insert(host)) {
             let summary = format!("{} {problem}", model.name(host));
-            found.violation(Violation::detected_at(event, model, None, summary));
+            found.report(event, model, None, summary);
         }
     }
 }

@@ -12,7 +12,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{EndOfRun, LogModel, Model, Replica, Step, agreeing};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// The replica that an event is about.
 struct Place<'a> {
@@ -166,10 +166,7 @@ impl Check for LocalDeletionSafe {
                 model.name(at.host),
                 at.log.id
             );
-            findings.violation(
-                Violation::detected_at(event, model, step.log, summary)
-                    .with_offsets(offsets.start, offsets.end),
-            );
+            findings.report_offsets(event, model, step.log, summary, offsets.clone());
         }
         for gap in at.log.not_uploaded(&at.replica.chain, offsets.clone()) {
             let summary = format!(
@@ -231,10 +228,7 @@ impl Check for UploadsStable {
             let offsets = &segment.offsets;
             let summary =
                 format!("{} uploads offsets {offsets:?} of {}, {problem}", model.name(at.host), at.log.id);
-            findings.violation(
-                Violation::detected_at(event, model, step.log, summary)
-                    .with_offsets(offsets.start, offsets.end),
-            );
+            findings.report_offsets(event, model, step.log, summary, offsets.clone());
         }
     }
 }
@@ -309,9 +303,7 @@ impl Check for StateMatches {
                 at.log.id,
                 offsets.end
             );
-            findings.violation(
-                Violation::detected_at(event, model, step.log, summary).with_offsets(offset, offset + 1),
-            );
+            findings.report_offsets(event, model, step.log, summary, offset..offset + 1);
         }
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! | file | contents |
 //! |---|---|
+//! | `failovers.rs` | the times of each change of a leader |
+//! | `replication.rs` | ISR changes, truncations and controller elections |
+//! | `mirrors.rs` | copies, translated offsets, config differences and recovery points |
 //! | `groups.rs`, `unread.rs`, `redeliveries.rs` | rebalances and their cost, duplicated and missed records |
 //! | `sessions.rs` | suggestions of another session timeout |
 //! | `shares.rs` | redeliveries and dead letters of share groups |
@@ -9,9 +12,12 @@
 //! | `tiered.rs` | local disk use, upload lag and stalled remote reads |
 //! | `recreated.rs` | deleted topics that clients created again |
 
+pub mod failovers;
 pub mod groups;
+pub mod mirrors;
 pub mod recreated;
 mod redeliveries;
+pub mod replication;
 pub mod sessions;
 pub mod shares;
 pub mod streams;

@@ -7,11 +7,11 @@ use broker::collections::VecMap;
 use broker::ids::Offset;
 use broker::share::ShareChange;
 use broker::trace::Observation;
-use checks::measure::commit_times::CommitTimes;
 use plan::HostId;
 use plan::history::{HistoryEvent, ShareMemberEvent};
 use plan::trace::{EventData, TraceEvent, WorldEvent, offset_runs};
 use reports::model::ShareGroup;
+use state::commit_times::CommitTimes;
 use state::ranges::{RangeMap, RangeSet};
 use state::{Model, ShareKey};
 

@@ -9,7 +9,6 @@ use broker::time::{Duration, Instant};
 use broker::trace::{Observation, TransactionState};
 use broker::wire::{ClientError, ErrorCode};
 use checks::Measurements;
-use checks::measure::commit_times::CommitTimes;
 use checks::measure::micros;
 use checks::properties::stream::{committed_records, partitions};
 use plan::history::{HistoryEvent, StreamEvent};
@@ -17,6 +16,7 @@ use plan::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, KeyHash};
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
+use state::commit_times::CommitTimes;
 use state::{EndOfRun, Model, StreamSpec};
 use streams::topology::Topic;
 

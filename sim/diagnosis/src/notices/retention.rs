@@ -1,11 +1,11 @@
 //! Detects retention and compaction that do less than their settings suggest.
 
 use broker::time::Duration;
-use checks::measure::commit_times::CommitTimes;
 use checks::measure::micros;
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
 use state::Model;
+use state::commit_times::CommitTimes;
 
 use super::applications::{Found, advised};
 use crate::{Change, Symptom};

@@ -3,13 +3,12 @@
 use broker::time::{Duration, Instant};
 use checks::Measurements;
 use checks::causes::blocked::quotas::PRODUCER_RATE;
-use checks::causes::outages;
 use checks::causes::send_failed::{Delay, Limit};
 use plan::MetadataQuorum;
 use reports::model::{NoticeKind, OutageCause};
 use state::{BrokerList, LogModel};
 
-use super::{Remedies, brokers, clients, topics};
+use super::{Remedies, brokers, clients, host_failures, topics};
 use crate::{Change, OutageRemedy, Remedy, Suggestion, Symptom};
 
 /// The default of `delivery.timeout.ms`. Suggested timeouts are multiples of it.
@@ -181,7 +180,7 @@ impl Remedies<'_> {
                 changes[..],
                 [Change::Replicas { .. } | Change::MinIsr { .. } | Change::AllBootstrapServers]
             )
-            && self.causes.context.outages.has_unannounced_stop
+            && self.hosts.has_unannounced_stop
             && ms < failover
         {
             changes.push(clients(name, failover.next_multiple_of(DELIVERY_TIMEOUT_MS)));
@@ -281,7 +280,7 @@ impl Remedies<'_> {
                     MetadataQuorum::KRaft => "writes still pause until a failed broker is fenced",
                     MetadataQuorum::ZooKeeper => "writes still pause until a failed broker's session expires",
                 };
-                let trade_off = self.causes.context.outages.has_unannounced_stop.then(|| pause.to_owned());
+                let trade_off = self.hosts.has_unannounced_stop.then(|| pause.to_owned());
                 Some(Remedy::Changes { changes: vec![self.enough_replicas(topic)?], trade_off })
             }
             OutageCause::DiskFull => {
@@ -326,7 +325,7 @@ impl Remedies<'_> {
     pub(super) fn shorter_idle_time(&self) -> Option<Remedy> {
         let ms = self.model.dropped_connections().first()?.idle_timeout.as_millis() * 3 / 4;
         // A paused process closes nothing, and the simulator applies no limit below a second.
-        if self.causes.context.outages.has_paused_client() || ms < 1_000 {
+        if self.hosts.has_paused_client() || ms < 1_000 {
             return Some(Remedy::suggest("TCP keepalive, with a tcp_keepalive_time below that".to_owned()));
         }
         Some(Remedy::of([clients("connections.max.idle.ms", ms)]))
@@ -335,9 +334,11 @@ impl Remedies<'_> {
     /// Returns the change that keeps `min.insync.replicas` replicas of a topic available at the peak number of
     /// stopped brokers. Returns `None` if the run has network faults, which can shrink an ISR of any size.
     fn enough_replicas(&self, name: &str) -> Option<Change> {
-        let (config, outages) = (self.model.config(), &self.causes.context.outages);
+        let config = self.model.config();
         let spec = config.plan.topic(name)?;
-        if config.outline.has_other_faults || config.outline.targets_all_replicas || outages.has_lost_majority
+        if config.outline.has_other_faults
+            || config.outline.targets_all_replicas
+            || self.hosts.has_lost_majority
         {
             return None;
         }
@@ -345,17 +346,18 @@ impl Remedies<'_> {
             spec.replication_factor as usize,
             usize::try_from(self.model.config().plan.topic_config(spec).min_insync_replicas).ok()?,
         );
-        let brokers = outages::brokers(self.model).count().saturating_sub(outages.removed_brokers.len());
-        let out = outages.most_brokers_out().max(config.outline.max_stopped);
+        let brokers =
+            host_failures::brokers(self.model).count().saturating_sub(self.hosts.removed_brokers.len());
+        let out = self.hosts.most_brokers_out().max(config.outline.max_stopped);
         let topic = name.to_owned();
         if min_isr + out <= replicas {
             None
-        } else if !outages.removed_brokers.is_empty()
+        } else if !self.hosts.removed_brokers.is_empty()
             && config.outline.max_stopped == 0
-            && min_isr.min(replicas) + outages.most_remaining_brokers_out() <= replicas
+            && min_isr.min(replicas) + self.hosts.most_remaining_brokers_out() <= replicas
             && replicas <= brokers
         {
-            Some(Change::Reassign(outages.removed_brokers.iter().map(|node| node.0 as u32).collect()))
+            Some(Change::Reassign(self.hosts.removed_brokers.iter().map(|node| node.0 as u32).collect()))
         } else if replicas >= out + 2 {
             Some(Change::MinIsr { topic, count: replicas - out })
         } else {
@@ -386,8 +388,7 @@ impl Remedies<'_> {
 
     /// Returns a clause about the replicas of a topic, if the stopped brokers alone can stop its writes.
     fn too_few_replicas(&self, topic: &str) -> Option<String> {
-        let (spec, out) =
-            (self.model.config().plan.topic(topic)?, self.causes.context.outages.most_brokers_out());
+        let (spec, out) = (self.model.config().plan.topic(topic)?, self.hosts.most_brokers_out());
         let (replicas, min_isr) = (
             spec.replication_factor as usize,
             usize::try_from(self.model.config().plan.topic_config(spec).min_insync_replicas).ok()?,

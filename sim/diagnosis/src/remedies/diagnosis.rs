@@ -69,7 +69,7 @@ impl Remedies<'_> {
         let rest = (to - from).saturating_sub(times.values().copied().sum());
         let last = (Instant(to.0 - rest.as_micros() as u64), to);
         let paused =
-            producers.iter().map(|one| outages.paused_time(one.host, period)).max().unwrap_or_default();
+            producers.iter().map(|one| self.hosts.paused_time(one.host, period)).max().unwrap_or_default();
         // After a failed send, the outage lasts until the next record, however late that is.
         let dropped = producers.iter().find_map(|one| {
             idle_connection(one.host, period, rest.min(one.limits.delivery_timeout) / 2, model)
@@ -89,7 +89,8 @@ impl Remedies<'_> {
             None if rest >= NOTABLE && waits.time_out_of_sequence(partition, last) > rest / 2 => {
                 Some(RootCause::SequenceGap)
             }
-            None => outages
+            None => self
+                .hosts
                 .offline_follower(&partition.topic, period, model)
                 .filter(|_| needs_isr && rest > (to - from) / 2)
                 .or(waits_for_follower.then_some(RootCause::FollowerNotFetching))

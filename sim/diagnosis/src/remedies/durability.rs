@@ -7,10 +7,10 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use checks::anomaly::Subject;
 use checks::causes::Cause;
 use checks::causes::committed_suffix_lost::{CrashPattern, LossReason};
-use checks::causes::outages::brokers;
 use plan::history::Acks;
 use scenarios::model::Operation;
 
+use super::host_failures::brokers;
 use super::{Remedies, clients, topics};
 use crate::{Change, Remedy};
 
@@ -78,7 +78,7 @@ impl Remedies<'_> {
     }
 
     fn is_wiped(&self, node: NodeId) -> bool {
-        self.model.host_of(node).is_some_and(|host| self.causes.context.outages.wiped_nodes.contains(&host))
+        self.model.host_of(node).is_some_and(|host| self.hosts.wiped_nodes.contains(&host))
     }
 
     /// Returns all topics of the stream applications that use this topic.
@@ -150,8 +150,7 @@ impl Remedies<'_> {
         if config.outline.changes_replication || !is_configurable || config.is_zookeeper_mode() {
             return None;
         }
-        let copies =
-            copies.max(self.causes.context.outages.unclean_brokers.len().max(config.outline.max_crashed) + 1);
+        let copies = copies.max(self.hosts.unclean_brokers.len().max(config.outline.max_crashed) + 1);
         let mut changes = Vec::new();
         if copies > replicas {
             let needs_brokers = copies >= brokers(model).count();

@@ -33,41 +33,58 @@ pub(super) fn remedy(cause: &MirrorCause) -> Option<Remedy> {
 pub(super) fn suggestion(cause: &MirrorCause) -> Option<&'static str> {
     use MirrorCause::*;
     match cause {
-            SiteLost { wait: Some(FlowWait::Discovery { .. }), .. } => Some("a lower refresh.topics.interval.seconds"),
-            SiteLost { wait: Some(FlowWait::Task), .. } => Some("a faster recovery of the node; another node takes over after at most session.timeout.ms plus scheduled.rebalance.max.delay.ms"),
-            SiteLost { wait: Some(FlowWait::Write { is_below_min_isr, has_few_replicas }), .. } => Some(match *is_below_min_isr && *has_few_replicas {
-                    true => "a replication.factor in MirrorMaker above the target's min.insync.replicas",
-                    false => "an alert on the lag of MirrorMaker, whose task stays RUNNING while it retries",
-                }),
-            CopyExpired(_) => Some("the same retention on the target's brokers: MirrorMaker copies only the configs of a topic itself"),
-            OnlyOn(_) => Some("a [[mirror]] from that cluster that includes the topic"),
-            TaskFailed { limit, .. } => {
-                Some(of_task_limit(*limit))
-            }
-            TargetLost { is_deleted: true, .. } => Some("resetting the connector's offsets"),
-            OtherCluster { has_moved: false, .. } => Some("a failover of the groups too"),
-            OtherCluster { .. } => Some("a [[mirror]] from that site, and a failover to the cluster with the smallest lag"),
-            SharedTopic(_) => Some("a planned failover, or the default replication.policy.class"),
-            RenamedCopy(_) => Some("IdentityReplicationPolicy, which keeps the names of topics"),
-            CopiedByReplacedTask => Some("deleting only what MirrorMaker has copied"),
-            StaleOffset(_) => Some("a new topic name, or resetting the group's offsets"),
-            SourceDeleted => Some("a retention that outlasts any outage of MirrorMaker, and deleting only what it has copied"),
-            SourceRewritten { is_recreated: true } => Some("a new topic name, or resetting the connector's offsets"),
-            TargetLost { has_few_replicas, .. } => has_few_replicas.then_some(
-                    "replication.factor=3 in MirrorMaker with min.insync.replicas=2 on the target's brokers: neither is copied from the source",
-                ),
-            Retried { is_overtaken: true } => Some("producer.max.in.flight.requests.per.connection=1"),
-            Setting(_) => Some("the default of that config"),
-            Overtaken => Some("a planned failover"),
-            GroupReset { is_rewind: true, .. } => Some("resetting the group on the target too"),
+        SiteLost { wait: Some(FlowWait::Discovery { .. }), .. } => {
+            Some("a lower refresh.topics.interval.seconds")
+        }
+        SiteLost { wait: Some(FlowWait::Task), .. } => Some(
+            "a faster recovery of the node; another node takes over after at most \
+             session.timeout.ms plus scheduled.rebalance.max.delay.ms",
+        ),
+        SiteLost { wait: Some(FlowWait::Write { is_below_min_isr, has_few_replicas }), .. } => {
+            Some(match *is_below_min_isr && *has_few_replicas {
+                true => "a replication.factor in MirrorMaker above the target's min.insync.replicas",
+                false => "an alert on the lag of MirrorMaker, whose task stays RUNNING while it retries",
+            })
+        }
+        CopyExpired(_) => Some(
+            "the same retention on the target's brokers: MirrorMaker copies only the configs of \
+             a topic itself",
+        ),
+        OnlyOn(_) => Some("a [[mirror]] from that cluster that includes the topic"),
+        TaskFailed { limit, .. } => Some(of_task_limit(*limit)),
+        TargetLost { is_deleted: true, .. } => Some("resetting the connector's offsets"),
+        OtherCluster { has_moved: false, .. } => Some("a failover of the groups too"),
+        OtherCluster { .. } => {
+            Some("a [[mirror]] from that site, and a failover to the cluster with the smallest lag")
+        }
+        SharedTopic(_) => Some("a planned failover, or the default replication.policy.class"),
+        RenamedCopy(_) => Some("IdentityReplicationPolicy, which keeps the names of topics"),
+        CopiedByReplacedTask => Some("deleting only what MirrorMaker has copied"),
+        StaleOffset(_) => Some("a new topic name, or resetting the group's offsets"),
+        SourceDeleted => Some(
+            "a retention that outlasts any outage of MirrorMaker, and deleting only what it has \
+             copied",
+        ),
+        SourceRewritten { is_recreated: true } => {
+            Some("a new topic name, or resetting the connector's offsets")
+        }
+        TargetLost { has_few_replicas, .. } => has_few_replicas.then_some(
+            "replication.factor=3 in MirrorMaker with min.insync.replicas=2 on the target's \
+             brokers: neither is copied from the source",
+        ),
+        Retried { is_overtaken: true } => Some("producer.max.in.flight.requests.per.connection=1"),
+        Setting(_) => Some("the default of that config"),
+        Overtaken => Some("a planned failover"),
+        GroupReset { is_rewind: true, .. } => Some("resetting the group on the target too"),
         _ => None,
-}
+    }
 }
 
 fn of_task_limit(limit: TaskLimit) -> &'static str {
     match limit {
         TaskLimit::TransactionTimeout => {
-            "restarting the node once the target accepts writes, or a producer.transaction.timeout.ms in MirrorMaker that outlasts the outage"
+            "restarting the node once the target accepts writes, or a \
+             producer.transaction.timeout.ms in MirrorMaker that outlasts the outage"
         }
         TaskLimit::LostWrites | TaskLimit::Injected => "restarting the node",
         TaskLimit::Timeout => {
@@ -76,7 +93,8 @@ fn of_task_limit(limit: TaskLimit) -> &'static str {
         TaskLimit::Retries => "the default producer.retries of MirrorMaker",
         TaskLimit::RequestSize => "a higher producer.max.request.size in MirrorMaker",
         TaskLimit::MessageSize => {
-            "a higher message.max.bytes on the target, or max.message.bytes if the copy overrides it"
+            "a higher message.max.bytes on the target, or max.message.bytes if the copy \
+             overrides it"
         }
         TaskLimit::SegmentSize => "a producer.batch.size in MirrorMaker below the segment.bytes of the copy",
         TaskLimit::Timestamp => "a higher message.timestamp.before.max.ms or message.timestamp.after.max.ms",

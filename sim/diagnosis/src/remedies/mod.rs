@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `mod.rs` | causes that one setting removes |
 //! | `durability.rs` | lost committed records and metadata |
-//! | `availability.rs`, `diagnosis.rs`, `partition_waits.rs` | outages and failed sends |
+//! | `availability.rs`, `diagnosis.rs`, `partition_waits.rs`, `host_failures.rs` | outages and failed sends |
 //! | `bootstrap.rs` | clients that could not connect |
 //! | `exits.rs` | clients that exited |
 //! | `mirror.rs` | MirrorMaker and failovers |
@@ -17,6 +17,7 @@ mod bootstrap;
 mod diagnosis;
 mod durability;
 pub mod exits;
+pub mod host_failures;
 mod mirror;
 pub mod partition_waits;
 mod procedures;
@@ -51,6 +52,7 @@ use state::{EndOfRun, Model, NotIdempotent, SendLimits};
 use streams::reference::DifferenceCause;
 
 use crate::{Change, Remedy};
+use host_failures::HostFailures;
 use partition_waits::PartitionWaits;
 
 const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
@@ -62,6 +64,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 pub struct Remedies<'a> {
     causes: &'a Causes,
     partition_waits: &'a PartitionWaits,
+    hosts: &'a HostFailures,
     model: &'a Model,
     /// The longest write outage of the run, if there was one.
     longest_outage: Option<Duration>,
@@ -86,6 +89,7 @@ impl<'a> Remedies<'a> {
     pub fn new(
         causes: &'a Causes,
         partition_waits: &'a PartitionWaits,
+        hosts: &'a HostFailures,
         model: &'a Model,
         measurements: &Measurements,
         end: &EndOfRun,
@@ -101,6 +105,7 @@ impl<'a> Remedies<'a> {
         Remedies {
             causes,
             partition_waits,
+            hosts,
             model,
             longest_outage,
             ended_by_settle: ended.map(|(name, _)| name.clone()).collect(),

@@ -2,10 +2,10 @@
 
 use broker::time::Duration;
 use checks::Measurements;
-use checks::causes::outages::{self, RootCause};
+use checks::causes::outages::RootCause;
 use plan::ClientRole;
 
-use super::Remedies;
+use super::{Remedies, host_failures};
 use crate::suggestion::Timer;
 use crate::{Change, Suggestion, Symptom};
 
@@ -19,7 +19,7 @@ impl Remedies<'_> {
         let replicas = states.map(|state| state.replicas.len()).min()?;
         let logs = || model.logs_of(topic).filter_map(|log| model.index_of(&log.id));
         let keeps_leader = logs().any(|log| outages.longest_leader_isolation(log, model.now()) > session * 2);
-        let has_overlapping_shutdowns = outages.most_brokers_out() > 1 && !outages.has_unannounced_stop;
+        let has_overlapping_shutdowns = self.hosts.most_brokers_out() > 1 && !self.hosts.has_unannounced_stop;
         let is_lag_time_shorter = model.cluster().is_zookeeper_mode()
             && model.config().broker().replica_lag_time_max * 3 <= session * 2;
         let three_replicas = || Suggestion::from(Change::three_replicas(topic));
@@ -43,7 +43,7 @@ impl Remedies<'_> {
             LeaderUnreachable | FollowerUnreachable if model.cluster().migrates() => return None,
             // The leader removes such a follower from the ISR before its session expires.
             FollowerUnreachable if is_lag_time_shorter => return None,
-            LeaderUnreachable | FollowerUnreachable if outages.has_unannounced_stop && replicas > 1 => {
+            LeaderUnreachable | FollowerUnreachable if self.hosts.has_unannounced_stop && replicas > 1 => {
                 match model.cluster().is_zookeeper_mode() {
                     true => {
                         let waits = logs().filter_map(|log| outages.longest_period(log, root));
@@ -52,7 +52,7 @@ impl Remedies<'_> {
                     false => self.shorter_broker_session()?,
                 }
             }
-            BelowMinIsr { .. } if replicas > 2 && logs().any(|log| outages.had_offline_replica(log)) => {
+            BelowMinIsr { .. } if replicas > 2 && logs().any(|log| self.hosts.had_offline_replica(log)) => {
                 "restarting the broker with the offline log directory before any other stops: its replicas are out of sync \
                  until then"
                     .into()
@@ -90,9 +90,10 @@ impl Remedies<'_> {
     /// Returns a shorter session if one broker's expiry alone has ended this wait. It does not help while
     /// ZooKeeper has no quorum or other brokers are missing, and turns a short network fault into a failover.
     fn shorter_zookeeper_session(&self, wait: Duration) -> Option<Suggestion> {
-        let (config, outages) = (self.model.config(), &self.causes.context.outages);
-        let is_alone =
-            !outages.has_lost_majority && outages.most_brokers_out() <= 1 && !config.outline.has_other_faults;
+        let config = self.model.config();
+        let is_alone = !self.hosts.has_lost_majority
+            && self.hosts.most_brokers_out() <= 1
+            && !config.outline.has_other_faults;
         let wait = wait.min(self.longest_outage?);
         Timer::ZOOKEEPER_SESSION.lower(config.broker_session_timeout, wait).filter(|_| is_alone)
     }
@@ -122,8 +123,8 @@ impl Remedies<'_> {
         else {
             return Some(suggestion);
         };
-        let (outages, outline) = (&self.causes.context.outages, &self.model.config().outline);
-        if outages::brokers(self.model).count() < 3 {
+        let outline = &self.model.config().outline;
+        if host_failures::brokers(self.model).count() < 3 {
             return Some(
                 format!(
                     "a cluster of 3 brokers and {}s, with 3 replicas of {topic}",
@@ -132,8 +133,8 @@ impl Remedies<'_> {
                 .into(),
             );
         }
-        let is_tolerated = outages.most_brokers_out().max(outline.max_stopped) <= 1
-            && !outages.has_lost_majority
+        let is_tolerated = self.hosts.most_brokers_out().max(outline.max_stopped) <= 1
+            && !self.hosts.has_lost_majority
             && !outline.targets_all_replicas
             && !outline.changes_replication
             // A network or disk fault can take a further replica out of the ISR.

@@ -62,13 +62,16 @@ pub(super) fn of_cause(cause: &Cause, names: ClientNames) -> Option<String> {
             return of_dead_letters(topic, *drop);
         }
         Cause::Tiering(TieringDefect::Reenabled) => {
-            "remote.log.copy.disable=true to pause uploads, instead of remote.storage.enable=false"
+            "remote.log.copy.disable=true to pause uploads, instead of \
+             remote.storage.enable=false"
         }
         Cause::Tiering(_) => {
-            "unclean.leader.election.enable=false, and enough replicas that no leader lacks committed records"
+            "unclean.leader.election.enable=false, and enough replicas that no leader lacks \
+             committed records"
         }
         Cause::TopicReplaced(ReplacedTopic(_, Carryover::Offset)) => {
-            "auto.offset.reset=earliest, and stopping the consumers first: a running one keeps its old position"
+            "auto.offset.reset=earliest, and stopping the consumers first: a running one keeps \
+             its old position"
         }
         _ => return None,
     };
@@ -122,8 +125,8 @@ fn of_client_setting(setting: &ClientSetting, names: ClientNames) -> Option<Stri
             "auto.offset.reset=earliest, unless the application skips them on purpose"
         }
         ClientSetting::Aborted(AbortReason::LongDowntime { .. }) => {
-            "sending the records again; or, if the application commits after its restart as Flink does \
-             (`checkpoints = true`), a timeout above the downtime"
+            "sending the records again; or, if the application commits after its restart as \
+             Flink does (`checkpoints = true`), a timeout above the downtime"
         }
         ClientSetting::Aborted(AbortReason::Timeout { .. }) => "a longer transaction.timeout.ms",
         ClientSetting::Aborted(AbortReason::Fenced { fencing, .. }) => return of_fencing(fencing, names),
@@ -178,11 +181,13 @@ fn of_attempts(attempts: &FailedAttempts) -> &'static str {
     match attempts {
         FailedAttempts::Poison => "a dead-letter topic (errors.deadletterqueue.topic.name)",
         FailedAttempts::WithPoison => {
-            "releasing or rejecting only the record that fails, or a limit above 2, whose last delivery is of one record"
+            "releasing or rejecting only the record that fails, or a limit above 2, whose last \
+             delivery is of one record"
         }
         FailedAttempts::Hidden => "calling commitSync() after RENEW (`commit_sync = true`)",
         FailedAttempts::Expired => {
-            "a longer share.record.lock.duration.ms, fewer records per poll, or renewing the locks"
+            "a longer share.record.lock.duration.ms, fewer records per poll, or renewing the \
+             locks"
         }
         FailedAttempts::Released => "a higher limit, or pausing the polls while processing keeps failing",
         FailedAttempts::Closed => "a higher limit",
@@ -199,7 +204,8 @@ fn of_dead_letters(topic: &str, drop: DeadLetterDrop) -> Option<String> {
             format!("a larger max.message.bytes and segment.bytes for {topic}")
         }
         _ => format!(
-            "enough replicas for {topic} to stay writable, or writing dead letters in the application before it accepts"
+            "enough replicas for {topic} to stay writable, or writing dead letters in the \
+             application before it accepts"
         ),
     })
 }

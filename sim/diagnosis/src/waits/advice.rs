@@ -137,7 +137,9 @@ impl Subject<'_> {
         let timer = Timer::TRANSACTION.at_least(interval.saturating_mul(3));
         // The coordinator looks for expired transactions only periodically.
         let check = config.nodes().next()?.transaction_abort_interval;
-        timer.lower(current, self.time.saturating_sub(check * 2)).filter(|_| !all.any(has_checkpoints))
+        timer
+            .lower(current, self.time.saturating_sub(check * 2))
+            .filter(|_| !all.any(ProducerSpec::has_checkpoints))
     }
 
     /// Returns the suggestion for a member that waits for the transaction of a previous owner.
@@ -181,8 +183,4 @@ impl Subject<'_> {
         let change = Change::quota_above(CONSUMER_RATE, written.max(current));
         Some(Suggestion::from(change).and(if written > 0 { &text } else { "" }))
     }
-}
-
-fn has_checkpoints(producer: &ProducerSpec) -> bool {
-    producer.transactions.is_some_and(|planned| planned.commit_delay_us.is_some())
 }

@@ -3,7 +3,6 @@
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use checks::measure::commit_times::CommitTimes;
 use checks::measure::micros;
 use checks::measure::readers::{self, GRACE, MIN_STALL, PlannedReader, Stalled};
 use plan::history::{HistoryEvent, PositionReason, StreamEvent};
@@ -11,6 +10,7 @@ use plan::trace::HostState;
 use plan::{HostId, SlowPoll};
 use reports::model::{Group, Stall, StallKind};
 use scenarios::model::OnFailure;
+use state::commit_times::CommitTimes;
 use state::{GroupSpec, Model};
 use streams::assignor::TaskId;
 

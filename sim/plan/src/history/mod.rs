@@ -375,3 +375,18 @@ pub fn error_codes() -> impl Iterator<Item = ErrorCode> {
     let codes = (-1..=i16::from(u8::MAX)).filter_map(ErrorCode::try_from_code);
     codes.filter(|error| !matches!(error, ErrorCode::Unknown(_)))
 }
+
+impl HistoryEvent {
+    /// Returns the records that this event shows to be committed, with their offsets: those of a poll, or of an
+    /// acknowledgement with `acks=all`.
+    pub fn committed_records(&self) -> Option<(&TopicPartition, impl Iterator<Item = (Offset, Value)>)> {
+        let (partition, base, acked, polled) = match self {
+            HistoryEvent::Acked { partition, acks: Acks::All, base_offset: Some(base), values, .. } => {
+                (partition, *base, &values[..], &[][..])
+            }
+            HistoryEvent::Polled { partition, records } => (partition, 0, &[][..], &records[..]),
+            _ => return None,
+        };
+        Some((partition, (base..).zip(acked.iter().copied()).chain(polled.iter().copied())))
+    }
+}

@@ -104,11 +104,6 @@ impl Fingerprint {
         self.events
     }
 
-    /// Returns the simulated time of the last event.
-    pub fn last_at(&self) -> Instant {
-        self.last_at
-    }
-
     /// Returns the current digest; empty if events are only counted.
     pub fn digest(&self) -> String {
         self.sink.as_ref().map_or_else(String::new, |sink| format!("b3:{}", sink.digest().to_hex()))

@@ -145,7 +145,7 @@ impl Ledger {
             let log = records.log.or(model.log_of(&records.partition));
             // A producer drops the offset from the response of a topic that it knows to be deleted.
             let may_be_removed = log.is_some_and(|log| is_uncertain[log])
-                || records.acks != Acks::None && model.deleted_logs(&records.partition).next().is_some();
+                || records.acks != Acks::None && model.was_deleted(&records.partition);
             for (from, to) in found.gaps(records.ids.start, records.ids.end) {
                 let absence = if may_be_removed && !above.contains(from) {
                     Absence::MayBeRemoved

@@ -172,16 +172,6 @@ impl Model {
             .chain(write_behind)
     }
 
-    /// Returns whether the nodes and these clients have been fault-free since the start of the run, apart
-    /// from dropped connections.
-    pub fn has_had_no_fault(&self, clients: &[HostId]) -> bool {
-        self.config.has_reliable_network()
-            && self
-                .disturbances
-                .of(move |host| self.is_server(host) || clients.contains(&host))
-                .all(|(_, end)| end == Some(Instant::ZERO))
-    }
-
     /// Returns the time since which the nodes and these clients have been fault-free: nothing has happened
     /// that can delay their requests. A broker may be down. Returns `None` during a disturbance, and if the
     /// network is too slow for the configured timeouts.

@@ -66,7 +66,7 @@ pub struct ContributingEvent {
 impl ContributingEvent {
     /// Refers to an event that is not a fault.
     pub fn event(event: &TraceEvent, description: String) -> ContributingEvent {
-        ContributingEvent { fault: None, event: event.event, at: event.at, partition: None, description }
+        ContributingEvent::at(event.event, event.at, description)
     }
 
     /// Refers to the `n`-th firing of the fault `id`.
@@ -75,6 +75,11 @@ impl ContributingEvent {
             fault: Some(format!("{id}#{n}")),
             ..ContributingEvent::event(event, description.to_owned())
         }
+    }
+
+    /// Refers to an event that is not a fault, by its number and time.
+    pub fn at(event: u64, at: Instant, description: String) -> ContributingEvent {
+        ContributingEvent { fault: None, event, at, partition: None, description }
     }
 }
 

@@ -12,7 +12,7 @@ use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::{Duration, Instant};
-use broker::trace::ConfigResource;
+use broker::trace::{ConfigResource, QuorumRole};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
@@ -586,5 +586,25 @@ impl Model {
         self.index.insert(id.clone(), index);
         self.newest.entry(id.partition.clone()).or_insert(index);
         index
+    }
+
+    /// Returns whether a node considers itself the leader of the metadata quorum.
+    pub fn leads_quorum(&self, host: HostId) -> bool {
+        self.quorum_state(host).is_some_and(|state| state.role == QuorumRole::Leader)
+    }
+
+    /// Returns a broker's replica of a log.
+    pub fn replica_on<'a>(&self, log: &'a LogModel, node: NodeId) -> Option<&'a Replica> {
+        log.replica(self.host_of(node)?)
+    }
+
+    /// Returns whether a node is up and not paused.
+    pub fn is_node_running(&self, node: NodeId) -> bool {
+        self.host_of(node).is_some_and(|host| self.is_running(host))
+    }
+
+    /// Returns whether a partition of this name has ever been deleted.
+    pub fn was_deleted(&self, partition: &TopicPartition) -> bool {
+        self.deleted_logs(partition).next().is_some()
     }
 }

@@ -14,6 +14,7 @@ use plan::trace::TraceEvent;
 use super::aborted::{AbortedTransaction, InheritedBatches};
 use super::acks::AckedBatches;
 use super::{Compacted, ContributingEvent, HashChain, Summary};
+use crate::effective_min_isr;
 
 /// One replica's log.
 #[derive(Debug, Clone, Default)]
@@ -390,7 +391,7 @@ impl LogModel {
     /// Replaces the committed partition registration and returns the previous one. Added replicas do not
     /// count as copies until they are in sync.
     pub fn update_registration(&mut self, state: PartitionSnapshot) -> Option<PartitionSnapshot> {
-        let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len()).max(1);
+        let min_isr = effective_min_isr(&state).max(1);
         if state.isr.len() >= min_isr {
             (self.guaranteed_copies, self.elr_cleared_by, self.committed_under_old_min_isr) =
                 (min_isr, None, None);
@@ -432,11 +433,6 @@ impl LogModel {
     /// Returns whether some replica holds an open transaction.
     pub fn has_open_transaction(&self) -> bool {
         self.replicas.values().any(|replica| replica.first_unstable_offset.is_some())
-    }
-
-    /// Returns the end of the committed log.
-    pub fn true_high_watermark(&self) -> Offset {
-        self.committed.end()
     }
 
     /// Returns whether the controller would elect this broker because no other one is in sync: it is the only

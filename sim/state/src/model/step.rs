@@ -2,8 +2,9 @@
 
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::time::Instant;
-use broker::trace::{Election, PartitionSnapshot, QuorumRole, RecordSummary};
+use broker::trace::{Election, Observation, PartitionSnapshot, QuorumRole, RecordSummary};
 use plan::HostId;
+use plan::trace::{EventData, TraceEvent};
 
 use super::{CommittedLoss, Fork, RecordStatus, TopicDeletion};
 
@@ -159,4 +160,12 @@ pub struct Step {
     pub departures: Vec<crate::ledger::Departure>,
     /// The topic that the event deleted.
     pub topic_deletion: Option<TopicDeletion>,
+}
+
+impl Step {
+    /// Returns what a node has reported about its replica of a log, the index of that log, and the node's host.
+    pub fn replica_event<'a>(&self, event: &'a TraceEvent) -> Option<(&'a Observation, usize, HostId)> {
+        let EventData::Node(observation) = &event.data else { return None };
+        Some((observation, self.log?, event.host?))
+    }
 }

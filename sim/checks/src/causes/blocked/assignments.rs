@@ -7,11 +7,11 @@ use broker::ids::Offset;
 use broker::trace::Observation;
 use plan::history::{HistoryEvent, StaleAssignments};
 use plan::trace::EventData;
-use state::{ContributingEvent, GroupPartition, Model};
+use state::{GroupPartition, Model};
 
 use crate::causes::blocked::BlockReason;
 use crate::causes::scopes::group_reads;
-use crate::causes::{Blocking, Cause, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Blocking, Context, Detector, Observed, Taint, Taints};
 
 /// Follows the assignments of all groups.
 #[derive(Debug, Default)]
@@ -39,19 +39,14 @@ impl Detector for Assignments {
             }
             EventData::Client(HistoryEvent::LeftPaused { partition }) => {
                 let Some((group, log)) = group().zip(model.log_of(partition)) else { return };
-                let observed = ContributingEvent::event(
-                    event,
-                    format!(
-                        "{} is assigned {partition} again, but the partition is still paused",
-                        model.name(host)
-                    ),
+                let what = format!(
+                    "{} is assigned {partition} again, but the partition is still paused",
+                    model.name(host)
                 );
                 let scope = group_reads(&group, log)
                     .over(context.committed(&(group.clone(), partition.clone()), model)..Offset::MAX);
-                self.stuck.insert(
-                    (group, partition.clone()),
-                    Taint::caused_by(Cause::Blocked(BlockReason::LeftPaused), scope, observed),
-                );
+                let taint = Taint::at_event(BlockReason::LeftPaused, scope, event, what);
+                self.stuck.insert((group, partition.clone()), taint);
             }
             EventData::Client(HistoryEvent::Polled { partition, .. }) if !self.stuck.is_empty() => {
                 if let Some(group) = group() {

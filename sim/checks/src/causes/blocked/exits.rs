@@ -177,8 +177,7 @@ impl Exits {
         } else if let Some((fencing, request)) = context.fencings.of_process(host)
             && error.is_some_and(is_fencing_error)
         {
-            Taint::new(Cause::Blocked(BlockReason::Fenced(fencing)), scope, event.event)
-                .with_responsible([request, exit])
+            Taint::new(BlockReason::Fenced(fencing), scope, event.event).with_responsible([request, exit])
         } else if let Some(RefusalReason::OversizedBatch(..)) = refusal {
             context.refusals.oversized(host, Subject::Client(host), model)?
         } else if let Some(cause) = own.cause_of_writer(host, reason, model) {

@@ -173,10 +173,6 @@ impl Behaviour for BlockReason {
         application while an instance has not started its threads.",
     ];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::Blocked
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         match self {

@@ -2,7 +2,6 @@
 
 use broker::ids::Offset;
 use broker::time::Duration;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::HostId;
 use state::{LogModel, Model, PermanentOutage};
 
@@ -18,7 +17,7 @@ const MAX_AWAITED_DELIVERY: Duration = Duration::from_secs(300);
 fn taint(loss: HostLoss, scope: Scope, selects: impl Fn(HostId) -> bool, model: &Model) -> Option<Taint> {
     let hosts = || model.out_of_service().filter(|(host, _)| selects(*host));
     let opened = hosts().map(|(_, state)| state.since.event).max()?;
-    let taint = Taint::new(Cause::Blocked(BlockReason::OutOfService(loss)), scope, opened);
+    let taint = Taint::new(BlockReason::OutOfService(loss), scope, opened);
     Some(taint.with_responsible(hosts().map(|(_, state)| state.since.clone())))
 }
 
@@ -73,7 +72,7 @@ pub fn partition_blocks(model: &Model) -> Vec<Blocking> {
             let id = producer.transactional_id.as_ref();
             let never_expires = id.is_some() || producer.limits.delivery_timeout > MAX_AWAITED_DELIVERY;
             if producer.topic == topic && never_expires
-                || id.and_then(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id)) == Some(index)
+                || id.and_then(|id| model.transaction_log(id)) == Some(index)
             {
                 all.push(block.derive(Subject::Client(producer.host).whole()));
             }
@@ -143,8 +142,7 @@ pub fn host_blocks(known: &[Blocking], model: &Model) -> Vec<Blocking> {
             .filter(|(node, _)| model.is_serving(*node) && !model.is_node_out_of_service(*node))
             .count() as i32;
         if brokers < offsets && model.offsets_log(name).is_none()
-            || brokers < transactions
-                && ids.any(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id).is_none())
+            || brokers < transactions && ids.any(|id| model.transaction_log(id).is_none())
         {
             all.extend(missing_internal_topic(group(), model).map(Blocking::temporary));
         }

@@ -8,7 +8,7 @@ use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::{EventData, WorldEvent};
 use scenarios::model::OnFailure;
-use state::{ContributingEvent, Model, PoisonSpec};
+use state::{Model, PoisonSpec};
 
 use crate::anomaly::{Reader, Subject};
 use crate::causes::blocked::BlockReason;
@@ -65,8 +65,7 @@ impl Detector for PoisonRecords {
                     partition: partition.clone(),
                     reaction: *reaction,
                 });
-                let taint =
-                    Taint::caused_by(cause, reads.clone().at(*offset), ContributingEvent::event(event, what));
+                let taint = Taint::at_event(cause, reads.clone().at(*offset), event, what);
                 let blocked = match reaction {
                     OnFailure::Skip => None,
                     OnFailure::Retry => Some(reads.over(*offset..Offset::MAX)),

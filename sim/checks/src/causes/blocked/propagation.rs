@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use broker::ids::{Offset, TopicPartition};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::trace::Blocked;
 use plan::{HostId, Misconfiguration};
 use state::{GroupSpec, LogModel, Model, ProducerSpec};
@@ -38,7 +37,7 @@ fn out_of_range(group: &Arc<str>, model: &Model) -> Vec<Blocking> {
             ..Misconfiguration::no_reset_policy()
         };
         let scope = Subject::Reads(index, Reader::Group(group.clone())).over(log.start..Offset::MAX);
-        Blocking::permanent(Taint::new(Cause::Blocked(BlockReason::Setting(setting)), scope, 0))
+        Blocking::permanent(Taint::new(BlockReason::Setting(setting), scope, 0))
     };
     stopped.map(block).collect()
 }
@@ -118,10 +117,7 @@ impl Causes {
             ..taint.derive_as(Consequence::Transactions, client().whole())
         });
         all.extend(deleted.map(Blocking::permanent));
-        let state = producer
-            .transactional_id
-            .as_ref()
-            .and_then(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id));
+        let state = producer.transactional_id.as_ref().and_then(|id| model.transaction_log(id));
         let logs = model.logs_of(&producer.topic).chain(state.map(|log| model.log(log)));
         let unavailable = logs.filter(|log| !log.is_deleted).filter_map(|log| leaderless(log, client()));
         all.extend(
@@ -198,11 +194,7 @@ impl Causes {
             .feature
             .filter(|feature| model.cluster().has_metadata() && !model.cluster().is_feature_enabled(feature))
         {
-            all.push(Blocking::permanent(Taint::new(
-                Cause::Blocked(BlockReason::FeatureOff(feature)),
-                group().whole(),
-                0,
-            )));
+            all.push(Blocking::permanent(Taint::new(BlockReason::FeatureOff(feature), group().whole(), 0)));
         }
         let exit_of =
             |member: &HostId| model.config().threads_with(*member).find_map(|thread| self.exits.of(thread));
@@ -258,7 +250,7 @@ impl Causes {
             });
             let taint = |log| {
                 Taint::new(
-                    Cause::Blocked(BlockReason::StaticAssignment),
+                    BlockReason::StaticAssignment,
                     Subject::Reads(log, Reader::Group(name.clone())).whole(),
                     0,
                 )

@@ -157,7 +157,7 @@ impl Aborts {
                     let cause = Cause::ClientSetting(ClientSetting::Aborted(reason));
                     let what = format!("the transaction of {} {what}", model.name(host));
                     let scope = Subject::Records(None).over(open.records.clone());
-                    let taint = Taint::caused_by(cause, scope, ContributingEvent::event(event, what));
+                    let taint = Taint::at_event(cause, scope, event, what);
                     let id = taints.add(open.abort.insert(taint).clone());
                     self.left_open.extend(id.filter(|_| is_exit).map(|id| (host, id)));
                 }

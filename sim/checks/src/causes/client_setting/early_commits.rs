@@ -12,7 +12,7 @@ use state::{ContributingEvent, EventView, GroupPartition, Model};
 
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::scopes::group_reads;
-use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Context, Detector, Observed, Taint, Taints};
 
 /// Follows the groups whose commits can run ahead of their processing.
 #[derive(Debug, Default)]
@@ -109,7 +109,7 @@ impl EarlyCommits {
                 )
             };
             let taint = Taint::new(
-                Cause::ClientSetting(ClientSetting::EarlyCommit),
+                ClientSetting::EarlyCommit,
                 group_reads(&group.into(), log).over(from..to),
                 event.event,
             );
@@ -132,10 +132,11 @@ impl EarlyCommits {
             "group {group} continues {partition} at offset {offset} instead of retrying offset {}",
             retried.start
         );
-        taints.add(Taint::caused_by(
-            Cause::ClientSetting(ClientSetting::EarlyCommit),
+        taints.add(Taint::at_event(
+            ClientSetting::EarlyCommit,
             group_reads(group, log).over(retried.start..retried.end.min(offset)),
-            ContributingEvent::event(event, what),
+            event,
+            what,
         ));
     }
 
@@ -160,10 +161,11 @@ impl EarlyCommits {
                     "group {group} continues {partition} at offset {offset} while {} still processes offset {from}",
                     model.name(*host)
                 );
-                taints.add(Taint::caused_by(
-                    Cause::ClientSetting(ClientSetting::EarlyCommit),
+                taints.add(Taint::at_event(
+                    ClientSetting::EarlyCommit,
                     group_reads(group, log).over(*from..offset.min(*to)),
-                    ContributingEvent::event(event, what),
+                    event,
+                    what,
                 ));
             }
         }

@@ -159,10 +159,6 @@ impl Behaviour for ClientSetting {
         offset that ListOffsets returned is not checked.",
     ];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::ClientSetting
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         match self {

@@ -7,7 +7,7 @@ use state::{CheckerConfig, ProducerSpec};
 use crate::anomaly::Subject;
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::scopes::records_of;
-use crate::causes::{Cause, Detector, Taint, Taints};
+use crate::causes::{Detector, Taint, Taints};
 
 fn uncommitted_readers(config: &CheckerConfig) -> impl Iterator<Item = HostId> {
     let consumers = config.consumers.iter().filter(|one| !one.is_read_committed).map(|one| one.host);
@@ -21,17 +21,13 @@ pub struct PlannedSettings;
 
 impl Detector for PlannedSettings {
     fn start(config: &CheckerConfig, taints: &mut Taints) {
-        let mut add = |cause, scope| _ = taints.add(Taint::new(cause, scope, 0));
+        let mut add = |cause: ClientSetting, scope| _ = taints.add(Taint::new(cause, scope, 0));
         for producer in &config.producers {
             let records = || Subject::Records(None).over(records_of(producer));
             // With `acks=0` there is no response, so any request may be overtaken by one on another connection.
             if let Some(reason) = producer.not_idempotent.filter(|_| producer.acks == Acks::None) {
                 add(
-                    Cause::ClientSetting(ClientSetting::NotIdempotent {
-                        reason,
-                        may_duplicate: false,
-                        may_reorder: true,
-                    }),
+                    ClientSetting::NotIdempotent { reason, may_duplicate: false, may_reorder: true },
                     records(),
                 );
             }
@@ -46,18 +42,15 @@ impl Detector for PlannedSettings {
                     let name = |one: &ProducerSpec| config.plan.host_name(one.host).to_owned();
                     let setting =
                         ClientSetting::Partitioners([(name(producer), hash), (name(other), other_hash)]);
-                    add(
-                        Cause::ClientSetting(setting),
-                        Subject::SharedKeys(producer.number, other.number).whole(),
-                    );
+                    add(setting, Subject::SharedKeys(producer.number, other.number).whole());
                 }
             }
             if producer.resends {
-                add(Cause::ClientSetting(ClientSetting::Resend), records());
+                add(ClientSetting::Resend, records());
             }
         }
         for host in uncommitted_readers(config) {
-            add(Cause::ClientSetting(ClientSetting::ReadUncommitted), Subject::Client(host).whole());
+            add(ClientSetting::ReadUncommitted, Subject::Client(host).whole());
         }
     }
 }

@@ -26,7 +26,7 @@ const MAX_LOOKUP_TIME: Duration = Duration::from_secs(2);
 /// Returns an offset that ListOffsets cannot have exceeded for this group, if one is known.
 pub fn max_reset_offset(group: &GroupSpec, log: &LogModel, model: &Model) -> Option<Offset> {
     // Another branch or a deleted topic of this name may have been the source.
-    if !log.forks.is_empty() || model.deleted_logs(&log.id.partition).next().is_some() {
+    if !log.forks.is_empty() || model.was_deleted(&log.id.partition) {
         return None;
     }
     let stable = open_transaction(log, model).filter(|_| group.is_read_committed);
@@ -120,9 +120,7 @@ impl AutoResets {
         {
             let what = format!("{} resets {partition} to offset {offset}", model.name(host));
             let cause = Cause::ClientSetting(ClientSetting::Rewound);
-            taints.add(
-                Taint::caused_by(cause, scope, ContributingEvent::event(event, what)).once_at(event.event),
-            );
+            taints.add(Taint::at_event(cause, scope, event, what).once_at(event.event));
         }
     }
 }

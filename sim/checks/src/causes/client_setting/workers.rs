@@ -7,11 +7,10 @@ use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, WorldEvent};
-use state::ContributingEvent;
 
 use crate::anomaly::{Reader, Subject};
 use crate::causes::client_setting::ClientSetting;
-use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Context, Detector, Observed, Taint, Taints};
 
 /// The records of one partition that a worker has not finished.
 #[derive(Debug)]
@@ -56,11 +55,12 @@ impl Detector for Workers {
                     let Some(log) = model.log_of(&partition) else { continue };
                     let (name, from) = (model.name(host), offsets.start);
                     let what = format!("{name} stops while it processes {partition} from offset {from}");
-                    taints.add(Taint::caused_by(
-                        Cause::ClientSetting(ClientSetting::OutOfOrderCommit),
+                    taints.add(Taint::at_event(
+                        ClientSetting::OutOfOrderCommit,
                         Subject::Reads(log, Reader::Group(group.as_str().into()))
                             .over(from..offsets.end.min(overtaken_to)),
-                        ContributingEvent::event(event, what),
+                        event,
+                        what,
                     ));
                 }
             }

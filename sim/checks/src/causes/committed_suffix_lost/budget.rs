@@ -56,7 +56,7 @@ pub fn unclean_election_allowance(
     let description = format!("unclean election: broker {leader} leads epoch {}", state.leader_epoch);
     responsible.push(ContributingEvent::event(event, description));
     let cannot_lead = |node: &&NodeId| {
-        let replica = model.host_of(**node).and_then(|host| log.replica(host));
+        let replica = model.replica_on(log, **node);
         !model.is_serving(**node) || replica.is_some_and(|replica| replica.unclean_shutdown.is_some())
     };
     let copies = state.replicas.iter().filter(cannot_lead).count() + 1;
@@ -103,16 +103,12 @@ impl Crashes {
             {
                 let medium = if has_new_disk(log, host, model) { "disk" } else { "power" };
                 let description = format!("{} lost offsets {from}..{to} in a {medium} loss", name());
-                crashes
-                    .lossy
-                    .push((host, ContributingEvent { fault: None, event, at, partition: None, description }));
+                crashes.lossy.push((host, ContributingEvent::at(event, at, description)));
             } else if let Some(UncleanShutdown { event, at, is_unregistered }) = replica.unclean_shutdown {
                 crashes.has_unregistered |= is_unregistered;
                 let reason = if is_unregistered { "its unregistration" } else { "an unclean shutdown" };
                 let description = format!("{} is not eligible for leadership after {reason}", name());
-                crashes
-                    .unclean
-                    .push((host, ContributingEvent { fault: None, event, at, partition: None, description }));
+                crashes.unclean.push((host, ContributingEvent::at(event, at, description)));
             }
         }
         crashes

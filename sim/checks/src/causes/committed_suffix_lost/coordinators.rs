@@ -10,7 +10,6 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use broker::trace::{AppendRole, Observation, TransactionState};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::EventData;
@@ -143,7 +142,7 @@ impl Coordinators {
         coordinator: HostId,
         model: &Model,
     ) -> Option<()> {
-        let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, id)?;
+        let log = model.transaction_log(id)?;
         let replica = model.log(log).replica(coordinator)?;
         let offset = replica.high_watermark - 1;
         if self.foreign.get(id).is_none_or(|(newest, ..)| newest.0 != producer.0 || newest.1 <= producer.1) {
@@ -199,7 +198,7 @@ impl Coordinators {
                     else {
                         continue;
                     };
-                    let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, transactional_id);
+                    let log = model.transaction_log(transactional_id);
                     if *state == TransactionState::CompleteCommit
                         && log.and_then(|log| model.leader_of(model.log(log))) == Some(host)
                     {

@@ -97,12 +97,6 @@ impl Forks {
         model.logs().for_each(|(log, _)| self.allow_replicas(log, end.event, model, taints));
     }
 
-    /// Returns the recorded causes of the divergent log suffixes that some replica has not truncated yet.
-    pub fn untruncated_branches(&self, log: usize) -> impl Iterator<Item = TaintId> {
-        let branches = self.branches.get(&log).into_iter().flatten();
-        branches.filter(|branch| branch.truncated.is_none()).map(|branch| branch.taint)
-    }
-
     /// Returns the reason why the replica on `host` may lack the committed record at `from`.
     fn allowance(&self, log: usize, host: HostId, from: Offset, model: &Model) -> Option<LossAllowance> {
         let mut leader_changes = self.leader_changes.get(&log).into_iter().flatten().rev();

@@ -110,10 +110,6 @@ impl Behaviour for LossReason {
         &["**Lost transaction state** covers all records and commits of that producer until two further \
         transactions have committed."];
 
-    fn kind(&self) -> CauseKind {
-        CauseKind::CommittedSuffixLost
-    }
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         &[
@@ -133,23 +129,44 @@ impl Behaviour for LossReason {
 
     fn text(&self) -> String {
         match *self {
-_ if self.crashes() == Some(CrashPattern::WipedInTurn) => "the replicas' disks were wiped one after another, before the previous broker had caught up".to_owned(),
-LossReason::RequestedElection { .. } => {
+            _ if self.crashes() == Some(CrashPattern::WipedInTurn) => {
+                "the replicas' disks were wiped one after another, before the previous broker had \
+                 caught up"
+                    .to_owned()
+            }
+            LossReason::RequestedElection { .. } => {
                 "an unclean leader election requested by an operator".to_owned()
             }
             LossReason::UncleanElection => "unclean.leader.election.enable=true".to_owned(),
-            LossReason::Released => "a replica that a reassignment was removing was still in the ISR, although the leader no \
-             longer waited for it (a defect of Kafka 3.9)".to_owned(),
-            LossReason::MinIsrRaised => "min.insync.replicas was raised, but the leader had not yet applied the change".to_owned(),
+            LossReason::Released => {
+                "a replica that a reassignment was removing was still in the ISR, although the \
+                 leader no longer waited for it (a defect of Kafka 3.9)"
+                    .to_owned()
+            }
+            LossReason::MinIsrRaised => {
+                "min.insync.replicas was raised, but the leader had not yet applied the change".to_owned()
+            }
             LossReason::LastInSync { has_lost_disk: true, .. } => {
                 "the last in-sync replica lost its disk".to_owned()
             }
             LossReason::LastInSync { has_lost_disk: false, .. } => {
                 "power loss of the last in-sync replica".to_owned()
             }
-            LossReason::Unnoticed { restart: UnnoticedRestart::NewController, .. } => "a replica that had lost records stayed in the ISR, because it was back before a new controller took over".to_owned(),
-            LossReason::Unnoticed { restart: UnnoticedRestart::StaleProposal, .. } => "a replica lost records while it was being added to the ISR, which ZooKeeper mode does not detect (KIP-903)".to_owned(),
-            LossReason::Unnoticed { restart: UnnoticedRestart::StaleRequest, .. } => "a migrating broker that had lost records took its old role before it had registered with the KRaft quorum again".to_owned(),
+            LossReason::Unnoticed { restart: UnnoticedRestart::NewController, .. } => {
+                "a replica that had lost records stayed in the ISR, because it was back before a \
+                 new controller took over"
+                    .to_owned()
+            }
+            LossReason::Unnoticed { restart: UnnoticedRestart::StaleProposal, .. } => {
+                "a replica lost records while it was being added to the ISR, which ZooKeeper mode \
+                 does not detect (KIP-903)"
+                    .to_owned()
+            }
+            LossReason::Unnoticed { restart: UnnoticedRestart::StaleRequest, .. } => {
+                "a migrating broker that had lost records took its old role before it had \
+                 registered with the KRaft quorum again"
+                    .to_owned()
+            }
             LossReason::AllCopies { copies, replicas, failure: medium, .. } => {
                 all_copies(copies, replicas, medium)
             }
@@ -165,8 +182,8 @@ LossReason::RequestedElection { .. } => {
                     StorageFailure::Power => "lost unsynced records",
                 };
                 format!(
-                    "no replica was known to be complete after as many {events} as min.insync.replicas, and the last known \
-                 leader had {lost}"
+                    "no replica was known to be complete after as many {events} as min.insync.replicas, \
+                     and the last known leader had {lost}"
                 )
             }
         }

@@ -183,64 +183,98 @@ impl Behaviour for MirrorCause {
     fn text(&self) -> String {
         use MirrorCause::*;
         match self {
-            SiteLost { site, wait: None } => format!(
-                    "the site {site} was lost before MirrorMaker, which is asynchronous, had copied them"
-                ),
+            SiteLost { site, wait: None } => {
+                format!("the site {site} was lost before MirrorMaker, which is asynchronous, had copied them")
+            }
             SiteLost { wait: Some(FlowWait::Discovery { refresh_seconds }), .. } => format!(
-                    "the site was lost before MirrorMaker had found their partition (refresh.topics.interval.seconds={refresh_seconds})"
-                ),
-            SiteLost { wait: Some(FlowWait::Task), .. } => "the site was lost while no node of MirrorMaker ran a task for their partition".to_owned(),
+                "the site was lost before MirrorMaker had found their partition \
+                 (refresh.topics.interval.seconds={refresh_seconds})"
+            ),
+            SiteLost { wait: Some(FlowWait::Task), .. } => {
+                "the site was lost while no node of MirrorMaker ran a task for their partition".to_owned()
+            }
             SiteLost { wait: Some(FlowWait::Write { is_below_min_isr, .. }), .. } => format!(
-                    "the site was lost while the target did not accept MirrorMaker's writes{}",
-                    if *is_below_min_isr { " (NOT_ENOUGH_REPLICAS)" } else { "" }
-                ),
+                "the site was lost while the target did not accept MirrorMaker's writes{}",
+                if *is_below_min_isr { " (NOT_ENOUGH_REPLICAS)" } else { "" }
+            ),
             CopyExpired(retention) => format!("the target had deleted their copies ({retention})"),
             OnlyOn(cluster) => format!("they exist only on {cluster}"),
             TaskFailed { error, limit } => {
                 format!("MirrorMaker's source task failed with {error}, {}", limit.detail())
             }
-            SiteLost { wait: Some(FlowWait::LostTarget), .. } => "the site with their copies was lost too".to_owned(),
-            TargetLost { is_deleted: true, .. } => "the topic with their copies was deleted, and MirrorMaker kept its position".to_owned(),
-            OtherCluster { group, has_moved: false } => format!("a failover moved their producers, but not group {group}"),
+            SiteLost { wait: Some(FlowWait::LostTarget), .. } => {
+                "the site with their copies was lost too".to_owned()
+            }
+            TargetLost { is_deleted: true, .. } => {
+                "the topic with their copies was deleted, and MirrorMaker kept its position".to_owned()
+            }
+            OtherCluster { group, has_moved: false } => {
+                format!("a failover moved their producers, but not group {group}")
+            }
             OtherCluster { group, .. } => format!("they exist only on another site than group {group}"),
             SharedTopic(group) => format!(
-                    "they were written between the copies (IdentityReplicationPolicy), and the translated offset of group {group} passed them"
-                ),
-            RenamedCopy(application) => format!("the stream application {application} neither reads nor restores copies, whose names begin with the alias of their source"),
-            CopiedByReplacedTask => "a replaced task of MirrorMaker wrote them late, and the source had deleted them before its successor could".to_owned(),
-            StaleOffset(group) => format!("their topic was re-created, and group {group} kept its offset in the old one"),
+                "they were written between the copies (IdentityReplicationPolicy), and the \
+                 translated offset of group {group} passed them"
+            ),
+            RenamedCopy(application) => format!(
+                "the stream application {application} neither reads nor restores copies, whose \
+                 names begin with the alias of their source"
+            ),
+            CopiedByReplacedTask => {
+                "a replaced task of MirrorMaker wrote them late, and the source had deleted them \
+                 before its successor could"
+                    .to_owned()
+            }
+            StaleOffset(group) => {
+                format!("their topic was re-created, and group {group} kept its offset in the old one")
+            }
             Blocked(reason) => reason.clone(),
             SourceDeleted => "the source deleted them before MirrorMaker had copied them".to_owned(),
-            SourceRewritten { is_recreated: true } => "the source topic was re-created, and MirrorMaker kept its offsets in the old one".to_owned(),
-            SourceRewritten { .. } => "the source lost committed records or markers, and MirrorMaker had already passed their offsets"
-                    .to_owned(),
+            SourceRewritten { is_recreated: true } => {
+                "the source topic was re-created, and MirrorMaker kept its offsets in the old one".to_owned()
+            }
+            SourceRewritten { .. } => {
+                "the source lost committed records or markers, and MirrorMaker had already passed \
+                 their offsets"
+                    .to_owned()
+            }
             TargetLost { .. } => "the target lost what MirrorMaker had written".to_owned(),
             Restarted { flush_ms } => format!(
-                    "a task of MirrorMaker started from its last flushed position (offset.flush.interval.ms={flush_ms})"
-                ),
+                "a task of MirrorMaker started from its last flushed position \
+                 (offset.flush.interval.ms={flush_ms})"
+            ),
             Retried { is_overtaken: false } => {
                 "MirrorMaker's producer, which is not idempotent, sent a batch again".to_owned()
             }
-            Retried { is_overtaken: true } => "a later batch of MirrorMaker's producer, which is not idempotent, overtook a retry"
-                    .to_owned(),
+            Retried { is_overtaken: true } => {
+                "a later batch of MirrorMaker's producer, which is not idempotent, overtook a retry"
+                    .to_owned()
+            }
             Setting(setting) => format!("MirrorMaker has {setting}"),
             Reset => "MirrorMaker's consumer was reset to an earlier offset".to_owned(),
-            Overtaken => "the group's offset was translated while MirrorMaker was copying older records again"
-                    .to_owned(),
-            ReadUncommitted => "MirrorMaker reads with isolation.level=read_uncommitted, and its copies are never aborted"
-                    .to_owned(),
+            Overtaken => {
+                "the group's offset was translated while MirrorMaker was copying older records again"
+                    .to_owned()
+            }
+            ReadUncommitted => {
+                "MirrorMaker reads with isolation.level=read_uncommitted, and its copies are never \
+                 aborted"
+                    .to_owned()
+            }
             NoOffset { group, policy, why } => {
                 format!("group {group} had no offset after the failover ({why}), and {policy}")
             }
             GroupReset { group, is_rewind: true } => format!(
-                    "group {group} was rewound on the source, and MirrorMaker never lowers an offset on the target"
-                ),
+                "group {group} was rewound on the source, and MirrorMaker never lowers an offset on \
+                 the target"
+            ),
             GroupReset { group, .. } => {
                 format!("an operator moved the offsets of group {group} past them")
             }
             GoneBeforeRead(group) => format!(
-                    "the new cluster of group {group} deleted them, or reused their offsets, before the group had read them"
-                ),
+                "the new cluster of group {group} deleted them, or reused their offsets, before the \
+                 group had read them"
+            ),
             GroupMoved => "a failover moved the group to another cluster".to_owned(),
         }
     }

@@ -344,11 +344,7 @@ impl Detector for Mirrors {
                 model.moved_groups.get(group).map_or(0, |moved| moved.event),
             );
             let mut block = |subject: Subject| {
-                all.push(Blocking::permanent(Taint::new(
-                    Cause::Mirror(MirrorCause::GroupMoved),
-                    subject.whole(),
-                    since,
-                )))
+                all.push(Blocking::permanent(Taint::new(MirrorCause::GroupMoved, subject.whole(), since)))
             };
             if is_away && config.groups.contains_key(group) {
                 block(Subject::Group(group.into()));

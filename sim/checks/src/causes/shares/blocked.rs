@@ -92,9 +92,7 @@ impl Shares {
             .then(|| permanent::missing_internal_topic(reads(key).whole(), model))
             .flatten();
         let is_off = model.cluster().has_metadata() && !model.cluster().is_feature_enabled(SHARE_VERSION);
-        let off = is_off.then(|| {
-            Taint::new(Cause::Blocked(BlockReason::FeatureOff(SHARE_VERSION)), reads(key).whole(), 0)
-        });
+        let off = is_off.then(|| Taint::new(BlockReason::FeatureOff(SHARE_VERSION), reads(key).whole(), 0));
         let all = needed.map(|block| &block.taint).chain(lost).cloned().chain(missing).chain(off);
         all.map(Blocking::temporary).collect()
     }

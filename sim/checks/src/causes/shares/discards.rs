@@ -15,11 +15,11 @@ use plan::history::{Outcome, ShareMemberEvent};
 use plan::trace::offset_runs;
 use scenarios::model::OnPoison;
 use state::ranges::RangeSet;
-use state::{ContributingEvent, Model, ShareKey, batch_offsets};
+use state::{Model, ShareKey, batch_offsets};
 
 use super::reads;
 use crate::causes::shares::{FailedAttempts, ShareCause};
-use crate::causes::{Cause, Observed, Taint, Taints};
+use crate::causes::{Observed, Taint, Taints};
 
 /// The records of one share-partition whose deliveries have failed.
 #[derive(Debug, Default)]
@@ -209,11 +209,7 @@ fn taint(
     let (partition, last) = (&observed.model.log(key.1).id.partition, offsets.end - 1);
     let description =
         format!("{what} offsets {} to {last} of {partition} in share group {}", offsets.start, key.0);
-    Taint::caused_by(
-        Cause::ShareGroup(cause),
-        reads(key).over(offsets),
-        ContributingEvent::event(observed.event, description),
-    )
+    Taint::at_event(cause, reads(key).over(offsets), observed.event, description)
 }
 
 impl Failures {

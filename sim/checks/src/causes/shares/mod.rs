@@ -18,7 +18,7 @@ use state::{EndOfRun, Model, ShareKey};
 
 use crate::anomaly::{AnomalyKind, Reader, Subject};
 use crate::causes::behaviour::{ABORTED, DUPLICATED, Explains, LOST, UNREAD, same_variant};
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// The offsets of a share-partition that its group does not get.
 fn reads((group, log): &ShareKey) -> Subject {
@@ -62,7 +62,7 @@ impl Detector for Shares {
         let is_uncommitted =
             |id| model.config().share_groups.get(id).is_some_and(|group| !group.is_read_committed());
         for key in model.shares().partitions.keys().filter(|(id, _)| is_uncommitted(id)) {
-            taints.add(Taint::new(Cause::ShareGroup(ShareCause::ReadUncommitted), reads(key).whole(), 0));
+            taints.add(Taint::new(ShareCause::ReadUncommitted, reads(key).whole(), 0));
         }
     }
 }

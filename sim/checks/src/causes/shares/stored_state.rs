@@ -205,7 +205,7 @@ impl Writes {
         let scope = subject(key).over(events(0..now));
         let lost_group = lost_record.map(|lost| lost.derive_as(Consequence::ShareState, scope.clone()));
         let repeated = (earlier_epoch == state_epoch)
-            .then(|| Taint::caused_by(Cause::ShareGroup(ShareCause::Reinitialized), scope, step(observed)));
+            .then(|| Taint::caused_by(ShareCause::Reinitialized, scope, step(observed)));
         lost_group.or(repeated).into_iter().for_each(|taint| _ = taints.add(taint));
     }
 

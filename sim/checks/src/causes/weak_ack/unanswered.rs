@@ -16,7 +16,7 @@ use state::{EndOfRun, Model};
 
 use crate::anomaly::Subject;
 use crate::causes::send_failed::can_be_rejected;
-use crate::causes::{Cause, Observed, Taint, Taints};
+use crate::causes::{Observed, Taint, Taints};
 
 /// A record that no consumer has received yet.
 #[derive(Debug, Clone, Copy)]
@@ -47,7 +47,7 @@ pub struct UnansweredWrites {
 }
 
 fn permit_loss(value: Value, event: u64, taints: &mut Taints) {
-    taints.add(Taint::new(Cause::WeakAck(Acks::None), Subject::Records(None).at(value.0 as i64), event));
+    taints.add(Taint::new(Acks::None, Subject::Records(None).at(value.0 as i64), event));
 }
 
 impl Write {
@@ -116,7 +116,7 @@ impl UnansweredWrites {
             return None;
         }
         let mut since = model.fault_free_since(&[*host])?;
-        if log.newest_epoch > 0 || model.deleted_logs(partition).next().is_some() {
+        if log.newest_epoch > 0 || model.was_deleted(partition) {
             since = since.max(log.changed_at);
         }
         let others = [model.client(*host).stopped_at, self.rejected_at.get(host).copied()];

@@ -1,13 +1,13 @@
 //! `offsets-consistent` (H-4, P-14): all clients see the same record at an offset, at all times.
 
 use broker::collections::VecMap;
-use broker::ids::{Offset, TopicPartition};
-use plan::history::{Acks, HistoryEvent, Value};
+use broker::ids::Offset;
+use plan::history::Value;
 use plan::trace::{EventData, TraceEvent};
+use state::dense_map::DenseMap;
 use state::{LogModel, Model, PartitionKey, SUMMARISED, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::dense_map::DenseMap;
 use crate::{Check, Findings, Interest};
 
 /// Checks that every `acks=all` acknowledgement and every delivery of an offset refers to the same record.
@@ -21,15 +21,20 @@ pub struct OffsetsConsistent {
     last_seen_at: VecMap<usize, DenseMap>,
 }
 
-impl OffsetsConsistent {
-    fn observe_offsets(
-        &mut self,
-        event: &TraceEvent,
-        partition: &TopicPartition,
-        records: impl Iterator<Item = (Offset, Value)>,
-        model: &Model,
-        findings: &mut Findings,
-    ) {
+/// Returns whether two records are from one producer, or from two with the same `transactional.id`.
+fn may_share_producer_id(one: Value, other: Value, model: &Model) -> bool {
+    let id = |value| model.config().producer_of(value)?.transactional_id.as_deref();
+    one.load() == other.load() || id(one).is_some() && id(one) == id(other)
+}
+
+impl Check for OffsetsConsistent {
+    fn interest(&self) -> Interest {
+        Interest::ACKED.and(Interest::POLLED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Client(data) = &event.data else { return };
+        let Some((partition, records)) = data.committed_records() else { return };
         let table = self.values.entry(model.key_of(partition)).or_default();
         let log = model.log_of(partition);
         let forked = log.filter(|log| !model.log(*log).forks.is_empty());
@@ -63,37 +68,6 @@ impl OffsetsConsistent {
             let anomaly =
                 Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(false_duplicate), summary);
             findings.anomaly(anomaly.at(log, offset..offset + 1).since(since.unwrap_or(0)));
-        }
-    }
-}
-
-/// Returns whether two records are from one producer, or from two with the same `transactional.id`.
-fn may_share_producer_id(one: Value, other: Value, model: &Model) -> bool {
-    let id = |value| model.config().producer_of(value)?.transactional_id.as_deref();
-    one.load() == other.load() || id(one).is_some() && id(one) == id(other)
-}
-
-impl Check for OffsetsConsistent {
-    fn interest(&self) -> Interest {
-        Interest::ACKED.and(Interest::POLLED)
-    }
-
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
-        match &event.data {
-            EventData::Client(HistoryEvent::Acked {
-                partition,
-                acks: Acks::All,
-                base_offset: Some(base),
-                values,
-                ..
-            }) => {
-                let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
-                self.observe_offsets(event, partition, records, model, findings);
-            }
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
-                self.observe_offsets(event, partition, records.iter().copied(), model, findings);
-            }
-            _ => {}
         }
     }
 

@@ -14,7 +14,7 @@ use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{EndOfRun, LogModel, Model, PartitionKey, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that a consumer neither re-reads nor skips records. Source: H-3, Jepsen's `nonmonotonic-poll` and
 /// `poll-skip`; KIP-232.
@@ -95,10 +95,7 @@ impl ReadsMonotonic {
                 let summary = format!(
                     "a consumer received offset {offset} of {partition}, expected offset {next} or higher"
                 );
-                findings.violation(
-                    Violation::detected_at(event, model, model.log_of(partition), summary)
-                        .with_offsets(offset, offset + 1),
-                );
+                findings.report_offsets(event, model, model.log_of(partition), summary, offset..offset + 1);
             } else if let Some(log) = (offset > next).then(|| model.log_of(partition)).flatten() {
                 report_skipped((host, log), next..offset, since, model, findings);
             }
@@ -163,7 +160,7 @@ impl ReadsMonotonic {
 
 impl Check for ReadsMonotonic {
     fn interest(&self) -> Interest {
-        Interest::POLLED.and(Interest::POSITIONED).and(Interest::OTHER_CLIENT).and(Interest::STARTED)
+        Interest::READS.and(Interest::OTHER_CLIENT).and(Interest::STARTED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
@@ -262,10 +259,7 @@ impl HighWatermarkVisible {
             let summary = format!(
                 "{name} read {partition} up to offset {last}, but only offsets below {max_high_watermark} were ever committed"
             );
-            findings.violation(
-                Violation::detected_at(event, model, Some(log), summary)
-                    .with_offsets(*max_high_watermark, last + 1),
-            );
+            findings.report_offsets(event, model, Some(log), summary, *max_high_watermark..last + 1);
         }
     }
 
@@ -340,13 +334,12 @@ fn check_end_is_committed(
     let current = log.replicas.values().map(|replica| replica.high_watermark);
     let highest = current.fold(log.max_high_watermark.max(log.start), Offset::max);
     // A broker with stale metadata may respond for a deleted topic of the same name.
-    if end > highest && model.deleted_logs(partition).next().is_none() {
+    if end > highest && !model.was_deleted(partition) {
         let summary = format!(
             "{} received end offset {end} for {partition}, but only offsets below {highest} were ever committed",
             model.name(host)
         );
-        findings
-            .violation(Violation::detected_at(event, model, Some(index), summary).with_offsets(highest, end));
+        findings.report_offsets(event, model, Some(index), summary, highest..end);
     }
 }
 
@@ -364,7 +357,7 @@ fn rewind((host, log): (HostId, usize), offsets: Range<Offset>, seen: Offset, mo
 
 impl Check for HighWatermarkVisible {
     fn interest(&self) -> Interest {
-        Interest::POLLED.and(Interest::POSITIONED).and(Interest::STARTED)
+        Interest::READS.and(Interest::STARTED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
@@ -405,7 +398,7 @@ impl Check for HighWatermarkVisible {
                         "{} reset {partition} to offset {offset}, but ListOffsets returned {end}",
                         model.name(host)
                     );
-                    findings.violation(Violation::detected_at(event, model, Some(at.1), summary));
+                    findings.report(event, model, Some(at.1), summary);
                 }
                 seen.position = Some(offset);
                 seen.resume_offset =

@@ -9,7 +9,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{HashChain, LogModel, Model, PartitionKey, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// A consumer's progress: its next offset, the hash of the log below that, and the leader epoch of the last
 /// record.
@@ -136,7 +136,7 @@ impl TruncationNoticed {
 
 impl Check for TruncationNoticed {
     fn interest(&self) -> Interest {
-        Interest::POLLED.and(Interest::POSITIONED).and(Interest::STARTED)
+        Interest::READS.and(Interest::STARTED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
@@ -154,7 +154,7 @@ impl Check for TruncationNoticed {
                         position.next,
                         model.name(host)
                     );
-                    findings.violation(Violation::detected_at(event, model, Some(log), summary));
+                    findings.report(event, model, Some(log), summary);
                 }
                 return;
             }

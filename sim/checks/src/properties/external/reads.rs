@@ -122,7 +122,7 @@ fn unfetched_report(
 ) -> Option<String> {
     let (from, to) = progress.processed.ranges().flat_map(|one| passed.gaps(one.start, one.end)).next()?;
     let place = describe(&log.id.partition, &(from..to));
-    model.deleted_logs(&log.id.partition).next().is_none().then(|| {
+    (!model.was_deleted(&log.id.partition)).then(|| {
         format!(
             "{place}: reported as processed by group {id}, but no client of that group has fetched them; \
              check the group id and the offsets in the reports"

@@ -46,13 +46,7 @@ pub fn lost(_: &EndOfRun, model: &Model, findings: &mut Findings) {
         let what = if lost.producer.acks == Acks::None { "sent" } else { "acknowledged" };
         let (client, partition) = (&lost.producer.client, &lost.producer.partition);
         let description = format!("the first lost record of {client} in {partition} is {what}");
-        findings.anomaly(anomaly.with_evidence([ContributingEvent {
-            fault: None,
-            event,
-            at,
-            partition: None,
-            description,
-        }]));
+        findings.anomaly(anomaly.with_evidence([ContributingEvent::at(event, at, description)]));
     }
 }
 

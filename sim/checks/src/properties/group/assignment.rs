@@ -18,7 +18,7 @@ use state::{Model, Step};
 use super::Epochs;
 use super::restarts::GroupRestarts;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that in a committed assignment no partition has two owners and no static member appears twice, and
 /// that its generation is higher than the group's last committed one, across coordinator changes. Source:
@@ -215,7 +215,7 @@ impl Check for GroupOwners {
             find_double_assignment(assignment).or_else(|| duplicate_static_member(group, assignment, model))
         {
             let summary = format!("group {group}, generation {generation}: {problem}");
-            findings.violation(Violation::detected_at(event, model, None, summary).in_group(group));
+            findings.report_in_group(event, model, None, summary, group);
         }
     }
 }
@@ -363,10 +363,7 @@ impl Check for GroupSingleHolder {
                 if let Some(other) = owners.claim(&member.member, key(log)) {
                     let summary =
                         format!("group {group}: {log} is owned by both {other} and {}", member.member);
-                    findings.violation(
-                        Violation::detected_at(event, model, model.log_of(&log.partition), summary)
-                            .in_group(group),
-                    );
+                    findings.report_in_group(event, model, model.log_of(&log.partition), summary, group);
                 }
             }
         }
@@ -399,9 +396,7 @@ impl Check for GroupSubscribed {
                 let summary = format!(
                     "group {group}, generation {generation}: {member} is assigned {other}, but no member subscribes to that topic"
                 );
-                findings.violation(
-                    Violation::detected_at(event, model, model.log_of(other), summary).in_group(group),
-                );
+                findings.report_in_group(event, model, model.log_of(other), summary, group);
             }
         }
     }

@@ -7,7 +7,7 @@ use broker::trace::Observation;
 use plan::trace::{EventData, TraceEvent};
 use state::{GroupSpec, Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that in a target assignment of the `uniform` assignor, no member has a partition that a member with
 /// at least two fewer could take. Source: KIP-848, `UniformAssignor`.
@@ -53,7 +53,7 @@ impl Check for GroupBalanced {
         findings.count_comparison(assignment.len() as u64);
         if let Some(problem) = imbalance(assignment, spec) {
             let summary = format!("group {group}, epoch {group_epoch}: {problem}");
-            findings.violation(Violation::detected_at(event, model, None, summary).in_group(group));
+            findings.report_in_group(event, model, None, summary, group);
         }
     }
 }

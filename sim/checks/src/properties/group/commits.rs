@@ -195,7 +195,7 @@ impl CommitsBehindReads {
 
 impl Check for CommitsBehindReads {
     fn interest(&self) -> Interest {
-        Interest::GROUP.and(Interest::POLLED).and(Interest::POSITIONED)
+        Interest::GROUP.and(Interest::READS)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {

@@ -11,7 +11,7 @@ use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{Model, PartitionKey, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that an automatic commit covers every record that the member has consumed when it starts. If the member
 /// revokes its partitions as soon as the commit is acknowledged, it has read nothing beyond it meanwhile, so that the
@@ -42,8 +42,7 @@ impl GroupHandsOver {
                     "{} committed offset {committed} of {partition} {occasion}, but had consumed up to offset {read}",
                     model.name(host)
                 );
-                let violation = Violation::detected_at(event, model, model.log_of(partition), summary);
-                findings.violation(violation.with_offsets(*committed, *read));
+                findings.report_offsets(event, model, model.log_of(partition), summary, *committed..*read);
             }
         }
     }
@@ -51,7 +50,7 @@ impl GroupHandsOver {
 
 impl Check for GroupHandsOver {
     fn interest(&self) -> Interest {
-        Interest::GROUP_CLIENT.and(Interest::POLLED).and(Interest::POSITIONED)
+        Interest::GROUP_CLIENT.and(Interest::READS)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
@@ -136,12 +135,7 @@ impl Check for GroupResumes {
                         "{} started to read {partition} at offset {offset}, but OffsetFetch returned {committed}",
                         model.name(host)
                     );
-                    findings.violation(Violation::detected_at(
-                        event,
-                        model,
-                        model.log_of(partition),
-                        summary,
-                    ));
+                    findings.report(event, model, model.log_of(partition), summary);
                 }
             }
             EventData::Client(HistoryEvent::GroupRevoked { .. })

@@ -17,7 +17,7 @@ use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// A coordinator accepts a heartbeat only in the member's current epoch, or in the one before it, whose
 /// response may have been lost. Source: CG-6; KIP-848, KIP-1071.
@@ -76,9 +76,7 @@ impl Check for HeartbeatFencing {
                 let summary = format!(
                     "group {group}: a heartbeat of {member} in epoch {epoch} is accepted, {expected}"
                 );
-                findings.violation(
-                    Violation::detected_at(event, model, model.offsets_log(group), summary).in_group(group),
-                );
+                findings.report_in_group(event, model, model.offsets_log(group), summary, group);
             }
             _ => {}
         }
@@ -173,9 +171,7 @@ impl Check for RevocationsBounded {
                             (event.at - revocation.since).as_millis(),
                             config.groups[&**group].rebalance_timeout.as_millis()
                         );
-                        findings.violation(
-                            Violation::detected_at(event, model, step.log, summary).in_group(group),
-                        );
+                        findings.report_in_group(event, model, step.log, summary, group);
                     }
                 }
             }

@@ -11,7 +11,7 @@ use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that a member of a consumer group that has reached the epoch of a target assignment keeps each of
 /// its partitions until a later target assignment removes it, or the member leaves.
@@ -103,9 +103,7 @@ impl Check for GroupKeepsPartitions {
                         "group {group}: {} lost {revoked}, which is still in its target assignment",
                         member.member
                     );
-                    findings.violation(
-                        Violation::detected_at(event, model, model.log_of(&revoked), summary).in_group(group),
-                    );
+                    findings.report_in_group(event, model, model.log_of(&revoked), summary, group);
                 }
             }
             _ => {}

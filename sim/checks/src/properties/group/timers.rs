@@ -12,7 +12,7 @@ use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{CheckerConfig, GroupSpec, Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// After a disturbance, the time for a member's requests to time out and for it to find its coordinator
 /// again.
@@ -80,9 +80,7 @@ impl Check for SessionsLegal {
                         elapsed.as_millis(),
                         session.as_millis()
                     );
-                    findings.violation(
-                        Violation::detected_at(event, model, model.offsets_log(name), summary).in_group(name),
-                    );
+                    findings.report_in_group(event, model, model.offsets_log(name), summary, name);
                 }
             }
             _ => {}
@@ -155,7 +153,7 @@ impl Check for AutoCommitsRun {
                          enable.auto.commit=true",
                         model.name(host)
                     );
-                    findings.violation(Violation::detected_at(event, model, None, summary));
+                    findings.report(event, model, None, summary);
                 }
             }
             EventData::World(WorldEvent::Stopped { kind: StopKind::End }) => return,
@@ -185,7 +183,7 @@ impl Check for AutoCommitsRun {
                 waited.as_millis(),
                 interval.as_millis()
             );
-            findings.violation(Violation::detected_at(event, model, None, summary));
+            findings.report(event, model, None, summary);
             self.uncommitted.remove(&host);
         }
     }

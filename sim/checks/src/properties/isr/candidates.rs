@@ -10,14 +10,14 @@ use std::ops::Range;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset};
-use broker::trace::{Election, Observation, PartitionSnapshot};
+use broker::trace::{Election, Observation};
 use plan::HostId;
 use plan::trace::{EventData, HostState, TraceEvent};
 use state::cluster::Cluster;
-use state::{HashChain, LogModel, Model, PartitionStep, Step};
+use state::{HashChain, LogModel, Model, PartitionStep, Step, candidates};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that a replica whose recovered log is shorter than before is not in the committed ISR, not an
 /// eligible leader replica and not the leader until it has caught up in its registered incarnation: it must
@@ -108,30 +108,19 @@ impl Check for UncleanExclusion {
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let EventData::Node(observation) = &event.data else { return };
         findings.examined += 1;
-        let mut problem = Vec::new();
+        let mut replicas = Vec::new();
         match (observation, step.log.zip(event.host)) {
             _ if step.is_new_metadata || step.started_serving.is_some() => {
                 if let Some(change) = &step.partition {
-                    let state = model.log(change.log).partition.iter();
-                    let members: Vec<NodeId> =
-                        state.flat_map(|state| state.isr.iter().chain(&state.elr).copied()).collect();
-                    let evaluated = members
-                        .into_iter()
-                        .map(|node| self.evaluate(change.log, node, Some(change), model, findings));
-                    problem.extend(evaluated.flatten().map(|description| (change.log, description)));
+                    let members = model.log(change.log).partition.iter().flat_map(candidates);
+                    replicas.extend(members.map(|node| (change.log, node)));
                 } else if let Some(broker) = &step.started_serving {
                     let host = model.host_of(*broker);
                     let matching = self
                         .lossy
                         .iter()
                         .filter(|(log, lossy)| Some(*lossy) == host && !model.log(*log).is_deleted);
-                    let logs: Vec<usize> = matching.map(|(log, _)| *log).collect();
-                    for log in logs {
-                        problem.extend(
-                            self.evaluate(log, *broker, None, model, findings)
-                                .map(|description| (log, description)),
-                        );
-                    }
+                    replicas.extend(matching.map(|(log, _)| (*log, *broker)));
                 }
             }
             (_, Some((index, host))) if !model.log(index).id.is_metadata() => {
@@ -142,8 +131,10 @@ impl Check for UncleanExclusion {
             }
             _ => {}
         }
-        for (index, summary) in problem {
-            findings.violation(Violation::detected_at(event, model, Some(index), summary));
+        for (index, node) in replicas {
+            if let Some(summary) = self.evaluate(index, node, step.partition.as_ref(), model, findings) {
+                findings.report(event, model, Some(index), summary);
+            }
         }
     }
 }
@@ -189,8 +180,7 @@ impl CandidatesComplete {
     }
 
     fn evaluate_all(&mut self, index: usize, model: &Model, findings: &mut Findings) {
-        let candidates = |state: &'_ PartitionSnapshot| state.isr.iter().chain(&state.elr).copied().collect();
-        let members: Vec<NodeId> = model.log(index).partition.as_ref().map_or_else(Vec::new, candidates);
+        let members = Vec::from_iter(model.log(index).partition.iter().flat_map(candidates));
         // A replica that becomes a candidate again is reported again.
         self.incomplete.retain(|(log, node), _| *log != index || members.contains(node));
         for member in &members {

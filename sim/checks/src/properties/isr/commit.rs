@@ -8,9 +8,10 @@ use broker::ids::{LeaderEpoch, NodeId};
 use broker::trace::{LeaderView, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::dense_map::slot;
+use state::{Model, Step, candidates, effective_min_isr, node_ids};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// What the leader of a partition has reported about its ISR.
 #[derive(Debug, Clone, Default)]
@@ -35,13 +36,6 @@ pub struct QuorumSuperset {
 }
 
 impl QuorumSuperset {
-    fn leader_state(&mut self, log: usize) -> &mut LeaderState {
-        if log >= self.leader_state.len() {
-            self.leader_state.resize(log + 1, LeaderState::default());
-        }
-        &mut self.leader_state[log]
-    }
-
     /// Checks an ISR that the controller commits while a broker leads. Describes any replicas that the leader
     /// does not wait for.
     fn check_committed_isr(
@@ -51,7 +45,8 @@ impl QuorumSuperset {
         findings: &mut Findings,
     ) -> Option<String> {
         let leader_state = self.leader_state.get(log).filter(|leader_state| leader_state.host.is_some())?;
-        if leader_state.epoch != state.leader_epoch || leader_state.committed.len() < min_isr(state) {
+        if leader_state.epoch != state.leader_epoch || leader_state.committed.len() < effective_min_isr(state)
+        {
             return None;
         }
         findings.evaluations += 1;
@@ -89,13 +84,16 @@ impl QuorumSuperset {
             .map(|node| node.0)
             .collect();
         if !lacking.is_empty() {
-            return Some(format!("the leader's maximal ISR {:?} lacks {lacking:?}", ids(&view.maximal_isr)));
+            return Some(format!(
+                "the leader's maximal ISR {:?} lacks {lacking:?}",
+                node_ids(&view.maximal_isr)
+            ));
         }
         let leader_state =
             self.leader_state.get(log).filter(|leader_state| leader_state.epoch == view.leader_epoch)?;
         let has_extra_members = view.maximal_isr.iter().any(|member| !view.isr.contains(member));
         (has_extra_members && !leader_state.has_proposal).then(|| {
-            let (isr, maximal) = (ids(&view.isr), ids(&view.maximal_isr));
+            let (isr, maximal) = (node_ids(&view.isr), node_ids(&view.maximal_isr));
             format!(
                 "the leader's maximal ISR {maximal:?} differs from its ISR {isr:?}, although it proposed no change"
             )
@@ -103,27 +101,12 @@ impl QuorumSuperset {
     }
 }
 
-/// Returns the replicas that the controller may elect: the ISR and the eligible leader replicas.
-fn candidates(state: &PartitionSnapshot) -> impl Iterator<Item = NodeId> {
-    state.isr.iter().chain(&state.elr).copied()
-}
-
-fn min_isr(state: &PartitionSnapshot) -> usize {
-    usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len())
-}
-
-fn ids(nodes: &[NodeId]) -> Vec<i32> {
-    nodes.iter().map(|node| node.0).collect()
-}
-
 impl Check for QuorumSuperset {
     fn interest(&self) -> Interest {
         Interest::PARTITION_HIGH_WATERMARK
             .and(Interest::METADATA)
-            .and(Interest::BECAME_LEADER)
-            .and(Interest::BECAME_FOLLOWER)
-            .and(Interest::ISR_PROPOSED)
-            .and(Interest::ISR_COMMITTED)
+            .and(Interest::REPLICA_ROLE)
+            .and(Interest::LEADER_ISR)
             .and(Interest::STOPPED)
     }
 
@@ -143,17 +126,18 @@ impl Check for QuorumSuperset {
         }
         let problem = match observation {
             Observation::BecameLeader { leader_epoch, .. } if *leader_epoch == log.newest_epoch => {
-                *self.leader_state(index) =
+                *slot(&mut self.leader_state, index) =
                     LeaderState { epoch: *leader_epoch, host: None, ..LeaderState::default() };
                 None
             }
             Observation::IsrCommitted { leader_epoch, isr, .. } if *leader_epoch == log.newest_epoch => {
                 let (epoch, committed) = (*leader_epoch, isr.clone());
-                *self.leader_state(index) = LeaderState { epoch, host, committed, ..LeaderState::default() };
+                *slot(&mut self.leader_state, index) =
+                    LeaderState { epoch, host, committed, ..LeaderState::default() };
                 None
             }
             Observation::IsrProposed { leader_epoch, to, .. } if *leader_epoch == log.newest_epoch => {
-                let leader_state = self.leader_state(index);
+                let leader_state = slot(&mut self.leader_state, index);
                 leader_state.proposed.extend(to);
                 leader_state.has_proposal = true;
                 None
@@ -173,7 +157,7 @@ impl Check for QuorumSuperset {
             && self.reported.insert((index, log.newest_epoch))
         {
             let summary = format!("{} (epoch {}): {description}", log.id, log.newest_epoch);
-            findings.violation(Violation::detected_at(event, model, Some(index), summary));
+            findings.report(event, model, Some(index), summary);
         }
     }
 }
@@ -206,11 +190,8 @@ impl Check for HighWatermarkOnQuorum {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let EventData::Node(Observation::HighWatermark { from, to, leader: Some(view), .. }) = &event.data
-        else {
-            return;
-        };
-        let (Some(index), Some(host)) = (step.log, event.host) else { return };
+        let Some((observation, index, host)) = step.replica_event(event) else { return };
+        let Observation::HighWatermark { from, to, leader: Some(view), .. } = observation else { return };
         let log = model.log(index);
         if log.id.is_metadata() || !step.is_current_leader || to <= from {
             return;
@@ -251,9 +232,7 @@ impl Check for HighWatermarkOnQuorum {
             return;
         };
         if self.reported.insert((index, view.leader_epoch)) {
-            findings.violation(
-                Violation::detected_at(event, model, Some(index), summary).with_offsets(*from, *to),
-            );
+            findings.report_offsets(event, model, Some(index), summary, *from..*to);
         }
     }
 }

@@ -9,7 +9,7 @@ use plan::{HostId, MetadataQuorum};
 use scenarios::model::FaultType;
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// A broker that is not shutting down is fenced no earlier than `broker.session.timeout.ms` after its last
 /// heartbeat. Source: CTL-3; KIP-631.
@@ -119,12 +119,7 @@ impl Check for FencingLegal {
                     {
                         findings.count_comparison(1);
                         if let Some(problem) = check_session_expired(*broker, model) {
-                            findings.violation(Violation::detected_at(
-                                event,
-                                model,
-                                None,
-                                format!("broker {broker} {problem}"),
-                            ));
+                            findings.report(event, model, None, format!("broker {broker} {problem}"));
                         }
                     }
                     _ => {}

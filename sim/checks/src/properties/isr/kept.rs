@@ -9,7 +9,7 @@ use broker::time::Instant;
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{EndOfRun, LogModel, Model, PartitionStep, Step};
+use state::{EndOfRun, LogModel, Model, PartitionStep, Step, effective_min_isr};
 
 use crate::{Check, Findings, Interest, Violation};
 
@@ -55,7 +55,7 @@ enum Omission {
 
 /// Returns whether the controller has no reason to keep this replica from leading.
 fn can_lead(node: NodeId, log: &LogModel, model: &Model) -> bool {
-    let replica = model.host_of(node).and_then(|host| log.replica(host));
+    let replica = model.replica_on(log, node);
     model.is_serving(node)
         && model.cluster().broker(node).is_some_and(|broker| !broker.is_shutting_down)
         && replica.is_some_and(|replica| !replica.is_offline)
@@ -117,10 +117,10 @@ impl CandidatesKept {
             );
             self.pending_violations.push((node, Omission::NotUsed, violation(text)));
         }
-        let is_too_small = (now.isr.len() as i32) < now.min_isr.min(now.replicas.len() as i32);
+        let is_too_small = now.isr.len() < effective_min_isr(now);
         for &node in before.isr.iter().chain(&before.elr).filter(|node| now.replicas.contains(node)) {
             let key = (change.log, node);
-            let replica = model.host_of(node).and_then(|host| log.replica(host));
+            let replica = model.replica_on(log, node);
             let works = can_lead(node, log, model)
                 && replica.is_some_and(|replica| replica.unclean_shutdown.is_none());
             let may_leave = !works

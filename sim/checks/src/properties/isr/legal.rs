@@ -4,10 +4,10 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId};
 use broker::trace::{Election, Observation, PartitionSnapshot};
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, PartitionStep, Step};
+use state::{Model, PartitionStep, Step, effective_min_isr};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that each committed partition state is valid. Source: P-10, P-11, ELR-1, ELR-2, CTL-5, CTL-6, VK
 /// `ValidControllerState` and `IsrAndElr`, HK `LeaderInIsr`.
@@ -108,8 +108,7 @@ fn check_elr(current: &PartitionSnapshot) -> Option<String> {
     if let Some(both) = current.elr.iter().find(|member| current.isr.contains(member)) {
         return Some(format!("broker {both} is both in the ISR and an eligible leader replica"));
     }
-    let min_isr = usize::try_from(current.min_isr).unwrap_or(0).min(current.replicas.len());
-    let is_large_enough = !current.isr.is_empty() && current.isr.len() >= min_isr;
+    let is_large_enough = !current.isr.is_empty() && current.isr.len() >= effective_min_isr(current);
     (is_large_enough && !current.elr.is_empty()).then(|| {
         "there are eligible leader replicas although the ISR has min.insync.replicas members".to_owned()
     })
@@ -142,7 +141,7 @@ fn check_transition(
     }
     let is_last_known = |leader: &NodeId| {
         before.last_known_elr == [*leader]
-            && (has_no_eligible_leader(before) || removes_unavailable_elr(model, before, current))
+            && (before.has_no_eligible_leader(false) || removes_unavailable_elr(model, before, current))
     };
     let may_lead = |leader: &NodeId| {
         let has_all = before.isr.contains(leader) || before.elr.contains(leader);
@@ -182,10 +181,6 @@ fn removes_unavailable_elr(model: &Model, before: &PartitionSnapshot, current: &
     before.isr.is_empty() && is_unavailable && !current.elr.contains(&lost) && !current.isr.contains(&lost)
 }
 
-fn has_no_eligible_leader(before: &PartitionSnapshot) -> bool {
-    before.isr.is_empty() && before.elr.is_empty()
-}
-
 impl Check for IsrLegal {
     fn interest(&self) -> Interest {
         Interest::METADATA.and(Interest::ISR_PROPOSED)
@@ -220,7 +215,7 @@ impl Check for IsrLegal {
             check_partition_state(model, change, current, self.proposed.get(&change.log))
         {
             let summary = format!("{}: {description}", log.id);
-            findings.violation(Violation::detected_at(event, model, Some(change.log), summary));
+            findings.report(event, model, Some(change.log), summary);
         }
     }
 }

@@ -11,9 +11,10 @@ use broker::time::{Duration, Instant};
 use broker::trace::{AppendRole, Election, Observation};
 use plan::HostId;
 use plan::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
-use state::{CheckerConfig, EndOfRun, Model, PartitionStep, Step};
+use state::dense_map::slot;
+use state::{EndOfRun, Model, PartitionStep, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// What is known of the leader of one partition.
 #[derive(Debug, Clone, Default)]
@@ -36,7 +37,6 @@ struct LeaderState {
 /// written since (`Replica.isCaughtUp`).
 #[derive(Debug, Default)]
 pub struct IsrShrinks {
-    max_lag: Duration,
     /// The leader's state, by log.
     leader_state: Vec<LeaderState>,
 }
@@ -45,23 +45,17 @@ impl IsrShrinks {
     /// The extra time allowed for a fetch in flight and for a late timer.
     const SLACK: Duration = Duration::from_secs(2);
 
-    fn leader_state(&mut self, log: usize) -> &mut LeaderState {
-        if log >= self.leader_state.len() {
-            self.leader_state.resize(log + 1, LeaderState::default());
-        }
-        &mut self.leader_state[log]
-    }
-
     /// Starts tracking a leader that has no pending ISR change.
     fn begin(&mut self, log: usize, host: HostId, now: Instant, model: &Model) {
         let epoch = model.log(log).newest_epoch;
-        *self.leader_state(log) = LeaderState { host: Some(host), epoch, ..LeaderState::default() };
+        *slot(&mut self.leader_state, log) =
+            LeaderState { host: Some(host), epoch, ..LeaderState::default() };
         self.mark_lagging(log, now, model);
     }
 
     /// Marks lagging ISR members as stuck from now on, unless they already are.
     fn mark_lagging(&mut self, log: usize, now: Instant, model: &Model) {
-        let leader_state = self.leader_state(log);
+        let leader_state = slot(&mut self.leader_state, log);
         let (Some(leader), Some(state)) = (leader_state.host, &model.log(log).partition) else { return };
         // A stale leader cannot change the ISR, and the new leader (possibly the same broker in a new epoch)
         // may not know yet that it leads.
@@ -96,11 +90,12 @@ impl IsrShrinks {
         model: &Model,
         findings: &mut Findings,
     ) {
-        if self.leader_state(log).stuck.is_empty() {
+        if slot(&mut self.leader_state, log).stuck.is_empty() {
             return;
         }
-        let max_lag = self.max_lag + model.nodes_clock_loss();
-        let leader_state = self.leader_state(log);
+        let max_lag =
+            model.config().broker().replica_lag_time_max * 3 / 2 + Self::SLACK + model.nodes_clock_loss();
+        let leader_state = slot(&mut self.leader_state, log);
         let is_match = |id: &NodeId, _: &mut Instant| member.is_none_or(|member| member == *id);
         let over: Vec<(NodeId, Instant)> = leader_state.stuck.extract_if(.., is_match).collect();
         let leader = leader_state.host.and_then(|host| model.node_of(host));
@@ -115,7 +110,7 @@ impl IsrShrinks {
                  longer than replica.lag.time.max.ms allows",
                 model.log(log).id
             );
-            findings.violation(Violation::detected_at(event, model, Some(log), summary));
+            findings.report(event, model, Some(log), summary);
         }
     }
 
@@ -132,7 +127,7 @@ impl IsrShrinks {
         let newest = model.log(log).newest_epoch;
         match observation {
             Observation::Appended { role: AppendRole::Leader(_), .. }
-                if is_leader(self.leader_state(log)) =>
+                if is_leader(slot(&mut self.leader_state, log)) =>
             {
                 self.mark_lagging(log, event.at, model);
             }
@@ -144,7 +139,7 @@ impl IsrShrinks {
                 self.begin(log, host, event.at, model);
             }
             Observation::IsrProposed { leader_epoch, .. } if *leader_epoch == newest => {
-                *self.leader_state(log) = LeaderState {
+                *slot(&mut self.leader_state, log) = LeaderState {
                     host: Some(host),
                     epoch: newest,
                     has_pending_proposal: true,
@@ -181,17 +176,11 @@ impl IsrShrinks {
 }
 
 impl Check for IsrShrinks {
-    fn new(config: &CheckerConfig) -> Self {
-        let max_lag = config.broker().replica_lag_time_max * 3 / 2 + Self::SLACK;
-        IsrShrinks { max_lag, ..IsrShrinks::default() }
-    }
-
     fn interest(&self) -> Interest {
         Interest::PARTITION_APPENDED
             .and(Interest::METADATA)
             .and(Interest::BECAME_LEADER)
-            .and(Interest::ISR_PROPOSED)
-            .and(Interest::ISR_COMMITTED)
+            .and(Interest::LEADER_ISR)
             .and(Interest::STOPPED)
             .and(Interest::PAUSED)
     }
@@ -216,7 +205,6 @@ impl Check for IsrShrinks {
 /// heartbeat late. A broker in controlled shutdown leaves before it stops, which does not count.
 #[derive(Debug, Default)]
 pub struct IsrStable {
-    recovery_time: Duration,
     last_fault_at: Instant,
     /// How often each replica left the ISR during fault-free periods.
     left: VecMap<(usize, NodeId), u32>,
@@ -233,7 +221,7 @@ impl IsrStable {
         let mut nodes = hosts.map(plan::HostId).filter(|host| model.is_server(*host));
         model.config().has_steady_network
             && !model.is_disturbed(|host| model.is_server(host))
-            && now - self.last_fault_at >= self.recovery_time
+            && now - self.last_fault_at >= Self::RECOVERY_TIME + model.config().broker().replica_lag_time_max
             && nodes.all(|node| model.is_running(node))
     }
 
@@ -270,17 +258,8 @@ impl IsrStable {
 }
 
 impl Check for IsrStable {
-    fn new(config: &CheckerConfig) -> Self {
-        let recovery_time = Self::RECOVERY_TIME + config.broker().replica_lag_time_max;
-        IsrStable { recovery_time, ..IsrStable::default() }
-    }
-
     fn interest(&self) -> Interest {
-        Interest::METADATA
-            .and(Interest::FAULT)
-            .and(Interest::STARTED)
-            .and(Interest::STOPPED)
-            .and(Interest::PAUSED)
+        Interest::METADATA.and(Interest::FAULT).and(Interest::HOST_STATE)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
@@ -299,7 +278,7 @@ impl Check for IsrStable {
         }
         self.was_fault_free = true;
         if let Some(summary) = self.count_shrinks(change, model, findings) {
-            findings.violation(Violation::detected_at(event, model, Some(change.log), summary));
+            findings.report(event, model, Some(change.log), summary);
         }
     }
 
@@ -316,6 +295,7 @@ mod tests {
     use plan::HostId;
     use plan::trace::CrashMode;
     use scenarios::model::FaultType;
+    use state::CheckerConfig;
 
     use super::*;
     use crate::CheckResult;

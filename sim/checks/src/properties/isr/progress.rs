@@ -5,7 +5,7 @@ use broker::time::Duration;
 use plan::trace::TraceEvent;
 use state::{LogModel, Model};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that while a partition is [fault-free](Model::partition_fault_free_since) and
 /// [writable](Model::is_writable), its high watermark reaches what every member of the ISR holds. Source:
@@ -28,10 +28,7 @@ impl HighWatermarkAdvances {
 fn is_replicated(log: &LogModel, model: &Model) -> bool {
     let mut members = log.partition.iter().flat_map(|state| &state.isr);
     members.all(|node| {
-        model
-            .host_of(*node)
-            .and_then(|host| log.replica(host))
-            .is_some_and(|replica| replica.chain.end() > log.committed.end())
+        model.replica_on(log, *node).is_some_and(|replica| replica.chain.end() > log.committed.end())
     })
 }
 
@@ -69,7 +66,7 @@ impl Check for HighWatermarkAdvances {
                     waited.as_millis(),
                     bound.as_millis()
                 );
-                findings.violation(Violation::detected_at(event, model, Some(index), summary));
+                findings.report(event, model, Some(index), summary);
             }
         }
     }

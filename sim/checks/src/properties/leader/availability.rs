@@ -4,7 +4,8 @@ use broker::collections::sort_by_key;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{CheckerConfig, EndOfRun, EvidenceStep, LogModel, Model, Step};
+use state::dense_map::slot;
+use state::{CheckerConfig, EndOfRun, EvidenceStep, LogModel, Model, Step, effective_min_isr};
 
 use crate::{Check, Findings, Interest, Violation};
 
@@ -42,13 +43,10 @@ impl Outage {
     fn is_active(self, log: &LogModel, model: &Model) -> bool {
         let Some(state) = &log.partition else { return false };
         let runs = |node: &broker::ids::NodeId| {
-            model.is_serving(*node)
-                && !model.is_offline(log, *node)
-                && model.host_of(*node).is_some_and(|host| model.is_running(host))
+            model.is_serving(*node) && !model.is_offline(log, *node) && model.is_node_running(*node)
         };
         let is_leaderless = !state.leader.as_ref().is_some_and(runs);
-        let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
-        is_leaderless || (self == Outage::Unavailable && state.isr.len() < min_isr)
+        is_leaderless || (self == Outage::Unavailable && state.isr.len() < effective_min_isr(state))
     }
 }
 
@@ -68,13 +66,10 @@ impl Availability {
     }
 
     fn update_outages(&mut self, log: usize, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        if self.since.len() <= log {
-            self.since.resize(log + 1, [None; 2]);
-        }
         findings.evaluations += 1;
         for (index, outage) in Outage::ALL.into_iter().enumerate() {
             let is_out = outage.is_active(model.log(log), model);
-            match (is_out, self.since[log][index]) {
+            match (is_out, slot(&mut self.since, log)[index]) {
                 (true, None) => self.since[log][index] = Some((event.at, event.event)),
                 (false, Some(_)) => {
                     if let Some((since, summary)) = self.exceeded_bound(log, index, event.at, model) {
@@ -125,11 +120,7 @@ impl Check for Availability {
         if self.bounds == [None; 2] {
             return Interest::NOTHING;
         }
-        Interest::METADATA
-            .and(Interest::STARTED)
-            .and(Interest::STOPPED)
-            .and(Interest::PAUSED)
-            .and(Interest::OTHER_NODE)
+        Interest::METADATA.and(Interest::HOST_STATE).and(Interest::OTHER_NODE)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
@@ -140,15 +131,13 @@ impl Check for Availability {
             (EventData::Node(data), None)
                 if !step.is_new_metadata && !matches!(data, Observation::LogDirFailed { .. }) => {}
             _ => {
-                let logs: Vec<usize> = model.logs().map(|(index, _)| index).collect();
-                logs.into_iter().for_each(|log| self.update_outages(log, event, model, findings));
+                model.logs().for_each(|(log, _)| self.update_outages(log, event, model, findings));
             }
         }
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        let logs: Vec<usize> = model.logs().map(|(index, _)| index).collect();
-        for (log, index) in logs.into_iter().flat_map(|log| [(log, 0), (log, 1)]) {
+        for (log, index) in model.logs().flat_map(|(log, _)| [(log, 0), (log, 1)]) {
             if let Some((since, summary)) = self.exceeded_bound(log, index, end.at, model) {
                 findings.violation(with_outage_start(
                     Violation::detected_at_end(end, model, Some(log), summary),

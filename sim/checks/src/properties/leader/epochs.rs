@@ -11,9 +11,9 @@ use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{Model, PartitionStep, Step};
+use state::{Model, PartitionStep, Step, effective_min_isr, node_ids};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 type Epochs = (LeaderEpoch, Option<PartitionEpoch>);
 
@@ -29,14 +29,7 @@ pub struct EpochsMonotone {
 }
 
 impl EpochsMonotone {
-    fn check_broker_epoch(
-        &mut self,
-        broker: NodeId,
-        epoch: BrokerEpoch,
-        model: &Model,
-        findings: &mut Findings,
-    ) -> Option<String> {
-        findings.evaluations += 1;
+    fn check_broker_epoch(&mut self, broker: NodeId, epoch: BrokerEpoch, model: &Model) -> Option<String> {
         let before = self
             .brokers
             .insert((model.cluster().migration().handovers(), broker), epoch)
@@ -53,9 +46,7 @@ impl EpochsMonotone {
         index: usize,
         now: Epochs,
         model: &Model,
-        findings: &mut Findings,
     ) -> Option<String> {
-        findings.evaluations += 1;
         let key = (index, host);
         let (known, is_kraft) = (self.applied.get(&key).copied(), !model.cluster().is_zookeeper_mode());
         let kept = known
@@ -90,8 +81,7 @@ fn check_epoch_change(before: Epochs, now: Epochs) -> Option<String> {
 impl Check for EpochsMonotone {
     fn interest(&self) -> Interest {
         Interest::METADATA
-            .and(Interest::BECAME_LEADER)
-            .and(Interest::BECAME_FOLLOWER)
+            .and(Interest::REPLICA_ROLE)
             .and(Interest::ISR_COMMITTED)
             .and(Interest::LOG_OPENED)
             .and(Interest::STARTED)
@@ -108,22 +98,25 @@ impl Check for EpochsMonotone {
         let problem = match (observation, step.log) {
             (Observation::MetadataCommitted { record, .. }, _) if step.is_new_metadata => match record {
                 MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
-                    self.check_broker_epoch(*broker, *broker_epoch, model, findings)
+                    self.check_broker_epoch(*broker, *broker_epoch, model)
                 }
-                _ => step.partition.as_ref().and_then(|change| {
-                    let log = model.log(change.log);
-                    let (before, now) = (change.before.as_ref()?, log.partition.as_ref()?);
-                    findings.evaluations += 1;
+                _ => {
+                    let Some(PartitionStep { log, before: Some(before), .. }) = &step.partition else {
+                        return findings.examined += 1;
+                    };
+                    let log = model.log(*log);
+                    let Some(now) = &log.partition else { return findings.examined += 1 };
                     let old = (before.leader_epoch, Some(before.partition_epoch));
-                    let description = check_epoch_change(old, (now.leader_epoch, Some(now.partition_epoch)))?;
-                    Some(format!("{}: {description} in the committed metadata", log.id))
-                }),
+                    check_epoch_change(old, (now.leader_epoch, Some(now.partition_epoch)))
+                        .map(|description| format!("{}: {description} in the committed metadata", log.id))
+                }
             },
             (Observation::BecameLeader { leader_epoch, partition_epoch, .. }, Some(index))
-            | (Observation::IsrCommitted { leader_epoch, partition_epoch, .. }, Some(index)) => self
-                .check_applied_epochs(host, index, (*leader_epoch, Some(*partition_epoch)), model, findings),
+            | (Observation::IsrCommitted { leader_epoch, partition_epoch, .. }, Some(index)) => {
+                self.check_applied_epochs(host, index, (*leader_epoch, Some(*partition_epoch)), model)
+            }
             (Observation::BecameFollower { leader_epoch, .. }, Some(index)) => {
-                self.check_applied_epochs(host, index, (*leader_epoch, None), model, findings)
+                self.check_applied_epochs(host, index, (*leader_epoch, None), model)
             }
             (Observation::LogDeleted { .. } | Observation::LogCreated { .. }, Some(index)) => {
                 self.applied.remove(&(index, host));
@@ -131,9 +124,9 @@ impl Check for EpochsMonotone {
             }
             _ => return,
         };
-        findings.examined += 1;
+        findings.count_comparison(1);
         if let Some(summary) = problem {
-            findings.violation(Violation::detected_at(event, model, step.log, summary));
+            findings.report(event, model, step.log, summary);
         }
     }
 }
@@ -145,37 +138,32 @@ impl Check for EpochsMonotone {
 #[derive(Debug, Default)]
 pub struct LastKnownLeaderKept;
 
-fn has_no_candidate(state: &PartitionSnapshot) -> bool {
-    state.isr.is_empty() && state.elr.is_empty()
-}
-
 fn check_last_known_leader(model: &Model, change: &PartitionStep, now: &PartitionSnapshot) -> Option<String> {
-    let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
     let before = change.before.as_ref();
     if model.log(change.log).leaderless.is_some() {
         return None;
     }
-    if has_no_candidate(now) {
-        let expected: Vec<NodeId> = match before.filter(|before| has_no_candidate(before)) {
+    if now.has_no_eligible_leader(false) {
+        let expected: Vec<NodeId> = match before.filter(|before| before.has_no_eligible_leader(false)) {
             Some(before) => before.last_known_elr.clone(),
             None => change.last_leader.into_iter().collect(),
         };
         return (now.last_known_elr != expected).then(|| {
-            let (known, expected) = (ids(&now.last_known_elr), ids(&expected));
+            let (known, expected) = (node_ids(&now.last_known_elr), node_ids(&expected));
             format!("has no eligible replica and records {known:?} as its last known leader, expected {expected:?}")
         });
     }
-    let leader = now
-        .leader
-        .filter(|leader| before.is_some_and(|b| has_no_candidate(b) && b.last_known_elr.contains(leader)));
+    let leader = now.leader.filter(|leader| {
+        before.is_some_and(|b| b.has_no_eligible_leader(false) && b.last_known_elr.contains(leader))
+    });
     if let Some(leader) = leader.filter(|leader| model.cluster().is_fenced(*leader) != Some(false)) {
         return Some(format!("elected its last known leader {leader}, which is fenced"));
     }
-    let is_enough = now.isr.len() as i64 >= i64::from(now.min_isr).min(now.replicas.len() as i64);
+    let is_enough = now.isr.len() >= effective_min_isr(now);
     (now.leader.is_some() && is_enough && !now.last_known_elr.is_empty()).then(|| {
         format!(
             "still records {:?} as its last known leader, although enough replicas are in sync",
-            ids(&now.last_known_elr)
+            node_ids(&now.last_known_elr)
         )
     })
 }
@@ -190,15 +178,16 @@ impl Check for LastKnownLeaderKept {
         let log = model.log(change.log);
         let Some(now) = &log.partition else { return };
         findings.examined += 1;
-        let concerns =
-            |state: &PartitionSnapshot| has_no_candidate(state) || !state.last_known_elr.is_empty();
+        let concerns = |state: &PartitionSnapshot| {
+            state.has_no_eligible_leader(false) || !state.last_known_elr.is_empty()
+        };
         if !concerns(now) && !change.before.as_ref().is_some_and(concerns) {
             return;
         }
         findings.evaluations += 1;
         if let Some(description) = check_last_known_leader(model, change, now) {
             let summary = format!("{} {description}", log.id);
-            findings.violation(Violation::detected_at(event, model, Some(change.log), summary));
+            findings.report(event, model, Some(change.log), summary);
         }
     }
 }
@@ -216,10 +205,7 @@ impl Check for OneLeader {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let (Some(index), Some(host), EventData::Node(observation)) = (step.log, event.host, &event.data)
-        else {
-            return;
-        };
+        let Some((observation, index, host)) = step.replica_event(event) else { return };
         let log = model.log(index);
         if log.id.is_metadata() {
             return;
@@ -254,7 +240,7 @@ impl Check for OneLeader {
         if let Some(summary) = problem
             && self.reported.insert((index, epoch))
         {
-            findings.violation(Violation::detected_at(event, model, Some(index), summary));
+            findings.report(event, model, Some(index), summary);
         }
     }
 }

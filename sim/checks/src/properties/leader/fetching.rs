@@ -8,9 +8,10 @@ use broker::ids::{LeaderEpoch, NodeId};
 use broker::trace::{AppendRole, FetchSessionPartition, Observation};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
+use state::dense_map::slot;
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// One replica's fetcher.
 #[derive(Debug, Clone, Copy, Default)]
@@ -30,20 +31,6 @@ pub struct FetcherState {
     /// The fetchers, by log and then by host.
     fetchers: Vec<Vec<Fetcher>>,
     reported: VecSet<(usize, HostId)>,
-}
-
-impl FetcherState {
-    fn fetcher(&mut self, log: usize, host: HostId) -> &mut Fetcher {
-        let host = host.0 as usize;
-        if log >= self.fetchers.len() {
-            self.fetchers.resize(log + 1, Vec::new());
-        }
-        let row = &mut self.fetchers[log];
-        if host >= row.len() {
-            row.resize(host + 1, Fetcher::default());
-        }
-        &mut row[host]
-    }
 }
 
 fn check_target(
@@ -85,11 +72,7 @@ fn check_append(fetcher: &Fetcher, role: AppendRole) -> Option<String> {
 
 impl Check for FetcherState {
     fn interest(&self) -> Interest {
-        Interest::FETCHER
-            .and(Interest::PARTITION_APPENDED)
-            .and(Interest::BECAME_LEADER)
-            .and(Interest::BECAME_FOLLOWER)
-            .and(Interest::STARTED)
+        Interest::FETCHER.and(Interest::PARTITION_APPENDED).and(Interest::REPLICA_ROLE).and(Interest::STARTED)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
@@ -102,7 +85,7 @@ impl Check for FetcherState {
         if model.log(index).id.is_metadata() {
             return;
         }
-        let fetcher = self.fetcher(index, host);
+        let fetcher = slot(slot(&mut self.fetchers, index), host.0 as usize);
         let (problem, is_evaluated) = match observation {
             Observation::FetcherChanged { leader_epoch, leader, .. } => {
                 let target = leader.map(|leader| (leader, *leader_epoch));
@@ -123,7 +106,7 @@ impl Check for FetcherState {
             && self.reported.insert((index, host))
         {
             let summary = format!("{} {description} ({})", model.name(host), model.log(index).id);
-            findings.violation(Violation::detected_at(event, model, Some(index), summary));
+            findings.report(event, model, Some(index), summary);
         }
     }
 }
@@ -199,7 +182,7 @@ impl Check for FetchSessionEquivalence {
             let summary = format!(
                 "fetch session {session_id}, epoch {session_epoch}: follower {peer} requested from leader {node} {description}"
             );
-            findings.violation(Violation::detected_at(event, model, None, summary));
+            findings.report(event, model, None, summary);
         }
     }
 }

@@ -10,11 +10,11 @@ use broker::trace::{Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, Model, PartitionKey, PartitionStep, Step};
+use state::{EndOfRun, Model, PartitionKey, PartitionStep, Step, effective_min_isr};
 
-use super::{Condition, GRACE_PERIOD, partitions, report_if_unmet};
+use super::{Conditions, GRACE_PERIOD, partitions};
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Subject};
-use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+use crate::{Check, Findings, Interest};
 
 /// A group's progress on one partition.
 #[derive(Debug, Default)]
@@ -51,10 +51,7 @@ impl GroupsConverge {
     /// Starts the clock of a transactional member at the first event about its transactional id, because it
     /// joins only after it has a producer id.
     fn start_join_timer(&mut self, transactional_id: &str, now: Instant, model: &Model) {
-        let producers = model.config().producers.iter();
-        for producer in
-            producers.filter(|producer| producer.transactional_id.as_deref() == Some(transactional_id))
-        {
+        for producer in model.config().producers_with_id(transactional_id) {
             self.assignments.entry(producer.host).or_insert((now, Vec::new()));
         }
     }
@@ -160,8 +157,7 @@ fn may_await_lost_join(group: &state::GroupSpec, model: &Model) -> bool {
 
 /// Returns whether the partition has a leader and enough in-sync replicas for `acks=all`.
 fn accepts_writes(state: &PartitionSnapshot) -> bool {
-    let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
-    state.leader.is_some() && state.isr.len() >= min_isr
+    state.leader.is_some() && state.isr.len() >= effective_min_isr(state)
 }
 
 impl Check for GroupsConverge {
@@ -170,8 +166,7 @@ impl Check for GroupsConverge {
             .and(Interest::GROUP)
             .and(Interest::STARTED)
             .and(Interest::STOPPED)
-            .and(Interest::POLLED)
-            .and(Interest::POSITIONED)
+            .and(Interest::READS)
             .and(Interest::FAILED)
             .and(Interest::METADATA)
             .and(Interest::OTHER_NODE)
@@ -249,6 +244,7 @@ impl Check for GroupsConverge {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         for (group, spec) in &model.config().groups {
             let members: Vec<HostId> =
                 spec.members.iter().copied().filter(|host| model.is_running(*host)).collect();
@@ -268,7 +264,7 @@ impl Check for GroupsConverge {
                     && end.at - since >= GRACE_PERIOD
                     && may_await_lost_join(spec, model)
                 {
-                    findings.skip(1, "a partition is empty, and the run ended before a lost JoinGroup request would time out");
+                    conditions.findings.skip(1, "a partition is empty, and the run ended before a lost JoinGroup request would time out");
                     continue;
                 }
                 let description = format!(
@@ -286,14 +282,7 @@ impl Check for GroupsConverge {
                     self.uncommitted_reads(group, partition, model),
                 ] {
                     let scopes = if problem.is_some() { scopes() } else { Vec::new() };
-                    report_if_unmet(
-                        Condition { log: Some(index), problem },
-                        GRACE_PERIOD,
-                        scopes,
-                        end,
-                        model,
-                        findings,
-                    );
+                    conditions.require_within(GRACE_PERIOD, Some(index), problem, scopes);
                 }
             }
         }
@@ -310,6 +299,7 @@ impl Check for WritesResolve {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         for (host, client) in model.clients().filter(|(_, client)| client.newest.is_some()) {
             let (records, group) = (client.in_flight, model.config().group_of(host));
             let description =
@@ -321,15 +311,14 @@ impl Check for WritesResolve {
             // The settle phase has stopped waiting for this producer, so its records will not be written in
             // this run.
             if let Some(producer) = producer.filter(|_| records > 0 && group.is_none() && end.is_drained) {
-                let reported_partition = TopicPartition::new(producer.topic.as_str(), WHOLE_TOPIC);
-                findings.anomaly(
+                conditions.findings.anomaly(
                     Anomaly::new(AnomalyKind::Unresolved, scopes, description)
-                        .reported_under(reported_partition)
+                        .in_topic(&producer.topic)
                         .with_record_count(records),
                 );
             } else {
                 let problem = (records > 0).then_some((client.active_at, description));
-                report_if_unmet(Condition { log: None, problem }, GRACE_PERIOD, scopes, end, model, findings);
+                conditions.require_within(GRACE_PERIOD, None, problem, scopes);
             }
         }
     }

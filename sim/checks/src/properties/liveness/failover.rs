@@ -19,7 +19,7 @@ use state::{CheckerConfig, ContributingEvent, GroupSpec, LogModel, Model, Step};
 
 use super::{partitions, running_host};
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// A partition whose leader is down or missing, and that has a running eligible replica, gets a leader within
 /// `broker.session.timeout.ms`. With `unclean.leader.election.enable`, every replica is eligible. Source:
@@ -148,7 +148,7 @@ impl LeaderElected {
                     (event.at - since).as_millis(),
                     bound.as_millis()
                 );
-                findings.violation(Violation::detected_at(event, model, Some(index), summary));
+                findings.report(event, model, Some(index), summary);
             } else if event.at - since > bound
                 && let Some(quorum) = quorum
             {
@@ -163,7 +163,7 @@ impl LeaderElected {
 
 impl Check for LeaderElected {
     fn interest(&self) -> Interest {
-        let changes = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::FAULT);
+        let changes = Interest::HOST_STATE.and(Interest::FAULT);
         Interest::TICK.and(Interest::CONTROLLER).and(Interest::OTHER_NODE).and(changes)
     }
 
@@ -460,7 +460,7 @@ impl Check for PartitionsReassigned {
     }
 
     fn interest(&self) -> Interest {
-        let changes = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::FAULT);
+        let changes = Interest::HOST_STATE.and(Interest::FAULT);
         Interest::TICK.and(Interest::METADATA).and(Interest::GROUP_CLIENT).and(changes)
     }
 

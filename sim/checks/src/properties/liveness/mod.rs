@@ -80,65 +80,6 @@ fn partitions(model: &Model) -> impl Iterator<Item = (usize, &LogModel)> {
     model.logs().filter(|(_, log)| log.partition.is_some() && !log.id.is_metadata())
 }
 
-/// The result of evaluating one liveness condition.
-struct Condition {
-    /// The log that the condition concerns.
-    log: Option<usize>,
-    /// The time since which the condition has been unmet at the latest, and a description. `None` if it is
-    /// met.
-    problem: Option<(Instant, String)>,
-}
-
-impl Condition {
-    fn met(log: Option<usize>) -> Condition {
-        Condition { log, problem: None }
-    }
-
-    /// Returns a condition that has been unmet for an unknown time.
-    fn unmet(log: Option<usize>, description: String) -> Condition {
-        Condition { log, problem: Some((Instant::ZERO, description)) }
-    }
-}
-
-/// Reports the conditions that were not met in time. No cause can explain them.
-fn report_unmet(
-    conditions: impl IntoIterator<Item = Condition>,
-    end: &EndOfRun,
-    model: &Model,
-    findings: &mut Findings,
-) {
-    conditions
-        .into_iter()
-        .for_each(|conditions| report_if_unmet(conditions, GRACE_PERIOD, Vec::new(), end, model, findings));
-}
-
-/// Reports a condition that has been unmet for `grace` since all faults were healed. A cause in these scopes
-/// explains it.
-fn report_if_unmet(
-    Condition { log, problem }: Condition,
-    grace: Duration,
-    scopes: Vec<Scope>,
-    end: &EndOfRun,
-    model: &Model,
-    findings: &mut Findings,
-) {
-    let Some(started) = end.settle_started else { return };
-    if model.is_quorum_lost_permanently()
-        && !scopes.iter().any(|scope| scope.subject.works_without_controller(model))
-    {
-        return;
-    }
-    findings.examined += 1;
-    let Some((since, description)) = problem else { return findings.evaluations += 1 };
-    let waited = end.at - since.max(started);
-    if waited >= grace && is_impaired(log, &scopes, model) {
-        findings.skip(1, IMPAIRED);
-    } else if waited >= grace {
-        findings.evaluations += 1;
-        findings.anomaly(stalled(end, started, waited, scopes, &description).in_log(log));
-    }
-}
-
 /// Returns the anomaly of something that is still wrong `waited` after all faults were healed at `started`.
 fn stalled(
     end: &EndOfRun,
@@ -148,16 +89,53 @@ fn stalled(
     description: &str,
 ) -> Anomaly {
     let summary = format!("{} s after all faults healed: {description}", waited.as_secs());
-    let begins = ContributingEvent {
-        fault: None,
-        event: end.event,
-        at: started,
-        partition: None,
-        description: "the settle phase begins".to_owned(),
-    };
+    let begins = ContributingEvent::at(end.event, started, "the settle phase begins".to_owned());
     let group = scopes.first().and_then(|scope| match &scope.subject {
         Subject::Group(group) => Some(group.to_string()),
         _ => None,
     });
     Anomaly { group, ..Anomaly::new(AnomalyKind::Stalled, scopes, summary).with_evidence([begins]) }
+}
+
+/// Since when a condition has been unmet, and a description. It is `None` if the condition is met.
+type Problem = Option<(Instant, String)>;
+
+/// Evaluates conditions that must hold at the end of the settle phase.
+struct Conditions<'a> {
+    end: &'a EndOfRun,
+    model: &'a Model,
+    findings: &'a mut Findings,
+}
+
+impl Conditions<'_> {
+    /// Evaluates a condition that has the usual grace period, and whose failure no cause can explain.
+    fn require(&mut self, log: Option<usize>, problem: Problem) {
+        self.require_within(GRACE_PERIOD, log, problem, Vec::new());
+    }
+
+    /// Counts conditions that were met during the run.
+    fn count_met(&mut self, count: u64) {
+        (0..count).for_each(|_| self.require(None, None));
+    }
+
+    /// Reports a condition that has been unmet for `grace` since all faults were healed. A cause in these scopes
+    /// explains it.
+    fn require_within(&mut self, grace: Duration, log: Option<usize>, problem: Problem, scopes: Vec<Scope>) {
+        let Conditions { end, model, ref mut findings } = *self;
+        let Some(started) = end.settle_started else { return };
+        if model.is_quorum_lost_permanently()
+            && !scopes.iter().any(|scope| scope.subject.works_without_controller(model))
+        {
+            return;
+        }
+        findings.examined += 1;
+        let Some((since, description)) = problem else { return findings.evaluations += 1 };
+        let waited = end.at - since.max(started);
+        if waited >= grace && is_impaired(log, &scopes, model) {
+            findings.skip(1, IMPAIRED);
+        } else if waited >= grace {
+            findings.evaluations += 1;
+            findings.anomaly(stalled(end, started, waited, scopes, &description).in_log(log));
+        }
+    }
 }

@@ -12,11 +12,9 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, HashChain, LogModel, Model, Step};
+use state::{EndOfRun, HashChain, LogModel, Model, Step, node_ids};
 
-use super::{
-    Condition, GRACE_PERIOD, partitions, report_if_unmet, report_unmet, running_host, running_nodes,
-};
+use super::{Conditions, GRACE_PERIOD, Problem, partitions, running_host, running_nodes};
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
 
@@ -64,12 +62,7 @@ impl IsrProposalsResolve {
 
 impl Check for IsrProposalsResolve {
     fn interest(&self) -> Interest {
-        Interest::ISR_PROPOSED
-            .and(Interest::ISR_COMMITTED)
-            .and(Interest::BECAME_LEADER)
-            .and(Interest::BECAME_FOLLOWER)
-            .and(Interest::METADATA)
-            .and(Interest::STOPPED)
+        Interest::LEADER_ISR.and(Interest::REPLICA_ROLE).and(Interest::METADATA).and(Interest::STOPPED)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
@@ -113,6 +106,7 @@ impl Check for IsrProposalsResolve {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         for (log, pending) in self.pending.iter().enumerate() {
             let Some(pending) = pending else { continue };
             let ids: Vec<i32> = pending.to.iter().map(|node| node.0).collect();
@@ -124,16 +118,9 @@ impl Check for IsrProposalsResolve {
             );
             let problem = pending.must_resolve(model.log(log), model).then_some((pending.at, description));
             let scopes = vec![Subject::Isr(log).whole()];
-            report_if_unmet(
-                Condition { log: Some(log), problem },
-                GRACE_PERIOD,
-                scopes,
-                end,
-                model,
-                findings,
-            );
+            conditions.require_within(GRACE_PERIOD, Some(log), problem, scopes);
         }
-        report_unmet((0..self.resolved).map(|_| Condition::met(None)), end, model, findings);
+        conditions.count_met(self.resolved);
     }
 }
 
@@ -142,7 +129,7 @@ impl Check for IsrProposalsResolve {
 #[derive(Debug, Default)]
 pub struct ReplicasConverge;
 
-fn replica_conditions(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Condition> {
+fn replica_problems(log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Problem> {
     let Some(state) = &log.partition else { return Vec::new() };
     let leader =
         state.leader.and_then(|leader| running_host(model, leader)).and_then(|host| log.replica(host));
@@ -156,25 +143,20 @@ fn replica_conditions(index: usize, log: &LogModel, end: &EndOfRun, model: &Mode
     let replicas = replicas.map(|(node, host)| {
         let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
         if chain.contains(expected) && (is_in_flight || chain.end() == leader.end()) {
-            return Condition::met(Some(index));
+            return None;
         }
         let how = if chain.end() == leader.end() { "with different content " } else { "" };
-        Condition::unmet(
-            Some(index),
-            format!(
-                "{} on broker {node} ends at offset {} {how}and on its leader at offset {}",
-                log.id,
-                chain.end(),
-                leader.end()
-            ),
-        )
+        let (id, own, expected) = (&log.id, chain.end(), leader.end());
+        let description =
+            format!("{id} on broker {node} ends at offset {own} {how}and on its leader at offset {expected}");
+        Some((Instant::ZERO, description))
     });
     let (committed, end) = (log.committed.end(), expected.end());
     // `liveness` reports a partition that cannot commit because hosts stay out of service.
     let uncommitted = (committed < end && model.permanent_outage(log).is_none()).then(|| {
         format!("the high watermark of {} is {committed}, expected the log end offset {end}", log.id)
     });
-    replicas.chain(uncommitted.map(|description| Condition::unmet(Some(index), description))).collect()
+    replicas.chain(uncommitted.map(|description| Some((Instant::ZERO, description)))).collect()
 }
 
 impl Check for ReplicasConverge {
@@ -183,12 +165,17 @@ impl Check for ReplicasConverge {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        let conditions =
-            partitions(model).flat_map(|(index, log)| replica_conditions(index, log, end, model));
-        conditions.for_each(|conditions| {
-            let scopes = Vec::from_iter(conditions.log.map(|log| Subject::Remote(log).whole()));
-            report_if_unmet(conditions, Duration::ZERO, scopes, end, model, findings)
-        });
+        let mut conditions = Conditions { end, model, findings };
+        for (index, log) in partitions(model) {
+            for problem in replica_problems(log, end, model) {
+                conditions.require_within(
+                    Duration::ZERO,
+                    Some(index),
+                    problem,
+                    vec![Subject::Remote(index).whole()],
+                );
+            }
+        }
     }
 }
 
@@ -242,6 +229,7 @@ impl Check for IsrFull {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         for (index, log) in partitions(model) {
             let scopes = vec![Subject::Log(index).whole()];
             let (first, last) = (log.start, log.committed.end());
@@ -250,18 +238,15 @@ impl Check for IsrFull {
             {
                 let summary =
                     format!("{} has no eligible leader, and its {records} records cannot be read", log.id);
-                findings.anomaly(
+                conditions.findings.anomaly(
                     Anomaly::new(AnomalyKind::Lost, scopes, summary)
                         .at(index, first..last)
                         .with_record_count(records),
                 );
             } else {
                 let scopes = [scopes, vec![Subject::Isr(index).whole()]].concat();
-                let conditions = Condition {
-                    log: Some(index),
-                    problem: check_isr_full(log, model).map(|description| (Instant::ZERO, description)),
-                };
-                report_if_unmet(conditions, Duration::ZERO, scopes, end, model, findings);
+                let problem = check_isr_full(log, model).map(|description| (Instant::ZERO, description));
+                conditions.require_within(Duration::ZERO, Some(index), problem, scopes);
             }
         }
     }
@@ -292,12 +277,12 @@ impl Check for ReassignmentCompletes {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         for (&log, since) in self.pending.iter().filter(|(log, _)| !model.log(**log).is_deleted) {
             let LogModel { id, partition, .. } = model.log(log);
-            let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
             let (adding, removing) = partition
                 .as_ref()
-                .map_or_else(Default::default, |state| (ids(&state.adding), ids(&state.removing)));
+                .map_or_else(Default::default, |state| (node_ids(&state.adding), node_ids(&state.removing)));
             let problem = Some((
                 *since,
                 format!(
@@ -310,16 +295,9 @@ impl Check for ReassignmentCompletes {
                 .flat_map(|state| state.replicas.iter().filter(|node| !state.removing.contains(node)));
             let hosts = replicas.filter_map(|node| model.host_of(*node)).map(Subject::Client);
             let scopes = hosts.chain([Subject::Log(log), Subject::Isr(log)]).map(Subject::whole).collect();
-            report_if_unmet(
-                Condition { log: Some(log), problem },
-                GRACE_PERIOD,
-                scopes,
-                end,
-                model,
-                findings,
-            );
+            conditions.require_within(GRACE_PERIOD, Some(log), problem, scopes);
         }
-        report_unmet((0..self.completed).map(|_| Condition::met(None)), end, model, findings);
+        conditions.count_met(self.completed);
     }
 }
 
@@ -334,10 +312,12 @@ impl Check for BrokersUnfenced {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         let brokers = running_nodes(model).filter(|(host, _)| model.config().plan.broker_id(*host).is_some());
-        let conditions = brokers.map(|(host, node)| {
+        for (host, node) in brokers {
             if model.is_serving(node) {
-                return Condition::met(None);
+                conditions.count_met(1);
+                continue;
             }
             let state = match model.cluster().broker(node) {
                 Some(broker) if broker.is_fenced && model.cluster().is_zookeeper_mode() => {
@@ -349,9 +329,9 @@ impl Check for BrokersUnfenced {
                 }
                 _ => "has not registered since it last started",
             };
-            Condition::unmet(None, format!("{} is running but {state}", model.name(host)))
-        });
-        report_unmet(conditions, end, model, findings);
+            conditions
+                .require(None, Some((Instant::ZERO, format!("{} is running but {state}", model.name(host)))));
+        }
     }
 }
 

@@ -1,7 +1,6 @@
 //! The part of the `liveness` check that reports what never recovers because hosts stay out of service.
 
 use broker::ids::{Offset, TopicPartition};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use state::Model;
 
 use super::partitions;
@@ -47,7 +46,7 @@ fn has_coordinator_in_use(log: usize, model: &Model) -> bool {
     let config = model.config();
     let mut ids = config.producers.iter().filter_map(|one| one.transactional_id.as_ref());
     config.groups.keys().any(|group| model.offsets_log(group) == Some(log))
-        || ids.any(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id) == Some(log))
+        || ids.any(|id| model.transaction_log(id) == Some(log))
 }
 
 #[cfg(test)]

@@ -14,9 +14,9 @@ use broker::time::Instant;
 use broker::trace::{Observation, QuorumRole};
 use plan::HostId;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, Model, QuorumState, Step};
+use state::{EndOfRun, Model, QuorumState, Step, node_ids};
 
-use super::{Condition, GRACE_PERIOD, must_recover, report_unmet, running_nodes};
+use super::{Conditions, GRACE_PERIOD, must_recover, running_nodes};
 use crate::{Check, Findings, Interest};
 
 /// Checks that at the end a running node leads the metadata quorum in the newest known epoch, and every other
@@ -31,6 +31,7 @@ impl Check for QuorumLeaderElected {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         let voters: Vec<_> = model.controllers().filter(|host| must_recover(model, *host)).collect();
         let quorum_states: Vec<&QuorumState> =
             voters.iter().filter_map(|host| model.quorum_state(*host)).collect();
@@ -40,31 +41,23 @@ impl Check for QuorumLeaderElected {
         };
         let Some(leader) = quorum_states.iter().find(is_leader) else {
             let description = format!("the metadata quorum has no leader in its newest epoch {newest}");
-            return report_unmet([Condition::unmet(None, description)], end, model, findings);
+            return conditions.require(None, Some((Instant::ZERO, description)));
         };
-        let conditions = voters.iter().filter_map(|host| {
-            let quorum_state = model.quorum_state(*host)?;
+        for host in &voters {
+            let Some(quorum_state) = model.quorum_state(*host) else { continue };
             let follows_leader = quorum_state.epoch == newest && quorum_state.leader == leader.leader;
             let name = model.name(*host);
             let description = format!(
                 "{name} is {:?} in quorum epoch {}, expected it to follow the leader of epoch {newest}",
                 quorum_state.role, quorum_state.epoch
             );
-            Some(Condition {
-                log: None,
-                problem: (!follows_leader).then_some((quorum_state.since, description)),
-            })
-        });
+            conditions.require(None, (!follows_leader).then_some((quorum_state.since, description)));
+        }
         let inactive = (
             leader.since,
             format!("the leader of the quorum in epoch {newest} is not the active controller"),
         );
-        let active = Condition {
-            log: None,
-            problem: model.cluster().kraft_controller().is_none().then_some(inactive),
-        };
-        let conditions: Vec<Condition> = conditions.chain([active]).collect();
-        report_unmet(conditions, end, model, findings);
+        conditions.require(None, model.cluster().kraft_controller().is_none().then_some(inactive));
     }
 }
 
@@ -107,28 +100,25 @@ impl Check for VoterChangesComplete {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         if !self.has_changed {
             return;
         }
         let known = || self.known.iter().filter(|(host, _)| must_recover(model, **host));
         let Some((_, newest)) = known().max_by_key(|(_, known)| known.offset) else { return };
-        let ids = |voters: &[NodeId]| voters.iter().map(|voter| voter.0).collect::<Vec<i32>>();
         let committed = model.metadata_log().map_or(0, |(_, log)| log.committed.end());
-        let open =
-            format!("the voter set {:?} at offset {} is not committed", ids(&newest.voters), newest.offset);
-        let mut conditions = vec![Condition {
-            log: None,
-            problem: (newest.offset >= committed).then_some((newest.since, open)),
-        }];
-        conditions.extend(known().map(|(host, known)| {
-            let (name, own) = (model.name(*host), ids(&known.voters));
-            let description = format!("{name} has the voter set {own:?}, expected {:?}", ids(&newest.voters));
-            Condition {
-                log: None,
-                problem: (known.voters != newest.voters).then_some((newest.since, description)),
-            }
-        }));
-        report_unmet(conditions, end, model, findings);
+        let open = format!(
+            "the voter set {:?} at offset {} is not committed",
+            node_ids(&newest.voters),
+            newest.offset
+        );
+        conditions.require(None, (newest.offset >= committed).then_some((newest.since, open)));
+        for (host, known) in known() {
+            let (name, own) = (model.name(*host), node_ids(&known.voters));
+            let description =
+                format!("{name} has the voter set {own:?}, expected {:?}", node_ids(&newest.voters));
+            conditions.require(None, (known.voters != newest.voters).then_some((newest.since, description)));
+        }
     }
 }
 
@@ -166,23 +156,21 @@ impl Check for MetadataConverges {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         let Some((index, log)) = model.metadata_log() else { return };
         let then = Instant(end.at.as_micros().saturating_sub(GRACE_PERIOD.as_micros() as u64));
         let wanted = self.committed_at(then);
-        let conditions: Vec<Condition> = running_nodes(model)
-            .filter(|(host, _)| !model.cluster().is_zookeeper_broker(*host) || model.quorum_state(*host).is_some())
-            .map(|(host, _)| {
-                let known = log.replica(host).map_or(0, |replica| replica.high_watermark);
-                if known >= wanted {
-                    return Condition::met(Some(index));
-                }
-                let name = model.name(host);
-                let description =
-                    format!("{name} has metadata only up to offset {known}, although offset {wanted} was committed long before");
-                Condition::unmet(Some(index), description)
-            })
-            .collect();
-        report_unmet(conditions, end, model, findings);
+        for (host, _) in running_nodes(model) {
+            if model.cluster().is_zookeeper_broker(host) && model.quorum_state(host).is_none() {
+                continue;
+            }
+            let (name, known) =
+                (model.name(host), log.replica(host).map_or(0, |replica| replica.high_watermark));
+            let description = format!(
+                "{name} has metadata only up to offset {known}, although offset {wanted} was committed long before"
+            );
+            conditions.require(Some(index), (known < wanted).then_some((Instant::ZERO, description)));
+        }
     }
 }
 
@@ -207,6 +195,7 @@ impl Check for QuorumProgress {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         let Some((index, log)) = model.metadata_log() else { return };
         let leads = |host: plan::HostId| {
             model
@@ -222,8 +211,7 @@ impl Check for QuorumProgress {
             "{name} has appended to the metadata log up to offset {written}, but it is committed only up to {committed}"
         );
         let since = self.committed_at.unwrap_or(Instant::ZERO);
-        let problem = (written > committed).then_some((since, description));
-        report_unmet([Condition { log: Some(index), problem }], end, model, findings);
+        conditions.require(Some(index), (written > committed).then_some((since, description)));
     }
 }
 
@@ -249,22 +237,20 @@ impl Check for ProspectiveLeaves {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let mut conditions = Conditions { end, model, findings };
         let quorum_states =
             running_nodes(model).filter_map(|(host, _)| Some((host, model.quorum_state(host)?)));
         let prospective =
             quorum_states.filter(|(_, quorum_state)| quorum_state.role == QuorumRole::Prospective);
-        let mut conditions: Vec<Condition> = prospective
-            .map(|(host, quorum_state)| {
-                let description = format!(
-                    "{} is still Prospective (requesting pre-votes) in epoch {}",
-                    model.name(host),
-                    quorum_state.epoch
-                );
-                Condition { log: None, problem: Some((quorum_state.since, description)) }
-            })
-            .collect();
-        conditions.extend((0..self.left).map(|_| Condition::met(None)));
-        report_unmet(conditions, end, model, findings);
+        for (host, quorum_state) in prospective {
+            let description = format!(
+                "{} is still Prospective (requesting pre-votes) in epoch {}",
+                model.name(host),
+                quorum_state.epoch
+            );
+            conditions.require(None, Some((quorum_state.since, description)));
+        }
+        conditions.count_met(self.left);
     }
 }
 

@@ -12,7 +12,7 @@ use state::ledger::{Absence, AckedBatch, Departure, UnplacedRecords};
 use state::{ContributingEvent, EndOfRun, LogModel, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that every acknowledged record is in the log of each later leader, at the acknowledged offset, and
 /// in the final leader's log. Source: H-1, P-13, KIP-101.
@@ -86,12 +86,8 @@ pub fn report_absent(selects: fn(Acks) -> bool, model: &Model, findings: &mut Fi
                 } else {
                     "acknowledged without an offset"
                 };
-                let first = evidence.entry(log).or_insert_with(|| ContributingEvent {
-                    fault: None,
-                    event,
-                    at,
-                    partition: None,
-                    description: format!("records for {partition} are {how}"),
+                let first = evidence.entry(log).or_insert_with(|| {
+                    ContributingEvent::at(event, at, format!("records for {partition} are {how}"))
                 });
                 let summary = format!("{partition} lacks {count} records that were {how} at {at}");
                 let anomaly = Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], summary);
@@ -128,9 +124,7 @@ fn deleted(&Departure { log, ref batches, .. }: &Departure, model: &Model) -> An
     let summary = format!(
         "{records} acknowledged records of {partition} were deleted, but no request or retention rule covers them"
     );
-    Anomaly::new(kind, [Subject::Log(log).over(from..to)], summary)
-        .at(log, from..to)
-        .with_record_count(records)
+    Anomaly::of_offsets(kind, Subject::Log, log, from..to, summary).with_record_count(records)
 }
 
 /// Returns the anomaly for batches that the leader on `host` does not have.
@@ -151,13 +145,9 @@ fn missing(lost: &[AckedBatch], (log, host): (usize, HostId), event: &TraceEvent
     let records_of = |partition| Subject::Records(partition).over(value.0 as i64..newest as i64 + 1);
     scopes.extend([None].into_iter().chain((!is_acks_all).then(|| Some(partition.clone()))).map(records_of));
     let evidence = match is_acks_all {
-        true => ContributingEvent {
-            fault: None,
-            event: acked,
-            at,
-            partition: None,
-            description: format!("offsets {offsets:?} of {partition} are acknowledged"),
-        },
+        true => {
+            ContributingEvent::at(acked, at, format!("offsets {offsets:?} of {partition} are acknowledged"))
+        }
         false => ContributingEvent::event(event, format!("{name} leads epoch {epoch}")),
     };
     let anomaly =
@@ -195,8 +185,7 @@ impl Check for AckedWhenCommitted {
                 "{partition}: an acks=all write was acknowledged up to offset {}, but only offsets below {max_high_watermark} were ever committed",
                 end - 1
             );
-            let violation = Violation::detected_at(event, model, Some(index), summary);
-            findings.violation(violation.with_offsets(max_high_watermark.max(*base), end));
+            findings.report_offsets(event, model, Some(index), summary, max_high_watermark.max(*base)..end);
         }
     }
 }

@@ -59,9 +59,7 @@ impl Check for CompactionKeepsLatest {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let (EventData::Node(data), Some(index), Some(host)) = (&event.data, step.log, event.host) else {
-            return;
-        };
+        let Some((data, index, host)) = step.replica_event(event) else { return };
         if let Observation::CleaningBegan { .. } = data {
             self.kept.remove(&(index, host));
         }
@@ -115,10 +113,8 @@ impl Check for OrderKept {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let EventData::Node(Observation::SegmentCleaned { from, to, records, .. }) = &event.data else {
-            return;
-        };
-        let (Some(index), Some(host)) = (step.log, event.host) else { return };
+        let Some((observation, index, host)) = step.replica_event(event) else { return };
+        let Observation::SegmentCleaned { from, to, records, .. } = observation else { return };
         let Some(pass) = model.log(index).compacted.active_passes.get(&host) else { return };
         findings.count_comparison(records.len() as u64);
         let mut before = pass.between(*from, *to).iter();

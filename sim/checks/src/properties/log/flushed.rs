@@ -8,7 +8,7 @@ use plan::history::{Acks, HistoryEvent};
 use plan::trace::{EventData, TraceEvent};
 use state::{CheckerConfig, Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// The index of a log, and the host of one of its replicas.
 type ReplicaKey = (usize, HostId);
@@ -57,7 +57,7 @@ impl FlushedBeforeAck {
         let replica = (log, appends.leader);
         let is_certain = self.tails.get(&replica)?.role == AppendRole::Leader(*epoch)
             && epochs.next().is_none()
-            && model.deleted_logs(partition).next().is_none();
+            && !model.was_deleted(partition);
         is_certain.then_some(replica)
     }
 
@@ -85,8 +85,7 @@ impl FlushedBeforeAck {
                 model.log(log).id.partition,
                 model.name(host)
             );
-            findings
-                .violation(Violation::detected_at(event, model, Some(log), summary).with_offsets(from, end));
+            findings.report_offsets(event, model, Some(log), summary, from..end);
         }
     }
 }
@@ -112,7 +111,7 @@ impl Check for FlushedBeforeAck {
     }
 
     fn interest(&self) -> Interest {
-        let writes = Interest::PARTITION_APPENDED.and(Interest::TRUNCATED).and(Interest::LOG_OPENED);
+        let writes = Interest::LOG_CONTENT;
         let acks = Interest::PARTITION_HIGH_WATERMARK.and(Interest::ACKED);
         if self.is_enabled { writes.and(acks).and(Interest::FLUSHED) } else { Interest::NOTHING }
     }

@@ -9,10 +9,11 @@ use broker::ids::{LeaderEpoch, Offset};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
+use state::dense_map::slot;
 use state::{LogModel, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that each batch that a replica appends, and everything below it, matches the log of the leader of
 /// the batch's epoch (P-6), and that below its high watermark a replica matches the committed log (P-5).
@@ -37,18 +38,12 @@ pub fn agrees_below_high_watermark(log: &LogModel, host: HostId) -> Option<bool>
 
 impl Check for LogMatching {
     fn interest(&self) -> Interest {
-        Interest::APPENDED.and(Interest::HIGH_WATERMARK)
+        Interest::PARTITION_APPENDED.and(Interest::PARTITION_HIGH_WATERMARK)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let (Some(index), Some(host), EventData::Node(observation)) = (step.log, event.host, &event.data)
-        else {
-            return;
-        };
+        let Some((observation, index, host)) = step.replica_event(event) else { return };
         let log = model.log(index);
-        if log.id.is_metadata() {
-            return;
-        }
         let (agrees, reference) = match observation {
             Observation::Appended { .. } => (step.matches_leader, "the log of the leader of that epoch"),
             Observation::HighWatermark { .. } => {
@@ -63,15 +58,15 @@ impl Check for LogMatching {
         let summary = format!("the log of {} on {name} diverges from {reference}", log.id);
         if step.matches_leader.is_none() {
             let offsets = common..replica.high_watermark.min(log.committed.end()).max(common + 1);
-            findings.anomaly(
-                Anomaly::new(AnomalyKind::Conflict, [Subject::Branch(index).over(offsets.clone())], summary)
-                    .at(index, offsets),
-            );
+            findings.anomaly(Anomaly::of_offsets(
+                AnomalyKind::Conflict,
+                Subject::Branch,
+                index,
+                offsets,
+                summary,
+            ));
         } else if self.reported.insert((index, host)) {
-            findings.violation(
-                Violation::detected_at(event, model, Some(index), summary)
-                    .with_offsets(common, replica.chain.end()),
-            );
+            findings.report_offsets(event, model, Some(index), summary, common..replica.chain.end());
         }
     }
 }
@@ -100,7 +95,7 @@ pub struct TrueHighWatermarkMonotone {
 
 impl Check for TrueHighWatermarkMonotone {
     fn interest(&self) -> Interest {
-        Interest::HIGH_WATERMARK
+        Interest::PARTITION_HIGH_WATERMARK
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
@@ -109,20 +104,14 @@ impl Check for TrueHighWatermarkMonotone {
         };
         let Some(index) = step.log.filter(|_| step.is_current_leader) else { return };
         let log = model.log(index);
-        if log.id.is_metadata() {
-            return;
-        }
         findings.count_comparison(1);
-        if index >= self.last_high_watermarks.len() {
-            self.last_high_watermarks.resize(index + 1, ReportedHighWatermark::default());
-        }
         let now = ReportedHighWatermark {
             by: event.host,
             epoch: view.leader_epoch,
             high_watermark: *to,
             event: event.event,
         };
-        let before = std::mem::replace(&mut self.last_high_watermarks[index], now);
+        let before = std::mem::replace(slot(&mut self.last_high_watermarks, index), now);
         let committed = log.committed.end();
         let is_applied = log.epoch_start.is_some_and(|start| *to >= start);
         // In ZooKeeper mode a restarted leader can continue its epoch, from its checkpointed high watermark.
@@ -141,8 +130,13 @@ impl Check for TrueHighWatermarkMonotone {
         };
         if self.reported.insert((index, now.epoch)) {
             let summary = format!("the leader's high watermark of {} {description}", log.id);
-            let violation = Violation::detected_at(event, model, Some(index), summary);
-            findings.violation(violation.with_offsets(*to, committed.max(before.high_watermark)));
+            findings.report_offsets(
+                event,
+                model,
+                Some(index),
+                summary,
+                *to..committed.max(before.high_watermark),
+            );
         }
     }
 }
@@ -200,8 +194,7 @@ impl Check for LogBounds {
         };
         findings.count_comparison(1);
         if let Some(summary) = problem {
-            let violation = Violation::detected_at(event, model, step.log, summary);
-            findings.violation(violation.with_offsets(offsets.0, offsets.1 + 1));
+            findings.report_offsets(event, model, step.log, summary, offsets.0..offsets.1 + 1);
         }
     }
 }

@@ -95,8 +95,7 @@ fn removal(
 ) -> Anomaly {
     let name = event.host.map_or_else(String::new, |host| model.name(host));
     let summary = format!("{name} deletes offsets {from}..{to} of {}, {expected}", model.log(log).id);
-    Anomaly::new(AnomalyKind::Removed, [Subject::Log(log).over(from..to)], summary)
-        .at(log, from..to)
+    Anomaly::of_offsets(AnomalyKind::Removed, Subject::Log, log, from..to, summary)
         .with_record_count((to - from) as u64)
 }
 
@@ -225,13 +224,10 @@ impl Check for RecoveryFindsDamage {
                         "the batch at offset {} of {log} is corrupt in a closed segment",
                         offsets.start
                     );
-                    let anomaly = Anomaly::new(
-                        AnomalyKind::Damaged,
-                        [Subject::Log(index).over(offsets.clone())],
-                        summary,
-                    );
+                    let anomaly =
+                        Anomaly::of_offsets(AnomalyKind::Damaged, Subject::Log, index, offsets, summary);
                     findings.anomaly(
-                        anomaly.with_record_count((offsets.end - offsets.start) as u64).at(index, offsets),
+                        anomaly.with_record_count((batch.last_offset + 1 - batch.base_offset) as u64),
                     );
                 }
             }
@@ -251,9 +247,12 @@ impl Check for RecoveryFindsDamage {
                             "{log} still has the corrupt batch at offset {} after recovery",
                             batch.base_offset
                         );
-                        findings.violation(
-                            Violation::detected_at(event, model, step.log, summary)
-                                .with_offsets(batch.base_offset, batch.last_offset + 1),
+                        findings.report_offsets(
+                            event,
+                            model,
+                            step.log,
+                            summary,
+                            batch.base_offset..batch.last_offset + 1,
                         );
                     }
                 }

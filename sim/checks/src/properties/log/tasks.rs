@@ -16,7 +16,7 @@ use plan::{HostId, usual_range};
 use scenarios::model::FaultType;
 use state::{KnownSegment, LogModel, Model, Replica, Step, agreeing};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// The time allowed for late timers, and for reading and writing `__remote_log_metadata`. Source: ours.
 const SLACK: Duration = Duration::from_secs(5);
@@ -320,7 +320,7 @@ impl TasksOnTime {
                     Task::RemoteDeletion.expectation(),
                     (deadline - since).as_millis()
                 );
-                findings.violation(Violation::detected_at(event, model, Some(index), summary));
+                findings.report(event, model, Some(index), summary);
             }
         }
     }
@@ -375,11 +375,7 @@ fn time_for(task: Task, needs_roll: bool, host: HostId, model: &Model) -> Option
 
 impl Check for TasksOnTime {
     fn interest(&self) -> Interest {
-        let logs = Interest::PARTITION_APPENDED
-            .and(Interest::LOG_OPENED)
-            .and(Interest::TRUNCATED)
-            .and(Interest::METADATA)
-            .and(Interest::TIERED);
+        let logs = Interest::LOG_CONTENT.and(Interest::METADATA).and(Interest::TIERED);
         logs.and(Interest::OTHER_NODE).and(Interest::FAULT).and(Interest::PAUSED).and(Interest::TICK)
     }
 
@@ -467,10 +463,7 @@ impl Check for TasksOnTime {
                             task.expectation(),
                             (deadline - since).as_millis()
                         );
-                        findings.violation(
-                            Violation::detected_at(event, model, Some(index), summary)
-                                .with_offsets(reached, due),
-                        );
+                        findings.report_offsets(event, model, Some(index), summary, reached..due);
                     }
                     Some(waiting) => _ = segments.due.insert(task, waiting),
                     None if reached < due

@@ -15,7 +15,7 @@ use plan::trace::{EventData, TraceEvent};
 use scenarios::model::Operation;
 use state::{CheckerConfig, LOAD_TIME, LogModel, Model, Step, is_throttle_config};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// The resolution of the times from which a broker computes a rate.
 const ROUNDING: Duration = Duration::from_millis(1);
@@ -237,7 +237,7 @@ impl ReplicationThrottled {
                     throttle.rate,
                     model.name(throttle.by)
                 );
-                findings.violation(Violation::detected_at(event, model, Some(log), summary));
+                findings.report(event, model, Some(log), summary);
             }
         }
     }
@@ -274,7 +274,7 @@ impl Check for ReplicationThrottled {
                     let summary = format!(
                         "{resource}: the controller committed {name}={value}, expected a value that the scenario has set"
                     );
-                    findings.violation(Violation::detected_at(event, model, None, summary));
+                    findings.report(event, model, None, summary);
                 }
             }
             Observation::MetadataCommitted {

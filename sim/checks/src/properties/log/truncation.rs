@@ -4,10 +4,10 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::trace::Observation;
 use plan::HostId;
-use plan::trace::{EventData, TraceEvent};
+use plan::trace::TraceEvent;
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that a replica truncates no batch that its last leader has, and that its log is deleted only after a reassignment
 /// or with its topic. An unclean election may lose whatever the new leader lacks, so that must not be more than it failed to
@@ -41,9 +41,7 @@ impl Check for TruncationLegal {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let (EventData::Node(data), Some(index), Some(host)) = (&event.data, step.log, event.host) else {
-            return;
-        };
+        let Some((data, index, host)) = step.replica_event(event) else { return };
         let log = model.log(index);
         let Some(state) = &log.partition else { return };
         if let Some(before) = step.partition.as_ref().and_then(|change| change.before.as_ref()) {
@@ -68,9 +66,7 @@ impl Check for TruncationLegal {
                         log.id,
                         model.name(leader)
                     );
-                    findings.violation(
-                        Violation::detected_at(event, model, step.log, summary).with_offsets(*to, batch.0),
-                    );
+                    findings.report_offsets(event, model, step.log, summary, *to..batch.0);
                 }
             }
             Observation::LogDeleted { .. } if let Some(node) = model.node_of(host) => {
@@ -81,7 +77,7 @@ impl Check for TruncationLegal {
                         model.name(host),
                         log.id
                     );
-                    findings.violation(Violation::detected_at(event, model, step.log, summary));
+                    findings.report(event, model, step.log, summary);
                 }
             }
             _ => {}

@@ -9,7 +9,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::cluster::Commit;
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// The value of each dynamic config, by resource and name.
 type Configs = VecMap<(ConfigResource, String), String>;
@@ -126,7 +126,7 @@ impl Check for CopyComplete {
         };
         findings.count_comparison(1);
         if let Some(summary) = problem {
-            findings.violation(Violation::detected_at(event, model, None, summary));
+            findings.report(event, model, None, summary);
         }
     }
 }

@@ -13,7 +13,7 @@ use state::{Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::properties::zk_mode::Writes;
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// The time for a driver to make its next write, beyond a ZooKeeper session timeout. Source: ours.
 const SLACK: Duration = Duration::from_secs(20);
@@ -113,7 +113,7 @@ impl Check for DriverWorks {
             Observation::ZkMode(ZkModeEvent::Migration(data)) => {
                 findings.count_comparison(1);
                 if let Some(summary) = self.on_driver_event(host, data, model) {
-                    findings.violation(Violation::detected_at(event, model, None, summary));
+                    findings.report(event, model, None, summary);
                 }
             }
             _ => {}
@@ -138,7 +138,7 @@ impl Check for DriverWorks {
                 waited.as_secs(),
                 bound.as_secs()
             );
-            findings.violation(Violation::detected_at(event, model, None, summary));
+            findings.report(event, model, None, summary);
         }
     }
 }

@@ -11,7 +11,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{Model, Step};
 
 use crate::properties::zk_mode::Writes;
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// A partition's leader, leader epoch and ISR.
 type State = (NodeId, LeaderEpoch, Vec<NodeId>);
@@ -76,10 +76,7 @@ impl WritesOrdered {
 
 impl Check for WritesOrdered {
     fn interest(&self) -> Interest {
-        Interest::METADATA
-            .and(Interest::OTHER_NODE)
-            .and(Interest::BECAME_LEADER)
-            .and(Interest::BECAME_FOLLOWER)
+        Interest::METADATA.and(Interest::OTHER_NODE).and(Interest::REPLICA_ROLE)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
@@ -105,7 +102,7 @@ impl Check for WritesOrdered {
         let Some(problem) = compared else { return };
         findings.count_comparison(1);
         if let Some(summary) = problem {
-            findings.violation(Violation::detected_at(event, model, step.log, summary));
+            findings.report(event, model, step.log, summary);
         }
     }
 }

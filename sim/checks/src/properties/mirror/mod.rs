@@ -39,7 +39,7 @@ pub trait SiteCheck: Send {
 
 impl<C: SiteCheck> Check for C {
     fn interest(&self) -> Interest {
-        Interest::NONE
+        Interest::NOTHING
     }
 
     fn finish(&mut self, end: &EndOfRun, _: &Model, findings: &mut Findings) {
@@ -68,8 +68,7 @@ fn of_records(
 /// Returns an anomaly of a flow at this time, which no cause can explain. `what` follows the flow's name.
 fn violation(sites: &SiteModel, flow: &Flow, at: Instant, what: String) -> Anomaly {
     let (event, summary) = (sites.event_at(at), format!("{} {what}", flow.name));
-    let evidence =
-        ContributingEvent { fault: None, event, at, partition: None, description: summary.clone() };
+    let evidence = ContributingEvent::at(event, at, summary.clone());
     Anomaly::new(AnomalyKind::Conflict, [], summary).occurred_at(event).with_evidence([evidence])
 }
 

@@ -13,9 +13,10 @@ use broker::trace::{
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
+use state::dense_map::slot;
 use state::{AppendedBatch, Model, SUMMARISED, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// The producer batches in one replica's log, in offset order.
 #[derive(Debug, Clone, Default)]
@@ -86,20 +87,6 @@ pub struct ProducerStateIsFold {
     written: Vec<Vec<ProducerBatches>>,
 }
 
-impl ProducerStateIsFold {
-    fn written(&mut self, log: usize, host: HostId) -> &mut ProducerBatches {
-        let host = host.0 as usize;
-        if log >= self.written.len() {
-            self.written.resize(log + 1, Vec::new());
-        }
-        let row = &mut self.written[log];
-        if host >= row.len() {
-            row.resize(host + 1, ProducerBatches::default());
-        }
-        &mut row[host]
-    }
-}
-
 /// Returns the producer state implied by the batches below `log_end`, with `None` for producers that are
 /// skipped.
 fn fold(written: &ProducerBatches, log_end: Offset) -> VecMap<ProducerId, Option<ProducerSummary>> {
@@ -155,24 +142,16 @@ fn describe(state: &ProducerSummary) -> String {
 
 impl Check for ProducerStateIsFold {
     fn interest(&self) -> Interest {
-        Interest::PARTITION_APPENDED
-            .and(Interest::TRUNCATED)
-            .and(Interest::LOG_OPENED)
-            .and(Interest::LOG_START)
-            .and(Interest::PRODUCER_STATES)
-            .and(Interest::CLEANING)
+        Interest::LOG_CONTENT.and(Interest::LOG_START).and(Interest::PRODUCER_STATES).and(Interest::CLEANING)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let (EventData::Node(observation), Some(index), Some(host)) = (&event.data, step.log, event.host)
-        else {
-            return;
-        };
+        let Some((observation, index, host)) = step.replica_event(event) else { return };
         if model.log(index).id.is_metadata() {
             return;
         }
 
-        let written = self.written(index, host);
+        let written = slot(slot(&mut self.written, index), host.0 as usize);
         match observation {
             Observation::Appended { batch, .. } => written.entries.extend(Entry::of(batch)),
             Observation::Truncated {
@@ -215,7 +194,7 @@ impl Check for ProducerStateIsFold {
                         describe(&last),
                         model.log(index).id
                     );
-                    findings.violation(Violation::detected_at(event, model, Some(index), summary));
+                    findings.report(event, model, Some(index), summary);
                 }
                 written.cleaned = written
                     .entries
@@ -240,7 +219,7 @@ impl Check for ProducerStateIsFold {
                 findings.examined += states.len() as u64;
                 if let Some(description) = problem {
                     let summary = format!("{} {description} ({})", model.name(host), model.log(index).id);
-                    findings.violation(Violation::detected_at(event, model, Some(index), summary));
+                    findings.report(event, model, Some(index), summary);
                 }
                 // A reopened log has all its batches again, and the next summary waits until it has caught up.
                 let end = model.log(index).summary.end;
@@ -273,14 +252,7 @@ pub struct ProducerIdUnique {
 }
 
 impl ProducerIdUnique {
-    fn allocated(
-        &mut self,
-        broker: NodeId,
-        first: ProducerId,
-        size: i32,
-        findings: &mut Findings,
-    ) -> Option<String> {
-        findings.evaluations += 1;
+    fn allocated(&mut self, broker: NodeId, first: ProducerId, size: i32) -> Option<String> {
         let end = first + i64::from(size);
         let below = self.blocks.range(..end).next_back().filter(|(_, (other_end, _))| *other_end > first);
         let problem = below.map(|(other, (other_end, owner))| {
@@ -292,14 +264,7 @@ impl ProducerIdUnique {
         problem
     }
 
-    fn check_owner(
-        &mut self,
-        id: ProducerId,
-        producer: u32,
-        offset: Offset,
-        findings: &mut Findings,
-    ) -> Option<String> {
-        findings.evaluations += 1;
+    fn check_owner(&mut self, id: ProducerId, producer: u32, offset: Offset) -> Option<String> {
         let owner = *self.owners.entry(id).or_insert(producer);
         (owner != producer).then(|| {
             format!("producers {owner} and {producer} both write with producer id {id} (offset {offset})")
@@ -317,7 +282,10 @@ impl Check for ProducerIdUnique {
             EventData::Node(Observation::MetadataCommitted {
                 record: MetadataEvent::ProducerIdsAllocated { broker, first, size },
                 ..
-            }) if step.is_new_metadata => self.allocated(*broker, *first, *size, findings),
+            }) if step.is_new_metadata => {
+                findings.evaluations += 1;
+                self.allocated(*broker, *first, *size)
+            }
             EventData::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. })
                 if batch.producer_id >= 0 =>
             {
@@ -344,13 +312,14 @@ impl Check for ProducerIdUnique {
                 let kept = config.producer_of(*value).and_then(|own| own.transactional_id.as_deref());
                 let owner = kept.and_then(|id| config.producers_with_id(id).next());
                 let first = owner.and_then(|owner| Value::producer_number(owner.number, 0));
-                self.check_owner(id, first.unwrap_or(value.producer()), *base, findings)
+                findings.evaluations += 1;
+                self.check_owner(id, first.unwrap_or(value.producer()), *base)
             }
             _ => return,
         };
         findings.examined += 1;
         if let Some(summary) = problem {
-            findings.violation(Violation::detected_at(event, model, step.log, summary));
+            findings.report(event, model, step.log, summary);
         }
     }
 }
@@ -407,7 +376,7 @@ impl Check for RetrySameOffset {
             "offsets {base}..{end} of {partition} are acknowledged to an idempotent producer, and no leader appended \
              such a batch there"
         );
-        findings.violation(Violation::detected_at(event, model, Some(log), summary).with_offsets(*base, end));
+        findings.report_offsets(event, model, Some(log), summary, *base..end);
     }
 }
 

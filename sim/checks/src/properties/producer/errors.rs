@@ -13,7 +13,7 @@ use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
 use state::{LogModel, Model, SendLimits, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// A broker returns `NOT_LEADER_OR_FOLLOWER` only if it does not lead or is shutting down;
 /// `NOT_ENOUGH_REPLICAS` only for `acks=all` and while the last ISR that it knows to be committed is too
@@ -91,7 +91,7 @@ impl Check for RejectionsLegal {
             {
                 let summary =
                     format!("{log}: {} returns {} {reason}", model.name(host), rejection.error_name());
-                findings.violation(Violation::detected_at(event, model, Some(index), summary));
+                findings.report(event, model, Some(index), summary);
             }
         }
     }
@@ -164,7 +164,7 @@ impl Check for RetriesLegal {
         };
         if self.reported.insert(host) {
             let summary = format!("{}: a batch for {partition} {description}", model.name(host));
-            findings.violation(Violation::detected_at(event, model, model.log_of(partition), summary));
+            findings.report(event, model, model.log_of(partition), summary);
         }
     }
 }

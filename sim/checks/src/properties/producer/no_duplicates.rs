@@ -6,14 +6,14 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, ProducerEpoch, ProducerId, TopicPartition};
 use broker::trace::{AppendRole, BatchSummary, Observation, TruncationReason};
 use plan::HostId;
-use plan::history::{Acks, HistoryEvent, Value};
+use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
+use state::dense_map::DenseMap;
 use state::ranges::RangeSet;
 use state::{CheckerConfig, EndOfRun, Model, PartitionKey, SUMMARISED, Step};
 
 use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
-use crate::dense_map::DenseMap;
 use crate::{Check, Findings, Interest};
 
 #[derive(Debug, Clone, Copy)]
@@ -73,28 +73,6 @@ pub struct NoDuplicates {
 impl NoDuplicates {
     const OFFSET_BITS: u32 = 48;
 
-    fn on_append(
-        &mut self,
-        log: usize,
-        host: HostId,
-        role: AppendRole,
-        batch: &BatchSummary,
-        findings: &mut Findings,
-    ) -> Option<String> {
-        // A group's coordinator writes the offsets of a transaction under its producer's id, without
-        // sequences.
-        if batch.producer_id < 0 || batch.base_sequence < 0 || batch.is_control {
-            return None;
-        }
-        let last =
-            self.sequences.entry((log, host)).or_default().insert(batch.producer_id, Sequence::of(batch));
-        if role == AppendRole::Follower {
-            return None;
-        }
-        findings.count_comparison(1);
-        last?.check_next_batch(batch)
-    }
-
     fn on_node_event(
         &mut self,
         event: &TraceEvent,
@@ -106,7 +84,19 @@ impl NoDuplicates {
         let EventData::Node(observation) = &event.data else { return };
         match observation {
             Observation::Appended { role, batch, .. } => {
-                if let Some(description) = self.on_append(log, host, *role, batch, findings) {
+                if !has_sequence(batch) {
+                    return;
+                }
+                let last = self
+                    .sequences
+                    .entry((log, host))
+                    .or_default()
+                    .insert(batch.producer_id, Sequence::of(batch));
+                if *role == AppendRole::Follower {
+                    return;
+                }
+                findings.count_comparison(1);
+                if let Some(description) = last.and_then(|last| last.check_next_batch(batch)) {
                     let (id, base) = (&model.log(log).id, batch.base_offset);
                     let summary = format!(
                         "{id}: the leader appended a batch of producer id {} at offset {base} with {description}",
@@ -132,8 +122,7 @@ impl NoDuplicates {
                 }
             }
             Observation::LogOpened { batches, .. } => {
-                let has_sequence = |batch: &&BatchSummary| batch.producer_id >= 0 && batch.base_sequence >= 0;
-                let idempotent = batches.iter().filter(|batch| has_sequence(batch) && !batch.is_control);
+                let idempotent = batches.iter().filter(|batch| has_sequence(batch));
                 // `collect` would keep the capacity for all batches.
                 let mut folded = VecMap::new();
                 idempotent.for_each(|batch| _ = folded.insert(batch.producer_id, Sequence::of(batch)));
@@ -253,12 +242,7 @@ impl Check for NoDuplicates {
     }
 
     fn interest(&self) -> Interest {
-        Interest::PARTITION_APPENDED
-            .and(Interest::TRUNCATED)
-            .and(Interest::LOG_OPENED)
-            .and(Interest::SENT)
-            .and(Interest::ACKED)
-            .and(Interest::POLLED)
+        Interest::LOG_CONTENT.and(Interest::SENT).and(Interest::ACKED).and(Interest::POLLED)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
@@ -269,18 +253,8 @@ impl Check for NoDuplicates {
                     self.on_node_event(event, log, host, model, findings);
                 }
             }
-            EventData::Client(HistoryEvent::Acked {
-                partition,
-                acks: Acks::All,
-                base_offset: Some(base),
-                values,
-                ..
-            }) => {
-                let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
+            EventData::Client(data) if let Some((partition, records)) = data.committed_records() => {
                 self.check_records(partition, records, model, findings);
-            }
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
-                self.check_records(partition, records.iter().copied(), model, findings);
             }
             EventData::Client(HistoryEvent::SentAgain { value, original: failed }) => {
                 let first = self.originals.get(failed).unwrap_or(failed);
@@ -329,10 +303,17 @@ impl Check for NoDuplicates {
     }
 }
 
+/// Returns whether a batch has sequence numbers. A group's coordinator writes the offsets of a transaction under
+/// its producer's id, without sequences.
+fn has_sequence(batch: &BatchSummary) -> bool {
+    batch.producer_id >= 0 && batch.base_sequence >= 0 && !batch.is_control
+}
+
 #[cfg(test)]
 mod tests {
     use broker::ids::{NodeId, TopicId};
     use broker::wire::{ClientError, ErrorCode};
+    use plan::history::Acks;
     use reports::model::Anomaly as Harm;
     use state::NotIdempotent;
 

@@ -6,14 +6,14 @@
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
-use plan::history::{Acks, HistoryEvent, Value};
+use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
+use state::dense_map::DenseMap;
 use state::{CheckerConfig, EndOfRun, LogModel, Model, PartitionKey, Step};
 
 use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
-use crate::dense_map::DenseMap;
-use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+use crate::{Check, Findings, Interest};
 
 /// The records with one key are in one partition, so that they are read in order.
 /// Source: H-5, KIP-195.
@@ -192,9 +192,7 @@ fn compare_producers(sent: &[KeyedRecord], topic: &str, model: &Model, findings:
         );
         let anomaly =
             Anomaly::new(AnomalyKind::Reordered, [Subject::SharedKeys(one, other).whole()], summary);
-        findings.anomaly(
-            anomaly.reported_under(TopicPartition::new(topic, WHOLE_TOPIC)).with_record_count(records),
-        );
+        findings.anomaly(anomaly.in_topic(topic).with_record_count(records));
     }
 }
 
@@ -234,8 +232,7 @@ impl Check for KeyOrder {
                     "{topic}: expected each key of a producer in one partition, but {}",
                     moved.describe()
                 );
-                let anomaly = Anomaly::new(kind, scope, summary)
-                    .reported_under(TopicPartition::new(topic, WHOLE_TOPIC));
+                let anomaly = Anomaly::new(kind, scope, summary).in_topic(topic);
                 findings.anomaly(Anomaly {
                     detail: format!(", and {}", moved.describe()),
                     ..anomaly.with_record_count(*records)
@@ -340,23 +337,15 @@ impl Check for ProducerOrder {
     }
 
     fn interest(&self) -> Interest {
-        Interest::ACKED.and(Interest::POLLED).and(Interest::POSITIONED).and(Interest::STARTED)
+        Interest::ACKED.and(Interest::READS).and(Interest::STARTED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         match &event.data {
-            EventData::Client(HistoryEvent::Acked {
-                partition,
-                acks: Acks::All,
-                is_idempotent: true,
-                base_offset: Some(base),
-                values,
-            }) => {
-                let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
-                self.check_records(None, partition, records, model, findings);
-            }
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
-                self.check_records(event.host, partition, records.iter().copied(), model, findings);
+            EventData::Client(HistoryEvent::Acked { is_idempotent: false, .. }) => {}
+            EventData::Client(data) if let Some((partition, records)) = data.committed_records() => {
+                let reader = if matches!(data, HistoryEvent::Polled { .. }) { event.host } else { None };
+                self.check_records(reader, partition, records, model, findings);
             }
             EventData::Client(HistoryEvent::Positioned { partition, .. }) => {
                 self.last.remove(&(event.host, model.key_of(partition)));

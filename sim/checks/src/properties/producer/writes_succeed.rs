@@ -11,7 +11,7 @@ use state::{EndOfRun, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::properties::log::report_absent;
-use crate::{Check, Findings, Interest, Violation, WHOLE_TOPIC};
+use crate::{Check, Findings, Interest, WHOLE_TOPIC};
 
 /// Every record that an application sends is acknowledged or, with `acks=0`, is in the log at the end.
 /// Source: H-1, extended by this project.
@@ -84,7 +84,7 @@ impl Check for WritesSucceed {
                     && *acks != Acks::None
                     && !is_injected
                     && !is_idempotent
-                    && model.deleted_logs(partition).next().is_none()
+                    && !model.was_deleted(partition)
                 {
                     // Only a duplicate sequence number, or a response about a deleted topic, comes without an
                     // offset.
@@ -93,12 +93,7 @@ impl Check for WritesSucceed {
                          base offset",
                         values.len()
                     );
-                    findings.violation(Violation::detected_at(
-                        event,
-                        model,
-                        model.log_of(partition),
-                        summary,
-                    ));
+                    findings.report(event, model, model.log_of(partition), summary);
                 }
             }
             _ => {}

@@ -13,7 +13,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{LogModel, Model, Replica, Step};
 
 use crate::properties::log::agrees_below_high_watermark;
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Two metadata logs that have the same epoch at an offset are identical up to that offset. Source: Q-5,
 /// KIP-595, VK `NoLogDivergence`.
@@ -45,8 +45,7 @@ impl Check for QuorumLogMatching {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let Some((index, host)) = step.log.filter(|log| model.log(*log).id.is_metadata()).zip(event.host)
-        else {
+        let Some((index, host)) = step.log.zip(event.host) else {
             return;
         };
         findings.count_comparison(1);
@@ -56,7 +55,7 @@ impl Check for QuorumLogMatching {
                  offset",
                 model.name(host)
             );
-            findings.violation(Violation::detected_at(event, model, Some(index), summary));
+            findings.report(event, model, Some(index), summary);
         }
     }
 }
@@ -78,10 +77,8 @@ impl Check for QuorumCommitOnMajority {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let EventData::Node(Observation::HighWatermark { to, leader: Some(view), .. }) = &event.data else {
-            return;
-        };
-        let (Some(index), Some(host)) = (step.log, event.host) else { return };
+        let Some((observation, index, host)) = step.replica_event(event) else { return };
+        let Observation::HighWatermark { to, leader: Some(view), .. } = observation else { return };
         let log = model.log(index);
         if !log.id.is_metadata() || !step.is_current_leader {
             return;
@@ -101,7 +98,7 @@ impl Check for QuorumCommitOnMajority {
             "{name} committed the metadata log up to offset {to}, which only {durable} of {voters} voters \
              have flushed, expected a majority"
         );
-        findings.violation(Violation::detected_at(event, model, Some(index), summary));
+        findings.report(event, model, Some(index), summary);
     }
 }
 
@@ -136,9 +133,7 @@ impl Check for NoTruncationBelowCommit {
             "{} {how} {to}, below its high watermark {high_watermark} (metadata log)",
             model.name(host)
         );
-        findings.violation(
-            Violation::detected_at(event, model, step.log, summary).with_offsets(*to, high_watermark),
-        );
+        findings.report_offsets(event, model, step.log, summary, *to..high_watermark);
     }
 }
 
@@ -154,14 +149,8 @@ impl Check for CommitInOwnEpoch {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let EventData::Node(Observation::HighWatermark { log, to, leader: Some(view), .. }) = &event.data
-        else {
-            return;
-        };
-        let (Some(index), Some(host)) = (step.log, event.host) else { return };
-        if !log.is_metadata() {
-            return;
-        }
+        let Some((observation, index, host)) = step.replica_event(event) else { return };
+        let Observation::HighWatermark { to, leader: Some(view), .. } = observation else { return };
         let Some(replica) = model.log(index).replica(host) else { return };
         let Some(epoch) = replica.chain.epoch_at(to - 1) else { return };
         findings.count_comparison(1);
@@ -174,8 +163,7 @@ impl Check for CommitInOwnEpoch {
             model.name(host),
             view.leader_epoch
         );
-        findings
-            .violation(Violation::detected_at(event, model, Some(index), summary).with_offsets(to - 1, *to));
+        findings.report_offsets(event, model, Some(index), summary, to - 1..*to);
     }
 }
 

@@ -8,12 +8,13 @@ use broker::collections::VecSet;
 use broker::ids::Offset;
 use broker::trace::{Observation, QuorumRole};
 use plan::HostId;
-use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{CheckerConfig, LogModel, Model, Replica, Step};
+use plan::trace::{EventData, TraceEvent};
+use state::dense_map::slot;
+use state::{LogModel, Model, Replica, Step};
 
 use super::commit::find_conflict;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// No leader of the latest epoch lacks a committed record or commits conflicting records. Every
 /// node's log matches the committed log below its high watermark. The latest committed record is always
@@ -41,20 +42,6 @@ fn is_commit_lost(log: &LogModel, model: &Model) -> bool {
             .any(|host| log.replica(host).is_some_and(|replica| has_durable_commit(replica, log)))
 }
 
-fn check_observation(
-    step: &Step,
-    model: &Model,
-    log: &LogModel,
-    host: HostId,
-    observation: &Observation,
-) -> Option<&'static str> {
-    match observation {
-        Observation::HighWatermark { .. } => find_conflict(step, log, host),
-        Observation::QuorumRoleChanged { .. } => None,
-        _ => is_commit_lost(log, model).then_some("no voter has the newest committed record any more"),
-    }
-}
-
 impl Check for QuorumCommitDurable {
     fn interest(&self) -> Interest {
         Interest::QUORUM_HIGH_WATERMARK
@@ -67,19 +54,11 @@ impl Check for QuorumCommitDurable {
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let (Some((index, log)), Some(host)) = (model.metadata_log(), event.host) else { return };
         let description = match &event.data {
-            EventData::World(WorldEvent::Stopped { .. }) => {
-                is_commit_lost(log, model).then_some("no voter has the newest committed record any more")
-            }
-            EventData::Node(Observation::QuorumRoleChanged { role, .. }) if *role != QuorumRole::Leader => {
-                return;
-            }
-            EventData::Node(observation @ Observation::QuorumRoleChanged { .. }) => {
-                check_observation(step, model, log, host, observation)
-            }
-            EventData::Node(observation) if step.log == Some(index) => {
-                check_observation(step, model, log, host, observation)
-            }
-            _ => return,
+            EventData::Node(Observation::QuorumRoleChanged { role: QuorumRole::Leader, .. }) => None,
+            EventData::Node(Observation::QuorumRoleChanged { .. }) => return,
+            EventData::Node(_) if step.log != Some(index) => return,
+            EventData::Node(Observation::HighWatermark { .. }) => find_conflict(step, log, host),
+            _ => is_commit_lost(log, model).then_some("no voter has the newest committed record any more"),
         };
         findings.evaluations += u64::from(log.committed.end() > 0);
         findings.examined += 1;
@@ -122,11 +101,6 @@ fn check_monotone(last: &mut Option<Offset>, now: Offset, description: &str) -> 
 }
 
 impl Check for QuorumHighWatermarkMonotone {
-    fn new(config: &CheckerConfig) -> Self {
-        let reported_offsets = vec![ReportedOffsets::default(); config.plan.hosts.len()];
-        QuorumHighWatermarkMonotone { reported_offsets, ..QuorumHighWatermarkMonotone::default() }
-    }
-
     fn interest(&self) -> Interest {
         Interest::QUORUM_HIGH_WATERMARK
             .and(Interest::METADATA)
@@ -135,11 +109,8 @@ impl Check for QuorumHighWatermarkMonotone {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let Some(reported_offsets) =
-            event.host.and_then(|host| self.reported_offsets.get_mut(host.0 as usize))
-        else {
-            return;
-        };
+        let Some(host) = event.host else { return };
+        let reported_offsets = slot(&mut self.reported_offsets, host.0 as usize);
         let problem = match &event.data {
             EventData::Node(Observation::HighWatermark { log, to, leader, .. }) if log.is_metadata() => {
                 let own = check_monotone(&mut reported_offsets.committed, *to, "its high watermark");
@@ -156,7 +127,7 @@ impl Check for QuorumHighWatermarkMonotone {
                 })
             }
             EventData::Node(Observation::MetadataCommitted { offset, .. })
-                if event.host.is_some_and(|host| model.node_of(host).is_some()) =>
+                if model.node_of(host).is_some() =>
             {
                 check_monotone(
                     &mut reported_offsets.applied,
@@ -176,14 +147,9 @@ impl Check for QuorumHighWatermarkMonotone {
             }
         };
         findings.count_comparison(1);
-        if let (Some(description), Some(host)) = (problem, event.host) {
+        if let Some(description) = problem {
             let summary = format!("{}: {description} (metadata log)", model.name(host));
-            findings.violation(Violation::detected_at(
-                event,
-                model,
-                model.metadata_log().map(|(log, _)| log),
-                summary,
-            ));
+            findings.report(event, model, model.metadata_log().map(|(log, _)| log), summary);
         }
     }
 }
@@ -196,17 +162,11 @@ impl Check for QuorumHighWatermarkMonotone {
 /// leader's own records. An `acks=all` acknowledgement guarantees replicas, not syncs (Kafka's default).
 #[derive(Debug, Default)]
 pub struct SyncedBeforePromised {
-    voters: VecSet<HostId>,
     /// The nodes already reported, so that each is reported once.
     reported: VecSet<HostId>,
 }
 
 impl Check for SyncedBeforePromised {
-    fn new(config: &CheckerConfig) -> Self {
-        let voters = Model::new(config.clone()).controllers().collect();
-        SyncedBeforePromised { voters, ..SyncedBeforePromised::default() }
-    }
-
     fn interest(&self) -> Interest {
         Interest::QUORUM_FETCHED
     }
@@ -214,7 +174,7 @@ impl Check for SyncedBeforePromised {
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::QuorumFetched { offset, .. }) = &event.data else { return };
         let (Some(host), Some((index, log))) = (event.host, model.metadata_log()) else { return };
-        if !self.voters.contains(&host) {
+        if !model.controllers().any(|voter| voter == host) {
             return;
         }
         findings.count_comparison(1);
@@ -224,8 +184,7 @@ impl Check for SyncedBeforePromised {
             let summary = format!(
                 "{name} fetches the metadata log at offset {offset}, but has synced it only up to {flushed}"
             );
-            let violation = Violation::detected_at(event, model, Some(index), summary);
-            findings.violation(violation.with_offsets(flushed, *offset));
+            findings.report_offsets(event, model, Some(index), summary, flushed..*offset);
         }
     }
 }
@@ -235,6 +194,7 @@ mod tests {
     use broker::ids::{LogId, NodeId};
     use broker::trace::{AppendRole, BatchSummary, TruncationReason};
     use plan::trace::{CrashMode, WorldEvent};
+    use state::CheckerConfig;
 
     use super::*;
     use crate::CheckResult;

@@ -44,8 +44,7 @@ impl PreVoteQuiet {
         if *in_epoch == epoch {
             hosts.insert(host);
         }
-        let leads =
-            model.quorum_state(host).is_some_and(|quorum_state| quorum_state.role == QuorumRole::Leader);
+        let leads = model.leads_quorum(host);
         leads.then(|| format!("leads epoch {epoch} but grants a pre-vote to {candidate}"))
     }
 
@@ -100,7 +99,7 @@ impl Check for PreVoteQuiet {
         findings.examined += 1;
         if let Some(description) = problem {
             let summary = format!("{}: {description}", model.name(host));
-            findings.violation(Violation::detected_at(event, model, None, summary));
+            findings.report(event, model, None, summary);
         }
     }
 }
@@ -192,7 +191,7 @@ impl Check for QuorumRolesLegal {
         };
         if self.reported.insert(host) {
             let summary = format!("{} {description} (metadata quorum)", model.name(host));
-            findings.violation(Violation::detected_at(event, model, None, summary));
+            findings.report(event, model, None, summary);
         }
     }
 }
@@ -271,7 +270,7 @@ impl Check for SingleActiveController {
     }
 
     fn interest(&self) -> Interest {
-        Interest::CONTROLLER.and(Interest::STARTED).and(Interest::STOPPED).and(Interest::PAUSED)
+        Interest::CONTROLLER.and(Interest::HOST_STATE)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {

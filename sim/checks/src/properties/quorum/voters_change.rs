@@ -2,12 +2,12 @@
 
 use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset};
-use broker::trace::{Observation, QuorumRole};
+use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{Model, Step};
+use state::{Model, Step, node_ids};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// A leader writes a new voter set only if the previous one is committed, a record of its own epoch is
 /// committed, and the two sets differ by one voter. Every majority of one set then overlaps every majority of
@@ -27,12 +27,11 @@ fn check_voter_change(
 ) -> Option<String> {
     let removed = old.iter().filter(|voter| !new.contains(voter)).count();
     let added = new.iter().filter(|voter| !old.contains(voter)).count();
-    let ids = |voters: &[NodeId]| voters.iter().map(|voter| voter.0).collect::<Vec<i32>>();
     if removed + added > 1 {
         return Some(format!(
             "the voter set changes from {:?} to {:?} in one step, expected one voter at a time",
-            ids(old),
-            ids(new)
+            node_ids(old),
+            node_ids(new)
         ));
     }
     let (_, log) = model.metadata_log()?;
@@ -71,8 +70,7 @@ impl Check for VotersOneAtATime {
         let before = self.known.insert(host, (offset, voters.clone()));
         let Some((old_offset, old)) = before else { return };
         // Followers may fetch, or truncate, several changes at once.
-        let leads =
-            model.quorum_state(host).is_some_and(|quorum_state| quorum_state.role == QuorumRole::Leader);
+        let leads = model.leads_quorum(host);
         if !leads || offset <= old_offset {
             return;
         }
@@ -80,13 +78,15 @@ impl Check for VotersOneAtATime {
         if let Some(description) = check_voter_change(model, host, offset, (old_offset, &old), voters) {
             let summary = format!("{}: {description}", model.name(host));
             let log = model.metadata_log().map(|(log, _)| log);
-            findings.violation(Violation::detected_at(event, model, log, summary));
+            findings.report(event, model, log, summary);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use broker::trace::QuorumRole;
+
     use super::*;
     use crate::CheckResult;
     use crate::fixture::*;

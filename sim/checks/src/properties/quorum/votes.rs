@@ -11,44 +11,7 @@ use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
-
-/// The epochs and votes persisted in all nodes' `quorum-state` files, by host and disk. A replaced disk
-/// starts empty.
-#[derive(Debug, Default)]
-struct PersistedState {
-    epochs: VecMap<(HostId, u32), LeaderEpoch>,
-    votes: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
-}
-
-impl PersistedState {
-    /// Records a persisted epoch. Returns the previous epoch if that was higher.
-    fn record_epoch(&mut self, host: HostId, epoch: LeaderEpoch, model: &Model) -> Option<LeaderEpoch> {
-        self.epochs
-            .insert((host, model.metadata_log_generation(host)), epoch)
-            .filter(|before| *before > epoch)
-    }
-
-    /// Records a persisted vote. Returns a description of the violation if the node already voted for another
-    /// candidate in this epoch.
-    fn record_vote(
-        &mut self,
-        host: HostId,
-        epoch: LeaderEpoch,
-        vote: NodeId,
-        model: &Model,
-    ) -> Option<String> {
-        check_same_vote(
-            *self.votes.entry((host, model.metadata_log_generation(host), epoch)).or_insert(vote),
-            vote,
-            epoch,
-        )
-    }
-
-    fn has(&self, host: HostId, epoch: LeaderEpoch, vote: NodeId, model: &Model) -> bool {
-        self.votes.get(&(host, model.metadata_log_generation(host), epoch)) == Some(&vote)
-    }
-}
+use crate::{Check, Findings, Interest};
 
 /// Returns a description of the violation if two votes in one epoch differ.
 fn check_same_vote(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<String> {
@@ -65,22 +28,6 @@ pub struct QuorumElectionSafety {
     reported: VecSet<LeaderEpoch>,
 }
 
-impl QuorumElectionSafety {
-    fn leads(
-        &mut self,
-        epoch: LeaderEpoch,
-        leader: NodeId,
-        model: &Model,
-        findings: &mut Findings,
-    ) -> Option<String> {
-        findings.evaluations += 1;
-        let known = *self.leaders.entry(epoch).or_insert(leader);
-        let is_wrong =
-            known != leader && !model.cluster().may_elect_again(epoch) && self.reported.insert(epoch);
-        is_wrong.then(|| format!("nodes {known} and {leader} both lead the metadata quorum in epoch {epoch}"))
-    }
-}
-
 impl Check for QuorumElectionSafety {
     fn interest(&self) -> Interest {
         Interest::QUORUM_ROLE.and(Interest::QUORUM_STATE).and(Interest::QUORUM_APPENDED)
@@ -89,23 +36,26 @@ impl Check for QuorumElectionSafety {
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let node = model.node_of(host);
-        let problem = match observation {
-            Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, .. } => {
-                node.and_then(|node| self.leads(*epoch, node, model, findings))
-            }
+        let (epoch, leader) = match observation {
+            Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, .. } => (*epoch, node),
             Observation::Appended { log, role: AppendRole::Leader(epoch), .. } if log.is_metadata() => {
-                node.and_then(|node| self.leads(*epoch, node, model, findings))
+                (*epoch, node)
             }
             Observation::QuorumRoleChanged { epoch, leader: Some(leader), .. }
             | Observation::QuorumStatePersisted { epoch, leader: Some(leader), .. } => {
-                self.leads(*epoch, *leader, model, findings)
+                (*epoch, Some(*leader))
             }
             _ => return,
         };
         findings.examined += 1;
-        if let Some(description) = problem {
-            let summary = format!("{}: {description}", model.name(host));
-            findings.violation(Violation::detected_at(event, model, None, summary));
+        let Some(leader) = leader else { return };
+        findings.evaluations += 1;
+        let known = *self.leaders.entry(epoch).or_insert(leader);
+        if known != leader && !model.cluster().may_elect_again(epoch) && self.reported.insert(epoch) {
+            let name = model.name(host);
+            let summary =
+                format!("{name}: nodes {known} and {leader} both lead the metadata quorum in epoch {epoch}");
+            findings.report(event, model, None, summary);
         }
     }
 }
@@ -116,7 +66,8 @@ impl Check for QuorumElectionSafety {
 /// A node whose disk was replaced has lost its votes and is treated as new.
 #[derive(Debug, Default)]
 pub struct OneVote {
-    on_disk: PersistedState,
+    /// The first vote that each node has persisted, by generation of its metadata log and epoch.
+    persisted_votes: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
     /// The granted votes, by host, disk and epoch.
     granted_votes: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
 }
@@ -130,12 +81,13 @@ impl Check for OneVote {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let problem = match observation {
             Observation::QuorumStatePersisted { epoch, voted_for: Some(vote), .. } => {
-                self.on_disk.record_vote(host, *epoch, *vote, model)
+                let key = (host, model.metadata_log_generation(host), *epoch);
+                check_same_vote(*self.persisted_votes.entry(key).or_insert(*vote), *vote, *epoch)
             }
             Observation::VoteGranted { epoch, candidate } => {
                 let key = (host, model.metadata_log_generation(host), *epoch);
                 let known = *self.granted_votes.entry(key).or_insert(*candidate);
-                let early = (!self.on_disk.has(host, *epoch, *candidate, model)).then(|| {
+                let early = (self.persisted_votes.get(&key) != Some(candidate)).then(|| {
                     format!(
                         "grants its vote for epoch {epoch} to node {candidate} before the vote is durable"
                     )
@@ -147,7 +99,7 @@ impl Check for OneVote {
         findings.count_comparison(1);
         if let Some(description) = problem {
             let summary = format!("{} {description}", model.name(host));
-            findings.violation(Violation::detected_at(event, model, None, summary));
+            findings.report(event, model, None, summary);
         }
     }
 }
@@ -158,7 +110,8 @@ impl Check for OneVote {
 /// A node whose disk was replaced is treated as new.
 #[derive(Debug, Default)]
 pub struct QuorumEpochMonotone {
-    on_disk: PersistedState,
+    /// The epoch that each node has persisted last, by generation of its metadata log. A replaced disk starts empty.
+    persisted_epochs: VecMap<(HostId, u32), LeaderEpoch>,
 }
 
 impl QuorumEpochMonotone {
@@ -170,7 +123,7 @@ impl QuorumEpochMonotone {
         step: &Step,
         model: &Model,
     ) -> Option<String> {
-        let durable = self.on_disk.epochs.get(&(host, model.metadata_log_generation(host))).copied();
+        let durable = self.persisted_epochs.get(&(host, model.metadata_log_generation(host))).copied();
         let before = step.quorum_state_before.map(|before| before.epoch);
         if let Some(newest) = before.max(durable).filter(|newest| *newest > epoch) {
             return Some(format!("goes back to quorum epoch {epoch} from epoch {newest}"));
@@ -193,7 +146,8 @@ impl Check for QuorumEpochMonotone {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let problem = match observation {
             Observation::QuorumStatePersisted { epoch, .. } => {
-                let higher_epoch = self.on_disk.record_epoch(host, *epoch, model);
+                let key = (host, model.metadata_log_generation(host));
+                let higher_epoch = self.persisted_epochs.insert(key, *epoch).filter(|before| before > epoch);
                 higher_epoch
                     .map(|before| format!("persists quorum epoch {epoch} after the newer epoch {before}"))
             }
@@ -205,7 +159,7 @@ impl Check for QuorumEpochMonotone {
         findings.count_comparison(1);
         if let Some(description) = problem {
             let summary = format!("{} {description} (metadata quorum)", model.name(host));
-            findings.violation(Violation::detected_at(event, model, None, summary));
+            findings.report(event, model, None, summary);
         }
     }
 }

@@ -32,8 +32,11 @@ fn report(letter: &DeadLetter, problem: &str, event: &TraceEvent, model: &Model,
         "share group {group}, {}: the dead letter of offset {offset} {problem}",
         model.log(*log).id.partition
     );
-    let violation = Violation::detected_at(event, model, Some(*log), summary);
-    findings.violation(violation.with_offsets(*offset, offset.saturating_add(1)).in_group(group));
+    findings.violation(
+        Violation::detected_at(event, model, Some(*log), summary)
+            .with_offsets(*offset, offset.saturating_add(1))
+            .in_group(group),
+    );
 }
 
 impl DeadLetters {

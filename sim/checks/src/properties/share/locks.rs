@@ -102,7 +102,7 @@ fn early_expiry(changed: &Changed<'_>, record: Option<&InFlight>) -> Option<Stri
 
 impl Check for OneHolder {
     fn interest(&self) -> Interest {
-        Interest::SHARE.and(Interest::PAUSED).and(Interest::BECAME_FOLLOWER).and(Interest::BECAME_LEADER)
+        Interest::SHARE.and(Interest::PAUSED).and(Interest::REPLICA_ROLE)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {

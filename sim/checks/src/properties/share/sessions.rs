@@ -12,7 +12,7 @@ use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, PlannedShareGroup, PlannedShareMember};
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// After a disturbance, the time for requests to time out and for their retries. Source: ours.
 const RECOVERY: Duration = Duration::from_secs(60);
@@ -145,10 +145,7 @@ impl Check for Sessions {
                 if !model.config().has_external_clients =>
             {
                 if let Some(summary) = self.early_expiry(group, host, model) {
-                    findings.violation(
-                        Violation::detected_at(event, model, model.offsets_log(group), summary)
-                            .in_group(group),
-                    );
+                    findings.report_in_group(event, model, model.offsets_log(group), summary, group);
                 }
             }
             EventData::Client(HistoryEvent::Share(ShareMemberEvent::Assigned { partitions, .. })) => {
@@ -196,8 +193,7 @@ impl Check for Sessions {
                         (event.at - since).as_millis(),
                         (deadline - since).as_millis()
                     );
-                    findings
-                        .violation(Violation::detected_at(event, model, Some(index), summary).in_group(id));
+                    findings.report_in_group(event, model, Some(index), summary, id);
                 }
             }
         }

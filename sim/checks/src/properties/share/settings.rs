@@ -11,7 +11,7 @@ use scenarios::catalogue::by_duration;
 use state::{Model, Replica, Step};
 
 use super::Changed;
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Every setting that a leader reports, and that other checks therefore rely on, is that of the plan. It starts where
 /// `share.auto.offset.reset` says, and acquires nothing beyond `share.partition.max.record.locks`. Source: KIP-932, KIP-1106.
@@ -119,8 +119,13 @@ impl Check for SettingsApplied {
         };
         findings.count_comparison(1);
         if let Some(text) = wrong_setting(changed.change, group, broker).or(problem) {
-            let violation = Violation::detected_at(event, model, Some(changed.key.1), changed.summary(&text));
-            findings.violation(violation.in_group(&changed.key.0));
+            findings.report_in_group(
+                event,
+                model,
+                Some(changed.key.1),
+                changed.summary(&text),
+                &changed.key.0,
+            );
         }
     }
 }

@@ -8,7 +8,7 @@ use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{CheckerConfig, EndOfRun, LogModel, Model, Step};
 
 use super::StaleStore;
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// When an instance runs its first task, its global stores have every record that was committed when it started.
 /// Otherwise a join would miss rows that had long existed. `store-restored` checks their contents. Source: KIP-99.
@@ -88,7 +88,7 @@ impl Check for GlobalTablesRestored {
                     );
                     // Records that the log lost before the instance started cannot explain this.
                     if forks > 0 && log.forks.len() == forks {
-                        findings.violation(Violation::detected_at(event, model, Some(index), summary));
+                        findings.report(event, model, Some(index), summary);
                     } else {
                         self.stale.push(StaleStore {
                             log: index,

@@ -5,7 +5,6 @@
 //! | `results.rs` | the results match the queries |
 //! | `global_tables.rs` | tasks start only after the global tables are restored |
 //! | `pull_queries.rs` | the results and the availability of pull queries |
-//! | `pull_tracker.rs` | what the client of pull queries has received |
 //! | `records.rs` | the input and the output that are compared |
 //! | `standbys.rs` | a streams group has standby tasks only if it is configured to |
 //! | `stores.rs` | restored stores and standbys match their changelogs |
@@ -14,7 +13,6 @@
 
 mod global_tables;
 mod pull_queries;
-mod pull_tracker;
 mod records;
 mod results;
 mod standbys;
@@ -32,7 +30,6 @@ use streams::value::Record;
 
 pub use global_tables::GlobalTablesRestored;
 pub use pull_queries::{PullQueryAvailability, PullQueryResults};
-pub use pull_tracker::PullTracker;
 pub use results::StreamResults;
 pub use standbys::StandbysConfigured;
 pub use stores::StoresMatch;
@@ -84,7 +81,7 @@ const UNKNOWN_CHANGELOG: &str = "the changelog was compacted, deleted or mirrore
 fn known_offsets(changelog: &TopicPartition, log: &LogModel, end: &EndOfRun, model: &Model) -> Range<Offset> {
     let is_known = end.is_drained
         && end.contents.contains_key(changelog)
-        && model.deleted_logs(changelog).next().is_none()
+        && !model.was_deleted(changelog)
         && !model.config().is_copy(&changelog.topic)
         && log.start == 0;
     let readable = model.first_unstable_offset(log).map_or(Offset::MAX, |offset| offset + 1);

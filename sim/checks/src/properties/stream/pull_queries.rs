@@ -8,13 +8,22 @@ use plan::HostId;
 use plan::history::{HistoryEvent, ServedQuery, StoreRole, StreamEvent};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::time::seconds;
-use state::{CheckerConfig, EndOfRun, Model, Step};
+use state::{CheckerConfig, EndOfRun, Model, PullTracker, Step};
 use streams::assignor::TaskId;
 use streams::reference::StoreHistory;
 use streams::value::Value;
 
-use super::{PullTracker, StaleStore, committed_records};
+use super::{StaleStore, committed_records};
 use crate::{Check, Findings, Interest, Violation};
+
+/// The events that [`PullTracker::observe`] needs.
+const TRACKED_EVENTS: Interest = Interest::STREAM
+    .and(Interest::STOPPED)
+    .and(Interest::FAULT)
+    .and(Interest::PARTITION_HIGH_WATERMARK)
+    .and(Interest::ACKED)
+    .and(Interest::READS)
+    .and(Interest::GROUP_CLIENT);
 
 /// A store responds with the rows that its committed changelog has at the store's offset. That of an active task has
 /// at least what was committed before the task was assigned. Source: KIP-67, KIP-535.
@@ -143,7 +152,7 @@ fn compare(
 
 impl Check for PullQueryResults {
     fn interest(&self) -> Interest {
-        PullTracker::INTEREST
+        TRACKED_EVENTS
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
@@ -190,7 +199,7 @@ impl PullQueryAvailability {
 
 impl Check for PullQueryAvailability {
     fn interest(&self) -> Interest {
-        PullTracker::INTEREST
+        TRACKED_EVENTS
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {

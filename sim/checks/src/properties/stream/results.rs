@@ -2,7 +2,6 @@
 //! received and committed.
 
 use broker::collections::VecSet;
-use broker::ids::TopicPartition;
 use plan::history::Value;
 use plan::trace::TraceEvent;
 use state::{CheckerConfig, EndOfRun, InputStage, Model, ReceivedRecord, Step, WrittenRecord};
@@ -10,7 +9,7 @@ use streams::reference::{Difference, DifferenceCause, compare};
 
 use super::records::{Application, RecordIndex};
 use crate::anomaly::{Anomaly, AnomalyKind, QueryRule, Scope, Subject};
-use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+use crate::{Check, Findings, Interest};
 
 /// Checks that each output stream or table equals the reference evaluation ([`streams::reference`]) of its query, and
 /// that the application commits every record that it receives. `group-reads-all` checks that it receives them all.
@@ -205,7 +204,7 @@ impl<'a> WrongResult<'a> {
         let received = self.received.iter().map(|record| &record.events);
         let events = received.chain(self.written.iter().map(|(_, record)| &record.events));
         Anomaly::new(kind, self.scopes(), format!("{topic}: {}", difference.what))
-            .reported_under(TopicPartition::new(topic.clone(), WHOLE_TOPIC))
+            .in_topic(topic)
             .with_record_count(difference.surplus.unsigned_abs().max(1))
             .since(events.clone().map(|events| *events.start()).min().unwrap_or(0))
             .occurred_at(events.map(|events| *events.end()).fold(rewritten_at, u64::max))

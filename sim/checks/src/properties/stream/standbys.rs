@@ -5,7 +5,7 @@ use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// While `group.streams.num.standby.replicas` is 0 on every broker, each store that an instance of a streams
 /// group restores belongs to an active task. Source: KIP-1071.
@@ -40,7 +40,7 @@ impl Check for StandbysConfigured {
                 "{} has a standby of {changelog}, expected none with group.streams.num.standby.replicas=0",
                 model.name(host)
             );
-            findings.violation(Violation::detected_at(event, model, model.log_of(changelog), summary));
+            findings.report(event, model, model.log_of(changelog), summary);
         }
     }
 }

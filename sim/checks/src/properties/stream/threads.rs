@@ -7,7 +7,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{CheckerConfig, Model, Step};
 use streams::assignor::TaskId;
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Two threads of an instance never run the same stateful task, even if the group has given it to the second while
 /// the first was busy. They would write to the same stores. Source: `StateDirectory.lock`.
@@ -48,7 +48,7 @@ impl Check for TaskLockedOnce {
                         task_name(task),
                         model.name(other)
                     );
-                    findings.violation(Violation::detected_at(event, model, None, summary));
+                    findings.report(event, model, None, summary);
                 }
             }
             _ => {}
@@ -90,7 +90,7 @@ impl Check for PollsInTime {
                 since_poll.as_millis(),
                 limit.as_millis()
             );
-            findings.violation(Violation::detected_at(event, model, None, summary).in_group(name));
+            findings.report_in_group(event, model, None, summary, name);
         }
     }
 }

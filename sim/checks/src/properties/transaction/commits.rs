@@ -3,14 +3,14 @@
 use std::ops::Range;
 
 use broker::collections::VecMap;
-use broker::ids::{Offset, TopicPartition};
+use broker::ids::Offset;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{CheckerConfig, EndOfRun, Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, WHOLE_TOPIC};
+use crate::{Check, Findings, Interest};
 
 #[derive(Debug, Default)]
 struct Transaction {
@@ -94,11 +94,7 @@ impl Check for TransactionsCommit {
                 scopes.extend(one.location.map(|(log, at)| Subject::Transactions(log).at(at)));
                 let anomaly =
                     Anomaly::new(AnomalyKind::Uncommitted, scopes, summary).with_record_count(one.sent);
-                findings.anomaly(
-                    anomaly
-                        .reported_under(TopicPartition::new(producer.topic.as_str(), WHOLE_TOPIC))
-                        .since(0),
-                );
+                findings.anomaly(anomaly.in_topic(&producer.topic).since(0));
             }
         }
     }

@@ -12,7 +12,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{CheckerConfig, Model, Step};
 
 use super::timeouts::measurement_error;
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Under one coordinator, a transaction goes through its states in order, its producer epoch never decreases,
 /// and its transactional id expires only after `transactional.id.expiration.ms` without a change. No producer
@@ -63,8 +63,7 @@ fn is_fencing_abort(
         == (TransactionState::Ongoing, TransactionState::PrepareAbort)
         && before.producer != after.producer;
     is_raised && {
-        let producer =
-            config.producers.iter().find(|one| one.transactional_id.as_deref() == Some(transactional_id));
+        let producer = config.producers_with_id(transactional_id).next();
         let group = producer.and_then(|producer| config.group_of(producer.host));
         group.is_some_and(|group| config.groups[group].keeps_producer_epoch)
             || producer.and_then(|producer| producer.transactions).is_some_and(|own| own.version < 2)
@@ -140,9 +139,9 @@ impl Check for TransactionStates {
                     after.is_fencing_epoch = before.is_fencing_epoch && before.producer == after.producer
                         || is_fencing_abort(before, &after, transactional_id, model.config());
                     if let Some(problem) = check_transition(transactional_id, before, &after, model) {
-                        let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, transactional_id);
+                        let log = model.transaction_log(transactional_id);
                         let summary = format!("transactional id {transactional_id} {problem}");
-                        findings.violation(Violation::detected_at(event, model, log, summary));
+                        findings.report(event, model, log, summary);
                     }
                 }
                 self.0.insert(key, after);

@@ -64,7 +64,7 @@ pub(super) fn measurement_error(transactional_id: &str, since: Instant, model: &
 }
 
 fn violation(event: &TraceEvent, transactional_id: &str, description: &str, model: &Model) -> Violation {
-    let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, transactional_id);
+    let log = model.transaction_log(transactional_id);
     Violation::detected_at(event, model, log, format!("the transaction of {transactional_id} {description}"))
 }
 
@@ -74,7 +74,7 @@ impl TransactionTimeouts {
             self.reported.get(&key).filter(|before| before.coordinator_epoch == now.coordinator_epoch);
         // A loaded state is reported when it is committed, and the next transaction can begin before that.
         if before.is_none()
-            && let Some(log) = model.coordinator_log(TRANSACTION_STATE_TOPIC, &key.1)
+            && let Some(log) = model.transaction_log(&key.1)
             && let Some(load) = self.loads.get_mut(&(key.0, log))
             && *load.reported_at.get_or_insert(now.since) == now.since
             && !now.is_open
@@ -117,9 +117,8 @@ impl Check for TransactionTimeouts {
             {
                 let load = Load { at: event.at, reported_at: None };
                 self.loads.extend(step.log.filter(|_| *epoch_start > 0).map(|log| ((host, log), load)));
-                self.reported.retain(|(other, id), _| {
-                    *other != host || model.coordinator_log(TRANSACTION_STATE_TOPIC, id) != step.log
-                });
+                self.reported
+                    .retain(|(other, id), _| *other != host || model.transaction_log(id) != step.log);
             }
             &Observation::TransactionChanged {
                 ref transactional_id,
@@ -143,7 +142,7 @@ impl Check for TransactionTimeouts {
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let config = model.config();
         for ((_, id), reported) in self.reported.iter_mut().filter(|(_, reported)| reported.is_open) {
-            let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, id).map(|log| model.log(log));
+            let log = model.transaction_log(id).map(|log| model.log(log));
             let log =
                 log.filter(|log| log.newest_epoch == reported.coordinator_epoch && model.is_writable(log));
             let (Some(log), Some(fault_free_since), Some(timeout)) = (

@@ -10,7 +10,7 @@ use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{LogModel, Model, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// The log that a problem concerns, and its description.
 pub(super) type Problem = (Option<usize>, String);
@@ -62,7 +62,7 @@ impl<G: Goal> Check for Converges<G> {
             self.is_reported = true;
             findings.count_comparison(1);
             let summary = format!("{} s after the last fault: {}", fault_free.as_secs(), problem.1);
-            findings.violation(Violation::detected_at(event, model, problem.0, summary));
+            findings.report(event, model, problem.0, summary);
         }
         self.last = Some((problem, since));
     }
@@ -141,10 +141,7 @@ impl BrokerViews {
 }
 
 impl Goal for BrokerViews {
-    const INTEREST: Interest = Interest::OTHER_NODE
-        .and(Interest::BECAME_LEADER)
-        .and(Interest::BECAME_FOLLOWER)
-        .and(Interest::STOPPED);
+    const INTEREST: Interest = Interest::OTHER_NODE.and(Interest::REPLICA_ROLE).and(Interest::STOPPED);
 
     fn observe(&mut self, event: &TraceEvent, step: &Step) {
         let Some(host) = event.host else { return };

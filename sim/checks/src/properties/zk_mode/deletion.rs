@@ -10,7 +10,7 @@ use state::{Model, Step};
 
 use super::convergence::{Goal, Problem};
 use super::{Writes, zk_mode_event};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that a topic's znode is removed only after the broker of every replica has confirmed its deletion.
 #[derive(Debug, Default)]
@@ -46,7 +46,7 @@ impl Check for DeletionConfirmed {
                     let summary = format!(
                         "topic {topic} was removed from ZooKeeper, expected broker {broker} to delete its replica of {partition} first"
                     );
-                    findings.violation(Violation::detected_at(event, model, None, summary));
+                    findings.report(event, model, None, summary);
                 }
                 self.started.retain(|partition| partition.topic != *topic);
             }

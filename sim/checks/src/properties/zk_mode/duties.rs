@@ -12,7 +12,7 @@ use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use scenarios::model::FaultType;
 use state::{LogModel, Model, PartitionStep, Step};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// The time allowed for handling an event, or for the first check of a term for leader imbalance. Source: ours.
 const SLACK: Duration = Duration::from_secs(6);
@@ -203,7 +203,7 @@ impl ControllerActs {
 
 impl Check for ControllerActs {
     fn interest(&self) -> Interest {
-        let changes = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::FAULT);
+        let changes = Interest::HOST_STATE.and(Interest::FAULT);
         changes
             .and(Interest::METADATA)
             .and(Interest::CONTROLLER)
@@ -217,7 +217,7 @@ impl Check for ControllerActs {
             findings.count_comparison(1);
             if let Some(problem) = self.wrong_change(change, model) {
                 let summary = format!("{}: {problem}", model.log(change.log).id);
-                findings.violation(Violation::detected_at(event, model, step.log, summary));
+                findings.report(event, model, step.log, summary);
             }
             self.track_reassignment(change, model);
             self.due.retain(|(log, ..), _| *log != change.log);
@@ -273,7 +273,7 @@ impl Check for ControllerActs {
                 }
                 let bound = (interval + slack).as_millis();
                 let summary = format!("{}: broker {node} {} within {bound} ms", log.id, duty.description());
-                findings.violation(Violation::detected_at(event, model, Some(index), summary));
+                findings.report(event, model, Some(index), summary);
             }
         }
     }

@@ -9,7 +9,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{Model, Step};
 
 use super::{Writes, zk_mode_event};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks that at most one broker wins each controller epoch, and that ZooKeeper applies no partition state of
 /// a controller once a later epoch exists. Several brokers may believe that they are the controller. Source:
@@ -51,7 +51,7 @@ impl Check for ControllerEpochsFenced {
         };
         findings.count_comparison(1);
         if let Some(summary) = problem {
-            findings.violation(Violation::detected_at(event, model, log, summary));
+            findings.report(event, model, log, summary);
         }
     }
 }
@@ -97,7 +97,7 @@ impl Check for ControlRequestsFenced {
                          {broker_epoch}, expected at least {highest} and {own}",
                         model.name(host)
                     );
-                    findings.violation(Violation::detected_at(event, model, None, summary));
+                    findings.report(event, model, None, summary);
                 }
                 *highest = *controller_epoch.max(highest);
             }

@@ -12,7 +12,7 @@ use plan::trace::{EventData, TraceEvent};
 use state::{Model, Step};
 
 use super::Writes;
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// Checks each write of a partition's state znode. Its version rises by 1, and the ISR is not empty. A write
 /// by the controller's own decision raises the leader epoch by 1. Any other keeps the leader, and has an ISR
@@ -78,7 +78,7 @@ impl Check for PartitionWritesLegal {
         findings.count_comparison(1);
         if let Some(problem) = self.problem(partition, *version, state, model) {
             let summary = format!("{partition}: {problem}");
-            findings.violation(Violation::detected_at(event, model, model.log_of(partition), summary));
+            findings.report(event, model, model.log_of(partition), summary);
         }
         if let Some(proposed) = self.proposed.get_mut(partition) {
             proposed.retain(|(epoch, _)| *version > 0 && *epoch == state.leader_epoch);
@@ -106,7 +106,7 @@ impl HighWatermarkFollowsShrink {
 
 impl Check for HighWatermarkFollowsShrink {
     fn interest(&self) -> Interest {
-        Interest::ISR_PROPOSED.and(Interest::ISR_COMMITTED).and(Interest::TICK)
+        Interest::LEADER_ISR.and(Interest::TICK)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
@@ -143,7 +143,7 @@ impl Check for HighWatermarkFollowsShrink {
                         "{}: the high watermark is {} after the ISR has shrunk to the leader, expected its log end offset {end}",
                         log.id, log.max_high_watermark
                     );
-                    findings.violation(Violation::detected_at(event, model, Some(*index), summary));
+                    findings.report(event, model, Some(*index), summary);
                 }
             }
             event.at == *since

@@ -21,7 +21,7 @@ pub(crate) use self::sessions::{EphemeralsLegal, ExpiryLegal};
 use state::{Model, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// The result of comparing one event with a property. A problem is described after the name of the server.
 pub(crate) enum Comparison {
@@ -60,7 +60,7 @@ impl<P: Property> Check for EnsembleCheck<P> {
             Some(Comparison::Skipped(reason)) => return findings.skip(1, reason),
             Some(Comparison::Holds) => {}
             Some(Comparison::Violated(problem)) => {
-                findings.violation(Violation::detected_at(event, model, None, summary(problem)));
+                findings.report(event, model, None, summary(problem));
             }
             Some(Comparison::Inconsistent(problem)) => {
                 let subject = Subject::Quorum.whole();

@@ -8,6 +8,11 @@
 //! | `groups.rs` | the requests of the steps that reset a group's offsets or delete it |
 //! | `operator.rs` | [`Operator`]: executes tasks one at a time until each succeeds or is rejected |
 
+use plan::config::{AdminConfig, Backoff};
+
+use crate::client::cluster::ClusterSettings;
+use crate::client::network::NetworkSettings;
+
 mod groups;
 mod operator;
 mod step;
@@ -19,3 +24,19 @@ pub use operator::Operator;
 pub(super) use step::set_configs;
 pub use task::{AdminStep, AdminTask, ConfigTarget, GroupAction};
 pub use topics::{Admin, NewTopic};
+
+/// Returns the connection settings of an admin client whose `client.id` is `name`.
+fn cluster_settings(config: &AdminConfig, name: &str) -> ClusterSettings {
+    ClusterSettings {
+        network: NetworkSettings {
+            client_id: name.to_string(),
+            request_timeout: config.request_timeout,
+            reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
+            max_in_flight: 1,
+            is_librdkafka: false,
+        },
+        retry: config.retry(),
+        metadata_max_age: config.metadata_max_age,
+        rebootstrap: Some(plan::config::Rebootstrap::ADMIN),
+    }
+}

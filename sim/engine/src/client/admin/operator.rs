@@ -16,9 +16,9 @@ use super::groups::{GroupCall, Offsets};
 use super::step::{Destination, StepOutcome};
 use super::task::{AdminStep, AdminTask};
 use super::topics::NewTopic;
-use crate::client::cluster::{Cluster, ClusterSettings};
+use crate::client::cluster::Cluster;
 use crate::client::errors::error_name;
-use crate::client::network::{NetworkSettings, RequestFailure};
+use crate::client::network::RequestFailure;
 use crate::host::Outputs;
 
 /// The admin task that is being executed, with its retry state.
@@ -104,18 +104,7 @@ impl Operator {
         seed: u64,
     ) -> Self {
         let retry = config.retry();
-        let settings = ClusterSettings {
-            network: NetworkSettings {
-                client_id: name.to_string(),
-                request_timeout: config.request_timeout,
-                reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
-                max_in_flight: 1,
-                is_librdkafka: false,
-            },
-            retry,
-            metadata_max_age: config.metadata_max_age,
-            rebootstrap: Some(plan::config::Rebootstrap::ADMIN),
-        };
+        let settings = super::cluster_settings(&config, name);
         Operator {
             cluster: Cluster::new(settings, bootstrap, seed),
             declared: declared.into_iter().map(|topic| (topic.name.clone(), topic)).collect(),

@@ -22,8 +22,8 @@ use plan::seed::{ChaCha8Rng, Seed};
 use scenarios::model::ConfigMap;
 
 use super::step::set_configs;
-use crate::client::cluster::{Cluster, ClusterSettings};
-use crate::client::network::{NetworkSettings, RequestFailure};
+use crate::client::cluster::Cluster;
+use crate::client::network::RequestFailure;
 use crate::host::Outputs;
 
 /// A topic to be created.
@@ -107,18 +107,7 @@ impl Admin {
         seed: u64,
     ) -> Self {
         let retry = config.retry();
-        let settings = ClusterSettings {
-            network: NetworkSettings {
-                client_id: name.to_string(),
-                request_timeout: config.request_timeout,
-                reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
-                max_in_flight: 1,
-                is_librdkafka: false,
-            },
-            retry,
-            metadata_max_age: config.metadata_max_age,
-            rebootstrap: Some(plan::config::Rebootstrap::ADMIN),
-        };
+        let settings = super::cluster_settings(&config, name);
         let mut cluster = Cluster::new(settings, bootstrap, seed);
         topics.iter().for_each(|topic| cluster.add_topic(&topic.name));
         Admin {

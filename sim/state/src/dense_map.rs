@@ -69,6 +69,14 @@ impl DenseMap {
     }
 }
 
+/// Returns an entry of a table that is indexed by log or by host, after extending the table with defaults.
+pub fn slot<T: Default>(table: &mut Vec<T>, index: usize) -> &mut T {
+    if index >= table.len() {
+        table.resize_with(index + 1, T::default);
+    }
+    &mut table[index]
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

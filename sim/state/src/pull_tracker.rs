@@ -10,10 +10,9 @@ use plan::HostId;
 use plan::history::{HistoryEvent, PullFailure, ServedQuery, StoreRole, StreamEvent};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::model::{PullQueries, PullQueryOutage};
-use state::{Model, StreamSpec};
 use streams::assignor::TaskId;
 
-use crate::Interest;
+use crate::{Model, StreamSpec};
 
 type Offsets = VecMap<TopicPartition, Offset>;
 
@@ -73,16 +72,6 @@ pub struct PullTracker {
 }
 
 impl PullTracker {
-    /// The events that the tracker needs.
-    pub const INTEREST: Interest = Interest::STREAM
-        .and(Interest::STOPPED)
-        .and(Interest::FAULT)
-        .and(Interest::PARTITION_HIGH_WATERMARK)
-        .and(Interest::ACKED)
-        .and(Interest::POLLED)
-        .and(Interest::POSITIONED)
-        .and(Interest::GROUP_CLIENT);
-
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
         let config = model.config();
         if let EventData::World(WorldEvent::FaultFired { .. }) = event.data {

@@ -1,9 +1,12 @@
 //! Tests of the measurements of failovers and availability.
 
-use plan::trace::CrashMode;
+use checks::fixture::*;
+use plan::history::Acks;
+use plan::trace::{CrashMode, WorldEvent};
+use reports::model::Availability;
 
-use super::super::fixture::*;
 use super::*;
+use crate::tests::diagnosed;
 
 /// Returns a trace in which broker 0 crashes and is fenced, and broker 1 takes over. Each event takes one
 /// millisecond.
@@ -28,8 +31,8 @@ fn failover_as(acks: Acks) -> TraceBuilder {
 }
 
 fn measured(trace: TraceBuilder) -> (Vec<Failover>, Availability) {
-    let mut measured = trace.finish().measurements;
-    (measured.failovers, measured.availability.remove("orders/0").unwrap_or_default())
+    let failovers = diagnosed(&trace).0.failovers;
+    (failovers, trace.finish().measurements.availability.remove("orders/0").unwrap_or_default())
 }
 
 #[test]
@@ -209,7 +212,7 @@ fn isr_changes_have_a_reason() {
     trace.elect(Some(1), 1, &[1, 2]).node(1, propose(&[0, 1, 2])).elect(Some(1), 1, &[0, 1, 2]);
     trace.commit_metadata(MetadataEvent::BrokerShuttingDown { broker: NodeId(2) }).elect(Some(1), 1, &[0, 1]);
     trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(&[1])));
-    let changes = trace.finish().measurements.isr_changes;
+    let changes = diagnosed(&trace).0.isr_changes;
     let reasons: Vec<&str> = changes.iter().map(|change| change.reason.as_str()).collect();
     let wanted = [
         "replica.lag.time.max.ms",
@@ -228,7 +231,7 @@ fn the_last_member_leaves_for_the_same_reasons_as_others_and_comes_back_by_an_el
     trace.elect(Some(0), 0, &[0]);
     trace.commit_metadata(MetadataEvent::BrokerShuttingDown { broker: NodeId(0) }).elect(None, 1, &[]);
     trace.elect(Some(1), 2, &[1]).elect(None, 3, &[]);
-    let changes = trace.finish().measurements.isr_changes;
+    let changes = diagnosed(&trace).0.isr_changes;
     let reasons: Vec<&str> = changes.iter().map(|change| change.reason.as_str()).collect();
     assert_eq!(reasons, ["fenced", "controlled shutdown", "elected from the ELR", "fenced"]);
 }
