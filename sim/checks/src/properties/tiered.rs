@@ -5,7 +5,7 @@ use std::ops::Range;
 use broker::collections::VecMap;
 use broker::config::{Tiering, TopicConfig};
 use broker::ids::{Offset, ProducerId};
-use broker::tiered::{PrefixSource, RemoteSegment, TieredChange};
+use broker::tiered::{PrefixSource, RemoteSegment, SegmentState, TieredChange};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
@@ -212,9 +212,25 @@ impl Check for ReadsMatch {
 }
 
 /// Checks that a leader uploads only segments below its last stable offset and past the copy lag, and that their
-/// metadata, on which remote retention and reads rely, describes their batches.
+/// metadata, on which remote retention and reads rely, describes their batches. A new leader continues after the
+/// uploads that it knew of as a follower.
 #[derive(Debug, Default)]
-pub struct UploadsStable;
+pub struct UploadsStable {
+    /// By log and broker, the end of the last finished upload that the broker has read of as a follower.
+    known_ends: VecMap<(usize, HostId), Offset>,
+}
+
+impl UploadsStable {
+    /// Describes why a segment needs no upload, if that is so.
+    fn repetition(&self, at: &Place<'_>, offsets: &Range<Offset>, model: &Model) -> Option<String> {
+        let end = *self.known_ends.get(&(at.index, at.host))?;
+        let is_repeated = offsets.end <= end
+            && at.is_known_from(offsets.start, model)
+            && model.logs().all(|(_, log)| log.forks.is_empty())
+            && at.log.not_uploaded(&at.replica.chain, offsets.clone()).is_empty();
+        is_repeated.then(|| format!("expected it to continue after the remote segments, at offset {end}"))
+    }
+}
 
 impl Check for UploadsStable {
     fn interest(&self) -> Interest {
@@ -222,9 +238,17 @@ impl Check for UploadsStable {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let Some((TieredChange::UploadBegan(segment), at)) = change(event, step, model) else { return };
+        let Some((change, at)) = change(event, step, model) else { return };
+        if let TieredChange::Recorded(segment, SegmentState::CopyFinished) = change
+            && at.replica.led_until != u64::MAX
+        {
+            self.known_ends.insert((at.index, at.host), segment.offsets.end);
+        }
+        let TieredChange::UploadBegan(segment) = change else { return };
         findings.count_comparison(1);
-        if let Some(problem) = at.wrong_upload(segment, model) {
+        if let Some(problem) =
+            at.wrong_upload(segment, model).or_else(|| self.repetition(&at, &segment.offsets, model))
+        {
             let offsets = &segment.offsets;
             let summary =
                 format!("{} uploads offsets {offsets:?} of {}, {problem}", model.name(at.host), at.log.id);

@@ -99,6 +99,19 @@ impl TopicCopy<'_> {
                 );
             }
         }
+        if config.uses_source_defaults
+            && self.has_builtin_defaults()
+            && config.copies_config("retention.ms")
+            && self.target.values("retention.ms", created..=created) == [None]
+        {
+            let what = format!(
+                "created the copy of {topic} without retention.ms, expected it by use.defaults.from=source"
+            );
+            return self.violation(created, what);
+        }
+        if let Some(anomaly) = self.excess_partition() {
+            return Some(anomaly);
+        }
         let (_, replicas) = self
             .sites
             .logs_of(self.flow.planned.to, &TopicPartition::new(self.name, 0))
@@ -114,17 +127,34 @@ impl TopicCopy<'_> {
         )
     }
 
+    /// Returns the first partition of the copy that the source never had, and that nobody else can have created.
+    fn excess_partition(&self) -> Option<Anomaly> {
+        let (sites, planned) = (self.sites, &self.flow.planned);
+        let plan = &sites.plans[planned.to];
+        if self.flow.config().is_identity_policy
+            || plan.operations().any(|operation| matches!(operation, Operation::AddPartitions { .. }))
+        {
+            return None;
+        }
+        let originals = sites.logs(planned.from).filter(|log| *log.id.partition.topic == *self.topic);
+        let count = originals.map(|log| log.id.partition.partition + 1).max()?;
+        let excess = TopicPartition::new(self.name, count.max(plan.first_broker_config().num_partitions));
+        let (at, _) = sites.logs_of(planned.to, &excess).next()?.history.created?;
+        self.violation(
+            at,
+            format!("created {excess}, expected only the {count} partitions of {}", self.topic),
+        )
+    }
+
     /// Returns whether the source describes a config that its topic does not override as `DEFAULT_CONFIG`, so that
-    /// the flow deletes it from the copy.
-    fn deletes_overrides(&self) -> bool {
+    /// `use.defaults.from` applies to it.
+    fn has_builtin_defaults(&self) -> bool {
         let plan = &self.sites.plans[self.flow.planned.from];
         let mut names = plan.hosts.iter().flat_map(|host| host.config.keys());
         let alters_brokers = plan.operations().any(|operation| {
             matches!(operation, Operation::Alter { whose: AlterTarget::Brokers | AlterTarget::Broker(_), .. })
         });
-        !(self.flow.config().uses_source_defaults
-            || alters_brokers
-            || names.any(|name| TOPIC_DEFAULTS.iter().any(|prefix| name.starts_with(prefix))))
+        !(alters_brokers || names.any(|name| TOPIC_DEFAULTS.iter().any(|prefix| name.starts_with(prefix))))
     }
 
     fn late_sync(&self) -> Option<Anomaly> {
@@ -143,7 +173,7 @@ impl TopicCopy<'_> {
             for name in self.names().filter(|name| config.copies_config(name)) {
                 if let [value] = self.source.values(name, since..=deadline)[..]
                     && !self.target.values(name, since..=deadline).contains(&value)
-                    && (value.is_some() || self.deletes_overrides())
+                    && (value.is_some() || !config.uses_source_defaults && self.has_builtin_defaults())
                 {
                     let (value, by) = (value.map_or("the default", String::as_str), seconds(deadline.0));
                     return self.violation(

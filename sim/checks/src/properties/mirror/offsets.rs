@@ -9,7 +9,7 @@ use std::sync::Arc;
 use broker::ids::Offset;
 use broker::time::{Duration, Instant};
 use reports::time::seconds;
-use state::sites::{GroupCommit, OffsetPair, SiteModel};
+use state::sites::{AckedCopy, GroupCommit, OffsetPair, SiteModel};
 
 use super::{Mirrored, SiteCheck};
 use crate::Findings;
@@ -43,7 +43,7 @@ fn translate(sync: &OffsetPair, offset: Offset) -> Option<Offset> {
 }
 
 /// Each offset sync names a record and its copy. One is sent after `offset.lag.max` records, after a gap, and at the
-/// next offset flush (KAFKA-15906).
+/// next offset flush (KAFKA-15906), and at no other time.
 #[derive(Debug, Default)]
 pub struct OffsetSyncs;
 
@@ -52,9 +52,14 @@ impl SiteCheck for OffsetSyncs {
         for partition in Mirrored::all(sites) {
             findings.count_comparison(partition.history.syncs.len() as u64);
             findings.anomalies.extend(
-                [partition.wrong_sync(), partition.omitted_sync(), partition.late_sync()]
-                    .into_iter()
-                    .flatten(),
+                [
+                    partition.wrong_sync(),
+                    partition.omitted_sync(),
+                    partition.late_sync(),
+                    partition.excess_sync(),
+                ]
+                .into_iter()
+                .flatten(),
             );
         }
     }
@@ -76,20 +81,45 @@ impl Mirrored<'_> {
         Some(self.violation(*at, format!("sent the offset sync {upstream} -> {downstream} for {partition}, but these offsets have different records")))
     }
 
+    /// Returns the copies whose sync does not wait for an offset flush.
+    fn copies_with_due_sync(self) -> Vec<AckedCopy> {
+        let (mut previous, mut last_due, mut due) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        for copy @ AckedCopy { record, pass, .. } in &self.history.copies {
+            let is_next = previous.insert(pass, record).is_some_and(|last| {
+                last.upstream + 1 == record.upstream && last.downstream <= record.downstream
+            });
+            if !is_next || record.downstream - last_due[pass] > self.flow.config().offset_lag_max {
+                last_due.insert(pass, record.downstream);
+                due.push(*copy);
+            }
+        }
+        due
+    }
+
+    /// Returns the first sync beyond the due ones and one for each offset flush. In exactly-once mode each commit flushes.
+    fn excess_sync(self) -> Option<Anomaly> {
+        let (config, history) = (self.flow.config(), self.history);
+        let end = history.syncs.last().filter(|_| !config.is_exactly_once)?.at;
+        let mut most = self.copies_with_due_sync().len();
+        for pass in &history.passes {
+            // The node's clock may be fast.
+            let time = pass.stopped_at.unwrap_or(end).saturating_since(pass.began.at) * 2;
+            most += 1 + time.as_micros().checked_div(config.offset_flush_interval.as_micros())? as usize;
+        }
+        let (first, count, partition) =
+            (history.syncs.get(most)?, history.syncs.len(), &self.copied.partition);
+        let what = format!(
+            "sent {count} offset syncs for {partition}, expected at most {most} by offset.lag.max and offset.flush.interval.ms"
+        );
+        Some(self.violation(first.at, what))
+    }
+
     /// Returns the first sync that was due at once and was not sent, although few were in flight.
     fn omitted_sync(self) -> Option<Anomaly> {
         let Mirrored { flow, history, .. } = self;
         let (margin, max_lag) = (flow.interruptions.margin, flow.config().offset_lag_max);
-        let (mut previous, mut last_due) = (BTreeMap::new(), BTreeMap::new());
-        for copy in &history.copies {
+        for copy in self.copies_with_due_sync() {
             let (offset, end) = (copy.record.upstream, copy.at + margin);
-            let is_next = previous
-                .insert(copy.pass, copy.record)
-                .is_some_and(|last| last.upstream + 1 == offset && last.downstream <= copy.record.downstream);
-            if is_next && copy.record.downstream - last_due[&copy.pass] <= max_lag {
-                continue;
-            }
-            last_due.insert(copy.pass, copy.record.downstream);
             let start = Instant(copy.at.0.saturating_sub(margin.as_micros() as u64));
             let recent = flow.partitions.values().map(|other| between(&other.syncs, start, end).len());
             if recent.sum::<usize>() < SYNCS_IN_FLIGHT
@@ -150,6 +180,7 @@ impl SiteCheck for Translation {
                 }
                 let all = [
                     group.wrong_checkpoint(),
+                    group.stale_checkpoint(),
                     group.late_checkpoint(),
                     group.wrong_commit(),
                     group.late_commit(),
@@ -214,6 +245,36 @@ impl GroupOffsets<'_> {
                 format!("translated offset {upstream} of {} to {downstream}, but {reason}", self.subject()),
             ))
         })
+    }
+
+    /// Returns the first checkpoint that is no higher than a stored one, although the group was not rewound (KAFKA-15905).
+    fn stale_checkpoint(&self) -> Option<Anomaly> {
+        let Mirrored { sites, flow, .. } = self.partition;
+        let log =
+            sites.log_of_topic(flow, &flow.config().checkpoints_topic(sites.name(flow.planned.from)))?;
+        for (last, next) in self.checkpoints.iter().zip(self.checkpoints.iter().skip(1)) {
+            if next.upstream < last.upstream || next.downstream > last.downstream {
+                continue;
+            }
+            // A task that stops drops the checkpoints that it has not sent.
+            let all = flow.partitions.values().flat_map(|history| history.checkpoints.values());
+            let count: usize = all.map(|checkpoints| until(checkpoints, last.at).len()).sum();
+            let stored = log.history.committed.passed_at(count as Offset - 1);
+            if stored.is_some_and(|at| (last.at..last.at + flow.config().checkpoint_interval).contains(&at))
+                && !flow.interruptions.affect(last.at)
+                && !flow.interruptions.affect(next.at)
+            {
+                let what = format!(
+                    "translated offset {} of {} to {}, expected more than its last checkpoint {}",
+                    next.upstream,
+                    self.subject(),
+                    next.downstream,
+                    last.downstream
+                );
+                return Some(self.partition.violation(next.at, what));
+            }
+        }
+        None
     }
 
     /// Returns when the flow had found the group, or had to have; `None` if its commits or the syncs can disappear.

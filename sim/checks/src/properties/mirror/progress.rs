@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use broker::time::{Duration, Instant};
 use plan::history::Acks;
 use reports::time::seconds;
-use state::sites::{CopiedPartition, Flow, FlowPartition, Record, SiteModel};
+use state::sites::{CopiedPartition, Flow, FlowPartition, Pass, Record, SiteModel};
 
 use super::{Mirrored, violation};
 use crate::anomaly::Anomaly;
@@ -113,14 +113,33 @@ impl Mirrored<'_> {
         })
     }
 
+    /// Returns the first task that kept running beside its successor, although its node could reach the group.
+    pub(super) fn second_task(self) -> Option<Anomaly> {
+        let (passes, closing) =
+            (&self.history.passes, self.flow.config().offset_flush_timeout.saturating_mul(2));
+        for (index, pass) in passes.iter().enumerate() {
+            let deadline = self.flow.interruptions.deadline(pass.began.at, closing)?;
+            let still_runs = |task: &Pass| task.stopped_at.is_none_or(|at| at > deadline);
+            if still_runs(pass)
+                && passes[..index].iter().any(|other| other.host != pass.host && still_runs(other))
+            {
+                let (partition, by) = (&self.copied.partition, seconds(deadline.0));
+                let what = format!("copies {partition} on two nodes, expected one of them to stop by {by}");
+                return Some(self.violation(deadline, what));
+            }
+        }
+        None
+    }
+
     /// Returns the first copy whose position was not stored at the next offset flush, or when its task stopped.
     pub(super) fn late_position(self) -> Option<Anomaly> {
         let (Mirrored { flow, history, .. }, config) = (self, self.flow.config());
         history.copies.iter().find_map(|copy| {
-            let stop = history.passes[copy.pass].stopped_at;
+            let Pass { stopped_at: stop, host, .. } = history.passes[copy.pass];
             let is_flushed_at = |stop: &Instant| {
                 !config.is_exactly_once
-                    && !flow.interruptions.affect(*stop)
+                    && (!flow.interruptions.affect(*stop)
+                        || flow.interruptions.is_clean_shutdown(host, *stop))
                     && config.offset_flush_timeout * 2 > flow.interruptions.margin
             };
             let flush = flow.interruptions.deadline(copy.at, config.offset_flush_interval);

@@ -117,7 +117,13 @@ impl SiteCheck for CopiesOnce {
                     );
                 }
             }
-            let all = [own.unknown_copy(), own.misplaced_copy(), own.changed_copy(), own.late_position()];
+            let all = [
+                own.unknown_copy(),
+                own.misplaced_copy(),
+                own.changed_copy(),
+                own.late_position(),
+                own.second_task(),
+            ];
             findings.anomalies.extend(all.into_iter().flatten());
         }
         for flow in &sites.flows {

@@ -305,3 +305,11 @@ fn heartbeats_begin_and_do_not_stop() {
         assert!(finding(count).violations[0].summary.contains("wrote nothing to heartbeats"));
     }
 }
+
+#[test]
+fn a_sync_that_is_not_due_waits_for_an_offset_flush() {
+    let result = |config| {
+        Trace::with(config).copy(0..3).sync(0, 0).sync(1, 1).sync(2, 2).finding("mirror-offset-syncs").result
+    };
+    assert_eq!(["offset.lag.max = 0", "offset.lag.max = 100"].map(result), [Held, Violated]);
+}

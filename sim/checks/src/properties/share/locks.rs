@@ -150,6 +150,8 @@ impl Check for OneHolder {
 pub struct DeliveryCounts {
     /// The failed deliveries after which a record was available again.
     failures: VecMap<ShareKey, RangeMap<Failure>>,
+    /// The size of the batch in which each record was first delivered, by the event of the load.
+    batch_sizes: VecMap<u64, RangeMap<i64>>,
 }
 
 /// The failed delivery of a record with the highest count.
@@ -185,6 +187,42 @@ impl DeliveryCounts {
                 };
                 let text =
                     format!("offset {} is delivered with count {count}, expected {expected}", offsets.start);
+                findings.violation(changed.violation(offsets, &text));
+            }
+        }
+    }
+
+    /// Checks that at most half of a batch is delivered once half of its deliveries have failed.
+    fn check_throttled(
+        &mut self,
+        changed: &Changed<'_>,
+        records: &[AcquiredRecords],
+        limit: i16,
+        findings: &mut Findings,
+    ) {
+        let Some((group, load)) = changed.planned().zip(changed.partition.loads.get(&changed.broker)) else {
+            return;
+        };
+        // With these, a first delivery can be a part of its batch.
+        if group.is_read_committed()
+            || group.members.iter().any(|member| member.config.typed().modes.is_record_limit)
+        {
+            return;
+        }
+        let sizes = self.batch_sizes.entry(load.event).or_default();
+        sizes.retain(|offsets, _| offsets.end > load.start);
+        for range in records.iter().filter(|range| range.first_offset >= load.stored_end) {
+            let (offsets, count) = (range.first_offset..range.last_offset + 1, range.delivery_count);
+            let size = offsets.end - offsets.start;
+            if count == 1 {
+                sizes.set(offsets, Some(size));
+            } else if count > (limit - limit / 2).max(2)
+                && let [(_, Some(batch))] = sizes.parts(offsets.clone())[..]
+                && size > (batch / 2).max(1)
+            {
+                let text = format!(
+                    "delivery {count} of {limit} has {size} records of a batch of {batch}, expected at most half"
+                );
                 findings.violation(changed.violation(offsets, &text));
             }
         }
@@ -275,7 +313,8 @@ impl Check for DeliveryCounts {
         let Some(changed) = Changed::of(event, model) else { return };
         match changed.change {
             ShareChange::Acquired { records, delivery_limit, .. } => {
-                Self::check_acquired(&changed, records, *delivery_limit, findings)
+                Self::check_acquired(&changed, records, *delivery_limit, findings);
+                self.check_throttled(&changed, records, *delivery_limit, findings);
             }
             ShareChange::Changed { records, delivery_limit, .. } => {
                 for change @ (_, batch) in records {

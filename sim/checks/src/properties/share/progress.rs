@@ -2,12 +2,14 @@
 
 use std::ops::Range;
 
+use broker::collections::VecMap;
 use broker::ids::Offset;
 use broker::share::ShareChange;
 use broker::wire::share::RecordState;
+use plan::HostId;
 use plan::trace::TraceEvent;
 use reports::time::seconds;
-use state::{Acknowledgement, Model, Step, batch_offsets};
+use state::{Acknowledgement, Model, ShareKey, Step, batch_offsets};
 
 use super::{ALL, Changed};
 use crate::anomaly::{AnomalyKind, Subject};
@@ -82,11 +84,50 @@ impl Check for AcknowledgedOnce {
 }
 
 /// The start offset passes only records whose delivery is complete and stored, and offsets without a record for the group.
-/// The stored state claims no more than some leader had. Source: KIP-932, KAFKA-18494, KAFKA-19436.
+/// The stored state claims no more than some leader had, and each write stores the leader's start offset.
+/// Source: KIP-932, KAFKA-18494, KAFKA-19436.
 #[derive(Debug, Default)]
-pub struct StartOffset;
+pub struct StartOffset {
+    /// The broker, the id and the start offset of the last write that has begun.
+    writing: VecMap<ShareKey, (HostId, u64, Offset)>,
+    /// The start offset of the last write that has succeeded while no other leader could be reading the state.
+    stored: VecMap<ShareKey, Offset>,
+}
 
 impl StartOffset {
+    fn check_stored(&mut self, changed: &Changed<'_>, findings: &mut Findings) {
+        let (key, model) = (&changed.key, changed.model);
+        match *changed.change {
+            ShareChange::Changed { write: Some(write), .. }
+                if let Some(load) = changed.partition.loads.get(&changed.broker) =>
+            {
+                self.writing.insert(key.clone(), (changed.broker, write, load.start));
+            }
+            ShareChange::Written { write, error: None } => {
+                if let Some(&(broker, id, start)) = self.writing.get(key)
+                    && (broker, id) == (changed.broker, write)
+                    && model.do_share_requests_succeed(&[])
+                {
+                    self.stored.insert(key.clone(), start);
+                }
+            }
+            ShareChange::Initialized { .. } => _ = self.stored.remove(key),
+            ShareChange::Loaded { start_offset, .. } => {
+                if let Some(stored) = self.stored.remove(key)
+                    && start_offset < stored
+                    && changed.planned().is_some()
+                    && model.logs().all(|(_, log)| log.forks.is_empty())
+                {
+                    let text = format!(
+                        "the stored start offset is {start_offset}, expected at least {stored}, that of a successful write"
+                    );
+                    findings.violation(changed.violation(start_offset..stored, &text));
+                }
+            }
+            _ => {}
+        }
+    }
+
     fn check_advance(changed: &Changed<'_>, to: Offset, findings: &mut Findings) {
         let (group, index) = &changed.key;
         let log = changed.model.log(*index);
@@ -123,6 +164,7 @@ impl Check for StartOffset {
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(changed @ Changed { partition, .. }) = Changed::of(event, model) else { return };
+        self.check_stored(&changed, findings);
         match changed.change {
             ShareChange::StartAdvanced { to, .. } => Self::check_advance(&changed, *to, findings),
             // Without the initialization, the state is from an earlier process of `serve`.

@@ -61,6 +61,8 @@ pub struct Interruptions {
     takeover: Duration,
     /// The length of [`Recovery::Timeouts`].
     timeouts: Duration,
+    /// The ends of the controlled shutdowns of its nodes during which nothing else interrupted it.
+    clean_shutdowns: Vec<(HostId, Instant)>,
     /// The time of the last event.
     pub(super) now: Instant,
 }
@@ -89,6 +91,7 @@ impl Interruptions {
                 + target.first_broker_config().group_initial_rebalance_delay,
             takeover: config.rebalance_delay * has_peers,
             timeouts: TIMEOUTS.max(producer.request_timeout.max(consumer.request_timeout) * 2),
+            clean_shutdowns: Vec::new(),
             now: Instant::ZERO,
         }
     }
@@ -145,6 +148,24 @@ impl Interruptions {
         all.any(|((interruption, ..), period)| {
             !matches!(interruption, Interruption::FailedTask(_)) && period.contains(&time)
         })
+    }
+
+    /// Notes the end of a node's controlled shutdown.
+    fn on_shutdown(&mut self, node: HostId, now: Instant) {
+        let current = self.periods().filter(|period| period.start > Instant::ZERO && now <= period.end);
+        if current.count() == 1
+            && self.all[0].1 != Recovery::Never
+            && matches!(self.all.last(), Some((Interruption::Fault(..), Recovery::Prompt, _)))
+        {
+            self.clean_shutdowns.push((node, now));
+        }
+    }
+
+    /// Returns whether only the controlled shutdown of this node interrupted the flow at this time.
+    pub fn is_clean_shutdown(&self, node: Option<HostId>, time: Instant) -> bool {
+        self.clean_shutdowns
+            .iter()
+            .any(|(host, end)| Some(*host) == node && (time..time + self.margin).contains(end))
     }
 
     /// Returns whether no node had started by this time.
@@ -259,6 +280,11 @@ impl SiteModel {
         for index in 0..self.flows.len() {
             let has_no_node = self.has_no_node(&self.flows[index]);
             let Flow { planned, interruptions, .. } = &mut self.flows[index];
+            if planned.nodes.contains(&host)
+                && matches!(data, WorldEvent::Stopped { kind } if kind.is_controlled_shutdown())
+            {
+                interruptions.on_shutdown(host, now);
+            }
             if planned.nodes.contains(&host) || is_server && [planned.from, planned.to].contains(&cluster) {
                 interruptions.end(&Interruption::Process(host), now);
                 let end = if *data == WorldEvent::Paused { Instant::NEVER } else { now };
