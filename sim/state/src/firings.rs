@@ -105,6 +105,12 @@ impl Firings {
         Some(firing)
     }
 
+    /// Returns the firing that an event has healed.
+    pub fn healed_by(&self, event: &TraceEvent) -> Option<&Firing> {
+        let EventData::World(WorldEvent::FaultHealed { id, n }) = &event.data else { return None };
+        self.0.iter().rfind(|firing| firing.id == *id && firing.n == *n)
+    }
+
     /// Returns those that have hit a host.
     pub fn of(&self, host: HostId) -> impl DoubleEndedIterator<Item = &Firing> {
         self.0.iter().filter(move |firing| firing.targets.contains(&host))

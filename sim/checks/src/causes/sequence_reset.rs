@@ -7,20 +7,21 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
 use broker::trace::{AppendRole, BatchSummary, Observation};
-use broker::wire::ClientError;
+use broker::wire::{ApiKey, ClientError};
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, WorldEvent};
 use reports::model::CauseKind;
+use scenarios::model::FaultAction;
 use state::Model;
 
 use crate::anomaly::Subject;
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 use crate::causes::behaviour::{Explains, RETRY_APPENDED, same_variant};
 use crate::causes::send_failed::{Limit, SendFailure};
 use crate::causes::state_expired::Expiry;
 use crate::causes::taint::TaintId;
 use crate::causes::topic_replaced::{Carryover, ReplacedTopic};
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// A broker recognises a retry of this many of a producer's last batches. Source:
 /// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
@@ -162,8 +163,8 @@ impl Detector for Sequences {
                     taints,
                 );
             }
-            (EventData::World(WorldEvent::MessageHeld { from, message, .. }), _)
-                if message == "Produce request" =>
+            (EventData::World(WorldEvent::MessageHeld { from, fault, .. }), _)
+                if holds_produce_requests(fault, model) =>
             {
                 for partition in model.logs().map(|(_, log)| &log.id.partition) {
                     let pending = model.client(*from).pending(partition);
@@ -412,4 +413,9 @@ fn similar_triggers(a: &Cause, b: &Cause) -> bool {
         (Cause::SendFailed(a), Cause::SendFailed(b)) => same_variant(&a.limit, &b.limit),
         _ => a.is_similar_to(b),
     }
+}
+
+fn holds_produce_requests(fault: &str, model: &Model) -> bool {
+    let action = model.config().plan.fault(fault).map(|fault| &fault.action);
+    matches!(action, Some(FaultAction::Hold { what, .. }) if what.message.key == ApiKey::Produce as i16 && !what.message.is_response)
 }

@@ -420,7 +420,7 @@ mod tests {
             let topic = scenarios::model::AlterTarget::Topic("orders".to_owned());
             let mut trace = TraceBuilder::started(config().with_change(topic, "min.insync.replicas", "1"));
             if is_requested {
-                trace.fire_admin_fault(CONFIGURE);
+                trace.operate(CONFIGURE);
             }
             trace.register_partition(|state| state.min_isr = min_isr);
             assert_eq!(trace.outcome("isr-legal"), expected, "{min_isr} {is_requested}");

@@ -11,6 +11,7 @@ use plan::{HostId, Plan, PlannedMirror};
 use scenarios::model::{FaultAction, FaultType, Operation, SiteAction};
 
 use super::{Flow, SiteLog, SiteModel};
+use crate::firings::Firing;
 use crate::{CheckerConfig, Step};
 
 /// The time that every bound allows for requests and backoffs. Source: ours.
@@ -215,7 +216,7 @@ impl SiteModel {
             (EventData::World(WorldEvent::FaultFired { id, n, kind, targets, .. }), _) => {
                 self.on_fault(cluster, (id, *n, *kind), targets, event.at)
             }
-            (EventData::World(WorldEvent::FaultHealed { id, n }), _) => {
+            _ if let Some(Firing { id, n, .. }) = self.models[cluster].firings.healed_by(event) => {
                 for flow in &mut self.flows {
                     flow.interruptions.end(&Interruption::Fault(id.clone(), *n), event.at);
                 }
