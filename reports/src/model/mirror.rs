@@ -41,9 +41,9 @@ pub struct MirrorFlow {
     pub copied: u64,
     /// The number of further copies that a `read_committed` consumer gets.
     pub duplicates: u64,
-    /// The highest lag after the first copy. A record that never arrives counts until the flow has passed it.
+    /// The highest lag after the first copy or fault. A record that never arrives counts until the flow has passed it.
     pub max_lag: MirrorLag,
-    /// The longest time after the first copy for which records of a partition waited and none was copied, in microseconds.
+    /// The longest time after the first copy or fault for which records of a partition waited and none was copied, in microseconds.
     #[serde(default)]
     pub longest_stall_us: u64,
     /// The final offsets of each group that no failover has moved.

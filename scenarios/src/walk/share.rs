@@ -70,15 +70,20 @@ fn needs_record_ids(scenario: &Scenario, topic: &str) -> bool {
     used.any(|name| name == topic)
 }
 
+/// Returns whether a fault can limit the fetches of a member.
+fn is_fetch_quota_of(group: &ShareGroup, fault: &Fault) -> bool {
+    let FaultAction::Operate { operation: Operation::Quota { client, rates }, .. } = &fault.action else {
+        return false;
+    };
+    let prefix = format!("{}-", group.name.as_ref().unwrap_or(&group.id));
+    rates.get("consumer_byte_rate") > Some(&0)
+        && client
+            .as_ref()
+            .is_none_or(|client| client.starts_with(&prefix) || group.config.contains_key("client.id"))
+}
+
 /// Checks share groups against the cluster and the other groups, after the whole file has been read.
 pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
-    let is_fetch_quota = |fault: &Fault| {
-        matches!(&fault.action, FaultAction::Operate { operation: Operation::Quota { rates, .. }, .. }
-            if rates.contains_key("consumer_byte_rate"))
-    };
-    if !scenario.share_groups.is_empty() && scenario.faults.iter().any(is_fetch_quota) {
-        walk.unmodelled_configs.insert("share_group: consumer_byte_rate".to_owned());
-    }
     for (index, group) in scenario.share_groups.iter().enumerate() {
         let (id, span) = (&group.id, walk.first_line(group.span));
         let mut report = |code, message: String, help: &str| {
@@ -90,6 +95,14 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
                 "scn::not_in_this_mode",
                 message,
                 "use a [[group]], or set `coordination = \"kraft\"` in [cluster]",
+            );
+        }
+        if scenario.faults.iter().any(|fault| is_fetch_quota_of(group, fault)) {
+            let message = format!("consumer_byte_rate is not simulated for share group `{id}`");
+            report(
+                "scn::config_conflict",
+                message,
+                "give the quota a `client` that is no member, or remove it",
             );
         }
         if scenario.cluster.features.get("share.version") == Some(&0) {

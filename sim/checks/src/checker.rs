@@ -191,7 +191,11 @@ impl Checker {
             self.coverage.observe(event, step, &self.model);
             self.meter.observe(Observed { event, step, model: &self.model }, observer);
         }
-        for index in &self.subscribers[kind] {
+        // A fault can also end at an event of another kind.
+        let subscribers = &self.subscribers[kind];
+        let of_faults =
+            if step.fault.is_some() { &self.subscribers[Interest::FAULT.first()][..] } else { &[] };
+        for index in subscribers.iter().chain(of_faults.iter().filter(|index| !subscribers.contains(index))) {
             let checker = &mut self.checks[*index];
             checker.check.observe(event, step, &self.model, &mut checker.findings);
             checker.classify_anomalies(event, &self.model, &self.causes);

@@ -759,6 +759,7 @@ impl TraceBuilder {
             is_unsettled_by_cause: false,
             is_drained: true,
             is_site_lost: false,
+            lost_with_site: Default::default(),
             reason: "ended".to_owned(),
             logs: Arc::new(self.final_logs.clone()),
             contents: Arc::default(),

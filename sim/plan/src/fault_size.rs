@@ -11,13 +11,26 @@ const MESSAGES_PER_TIMEOUT: u32 = 8;
 /// The most syncs, and the most appends, for which one request waits. Source: ours.
 const DISK_OPERATIONS: (u64, u64) = (4, 50);
 
+/// With more packet loss than this, consecutive retransmissions can outlast a session. Source: ours.
+const HARMLESS_LOSS_PPM: u64 = 10_000;
+
+/// The bytes that a link may have to carry for each record beside its value, and for all other traffic. Source: ours.
+const OVERHEAD_BYTES: (u64, u64) = (200, 1 << 20);
+
 impl Plan {
     /// Returns the most that a minor fault delays one message. A fault is minor if it only delays, by too little for
     /// any timeout of the plan to expire. Returns `None` for any other fault.
     pub fn max_delay_of(&self, fault: &PlannedFault) -> Option<Duration> {
         let us = match &fault.action {
-            FaultAction::Link { delay: Some(delay), loss, bandwidth: None, .. } if loss.0 == 0 => {
-                usual_range(delay).1
+            FaultAction::Link { delay, loss, bandwidth, .. } => {
+                if loss.0 > 0 && self.max_loss_ppm() + self.added_loss_ppm() > HARMLESS_LOSS_PPM {
+                    return None;
+                }
+                let queued = bandwidth.map_or(Some(0), |bps| self.max_queue_time_us(bps))?;
+                delay.as_ref().map_or(0, |delay| usual_range(delay).1).saturating_add(queued)
+            }
+            FaultAction::Clock(clock) if clock.speed().is_none() => {
+                clock.jump.max(clock.back).unwrap_or_default().0
             }
             FaultAction::Hold { .. } | FaultAction::MetadataLag { .. } => fault.hold_us?,
             FaultAction::Disk(disk) => match (disk.mode, disk.delay) {
@@ -59,6 +72,50 @@ impl Plan {
         }
         (margins.into_iter().min().unwrap_or_default() / MESSAGES_PER_TIMEOUT)
             .saturating_sub(self.max_latency())
+    }
+
+    /// Returns whether some link loses so many packets that a session can expire without a fault.
+    pub fn has_lossy_network(&self) -> bool {
+        self.max_loss_ppm() > HARMLESS_LOSS_PPM
+    }
+
+    fn max_loss_ppm(&self) -> u64 {
+        self.network
+            .links
+            .iter()
+            .filter_map(|link| link.loss_ppm)
+            .fold(self.network.loss_ppm, u32::max)
+            .into()
+    }
+
+    /// Returns the packet loss of all faults together.
+    fn added_loss_ppm(&self) -> u64 {
+        let mut sum = 0;
+        for fault in &self.faults {
+            if let FaultAction::Link { loss, .. } = fault.action {
+                sum += u64::from(loss.0);
+            }
+        }
+        sum
+    }
+
+    /// Returns how long a link takes for all that the producers can write in the run, if the plan has all data.
+    fn max_queue_time_us(&self, bits_per_second: u64) -> Option<u64> {
+        if self.producers.is_empty()
+            || self.served.is_some()
+            || !self.applications.is_empty()
+            || !self.data.is_default()
+        {
+            return None;
+        }
+        let mut bytes = OVERHEAD_BYTES.1;
+        for producer in &self.producers {
+            let records = producer.records.or(self.time_limit_us.checked_div(producer.interval_us))?;
+            bytes = bytes.saturating_add(
+                records.saturating_mul(u64::from(producer.value_bytes.max) + OVERHEAD_BYTES.0),
+            );
+        }
+        bytes.saturating_mul(8_000_000).checked_div(bits_per_second)
     }
 
     /// Returns the highest usual latency of any link, without faults.

@@ -8,6 +8,7 @@ use diagnosis::Diagnosis;
 use plan::Plan;
 use plan::trace::{Blocked, TraceEvent};
 use state::FinalLogs;
+use state::ranges::RangeSet;
 
 /// A checker: observes a run's events and reports afterwards which checks held.
 pub trait RunChecker: Send {
@@ -41,6 +42,8 @@ pub struct FinalState {
     pub is_drained: bool,
     /// Whether the run ended for this cluster with the loss of its site.
     pub is_site_lost: bool,
+    /// The ids of the records of which no site that is left has a copy.
+    pub lost_with_site: RangeSet,
     /// The start of the settle phase, in which all faults are undone and the cluster must recover; `None` if
     /// the run never reached it, or ended while clients were still making progress.
     pub settle_started: Option<Instant>,

@@ -2,9 +2,6 @@
 
 use plan::Plan;
 
-/// With more packet loss than this, consecutive retransmissions can outlast a session.
-const HARMLESS_LOSS_PPM: u32 = 10_000;
-
 /// Returns whether, without faults, follower fetches and broker heartbeats stay within their timeouts even if
 /// several consecutive messages have the highest usual latency. Source: REP-6, CTL-3.
 pub fn is_network_steady(plan: &Plan) -> bool {
@@ -15,10 +12,4 @@ pub fn is_network_steady(plan: &Plan) -> bool {
     // A follower is in sync if it was caught up as of its previous fetch.
     let fetches = (round + broker.replica_fetch_wait_max) * 2;
     fetches <= broker.replica_lag_time_max && silence + round <= session
-}
-
-/// Returns whether some link loses so many packets that a session can expire without a fault.
-pub(super) fn is_lossy(plan: &Plan) -> bool {
-    let losses = plan.network.links.iter().filter_map(|link| link.loss_ppm);
-    losses.chain([plan.network.loss_ppm]).any(|loss| loss > HARMLESS_LOSS_PPM)
 }

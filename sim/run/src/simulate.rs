@@ -14,6 +14,7 @@ use engine::world::{Observer, Traffic, WorldSpec};
 use plan::Plan;
 use reports::model::{EndReason, Goal, ProcessExit};
 use scenarios::model::PhaseKind;
+use state::ranges::RangeSet;
 use state::sites::RecordDigest;
 use state::{FinalLogs, SiteModel, StreamContents};
 
@@ -238,6 +239,8 @@ pub(super) struct FinalData {
     pub digests: VecMap<TopicPartition, Vec<RecordDigest>>,
     /// The model of all clusters, for the first of several.
     pub sites: Option<Arc<SiteModel>>,
+    /// The ids of the records of which no site that is left has a copy.
+    pub lost_with_site: RangeSet,
     pub other_clusters: Vec<Outcome>,
 }
 
@@ -341,6 +344,7 @@ fn final_state(recorder: &Recorder, end: &SimulationEnd, data: FinalData) -> Fin
             && (is_settled || nemesis.is_unsettled_by_cause())
             && recorder.view.drained_except_blocked(),
         is_site_lost: is_lost,
+        lost_with_site: data.lost_with_site,
         settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
         at: recorder.lost_at.unwrap_or(end.at),
         reason: nemesis

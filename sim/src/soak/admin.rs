@@ -111,7 +111,9 @@ impl FaultGenerator<'_> {
     pub fn quota(&mut self) -> Operation {
         let client = self.base.client_id.map_or_else(|| self.rng.pick(&self.base.clients), str::to_owned);
         let client = self.rng.one_in(2).then_some(client);
-        let rate = self.rng.pick(&["producer_byte_rate", "consumer_byte_rate"]).to_owned();
+        // Fetch quotas are not simulated for share groups.
+        let of_readers = if self.base.has.share_group { "producer_byte_rate" } else { "consumer_byte_rate" };
+        let rate = self.rng.pick(&["producer_byte_rate", of_readers]).to_owned();
         Operation::Quota { client, rates: [(rate, self.rng.pick(&[0, 5_000, 100_000]))].into() }
     }
 

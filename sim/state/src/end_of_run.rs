@@ -9,6 +9,8 @@ use broker::log::Batch;
 use plan::history::{Value, key_number};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 
+use crate::ranges::RangeSet;
+
 /// A committed record in the leader's log at the end of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FinalRecord {
@@ -125,6 +127,8 @@ pub struct EndOfRun {
     pub is_drained: bool,
     /// Whether the run ended for this cluster with the loss of its site.
     pub is_site_lost: bool,
+    /// The ids of the records of which no site that is left has a copy.
+    pub lost_with_site: RangeSet,
     /// A description of what kept the cluster from settling, or else of why the run ended.
     pub reason: String,
     /// The records in the logs at the end of the run, whether acknowledged or not.

@@ -6,7 +6,7 @@ use broker::time::{Duration, Instant};
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, Plan, PlannedFault};
-use scenarios::model::{FaultAction, FaultType, Operation, PartitionShape};
+use scenarios::model::{FaultAction, FaultType, Milli, Operation, PartitionShape};
 
 use crate::ContributingEvent;
 
@@ -27,7 +27,7 @@ pub struct Firing {
     pub start: ContributingEvent,
     /// The event at which it was healed, the operator got its response, or a host that it had crashed started.
     pub end: Option<u64>,
-    /// When it was healed.
+    /// When it was healed, or has affected its only message.
     pub healed_at: Option<Instant>,
     /// The most that it delays one message, if it is an [active](crate::Model::active_faults) minor fault.
     pub size: Option<Duration>,
@@ -42,6 +42,23 @@ impl Firing {
     /// Returns the operator's request, if the fault is one.
     pub fn operation(&self) -> Option<&Operation> {
         self.planned.as_ref()?.operation()
+    }
+
+    /// Returns whether it is over as soon as it has fired, like a jump of a clock.
+    pub fn is_instant(&self) -> bool {
+        match self.action() {
+            Some(FaultAction::Clock(clock)) => clock.speed().is_none_or(|speed| speed == Milli::ONE),
+            _ => self.kind.is_instant(),
+        }
+    }
+
+    /// Returns whether it affects only the `nth` message.
+    fn affects_one_message(&self) -> bool {
+        match self.action() {
+            Some(FaultAction::Error(error)) => error.nth.is_some(),
+            Some(FaultAction::Drop { what, .. }) => what.nth.is_some(),
+            _ => false,
+        }
     }
 
     /// Returns the hosts whose links, disks or clocks it affects; none if it can affect any.
@@ -82,9 +99,19 @@ impl Firings {
                 return self.0.last();
             }
             (EventData::World(WorldEvent::FaultHealed { id, n }), _) => {
-                let firing = self.end(id, *n, event)?;
-                firing.healed_at = Some(event.at);
-                return Some(firing);
+                return self.heal(id, *n, event);
+            }
+            (
+                EventData::World(
+                    WorldEvent::ErrorInjected { fault, .. } | WorldEvent::MessageDropped { fault, .. },
+                ),
+                _,
+            ) => {
+                let firing =
+                    self.0.iter().find(|firing| firing.id == *fault && firing.healed_at.is_none())?;
+                if firing.affects_one_message() {
+                    return self.heal(fault, firing.n, event);
+                }
             }
             (EventData::Client(HistoryEvent::Operated { fault, n, .. }), _) => _ = self.end(fault, *n, event),
             (EventData::World(WorldEvent::Started { .. }), Some(host)) => {
@@ -99,6 +126,15 @@ impl Firings {
         None
     }
 
+    fn heal(&mut self, id: &str, n: u32, event: &TraceEvent) -> Option<&Firing> {
+        let firing = self.end(id, n, event)?;
+        if firing.healed_at.is_some() && firing.affects_one_message() {
+            return None;
+        }
+        firing.healed_at = Some(event.at);
+        Some(firing)
+    }
+
     fn end(&mut self, id: &str, n: u32, event: &TraceEvent) -> Option<&mut Firing> {
         let firing = self.0.iter_mut().rfind(|firing| firing.id == id && firing.n == n)?;
         firing.end.get_or_insert(event.event);
@@ -107,8 +143,7 @@ impl Firings {
 
     /// Returns the firing that an event has healed.
     pub fn healed_by(&self, event: &TraceEvent) -> Option<&Firing> {
-        let EventData::World(WorldEvent::FaultHealed { id, n }) = &event.data else { return None };
-        self.0.iter().rfind(|firing| firing.id == *id && firing.n == *n)
+        self.0.iter().rfind(|firing| firing.end == Some(event.event) && firing.healed_at == Some(event.at))
     }
 
     /// Returns those that have hit a host.

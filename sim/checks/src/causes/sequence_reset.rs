@@ -16,12 +16,12 @@ use scenarios::model::FaultAction;
 use state::Model;
 
 use crate::anomaly::Subject;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 use crate::causes::behaviour::{Explains, RETRY_APPENDED, same_variant};
 use crate::causes::send_failed::{Limit, SendFailure};
 use crate::causes::state_expired::Expiry;
 use crate::causes::taint::TaintId;
 use crate::causes::topic_replaced::{Carryover, ReplacedTopic};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// A broker recognises a retry of this many of a producer's last batches. Source:
 /// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.

@@ -20,12 +20,13 @@ pub fn durable(
 }
 
 /// Returns when each record of a partition began to wait for its copy and when it got it, in the order of the log. Records
-/// from before the flow's first copy count only if it never made one. The loss of either site ends the flow.
+/// from before the flow's first copy and first fault count only if it never made a copy. The loss of either site ends the flow.
 fn waits(sites: &SiteModel, flow: &Flow, copied: &CopiedPartition) -> Vec<(Instant, Instant)> {
     let losses = [flow.planned.from, flow.planned.to].map(|cluster| sites.lost.get(&cluster));
     let end = losses.into_iter().flatten().map(|loss| loss.at).min().or(sites.completed_at);
     let firsts = flow.partitions.values().filter_map(|own| Some(own.copies.first()?.at));
-    let period = firsts.min().unwrap_or(Instant::ZERO)..=end.unwrap_or(Instant::NEVER);
+    let first_fault = flow.interruptions.first_fault_at().unwrap_or(Instant::NEVER);
+    let period = firsts.min().unwrap_or(Instant::ZERO).min(first_fault)..=end.unwrap_or(Instant::NEVER);
     // A record that never arrives has waited until the flow went past it.
     let (mut next_copy, mut waits) = (end, Vec::new());
     for record in copied.records.iter().rev().filter(|record| record.is_durable) {
@@ -94,13 +95,16 @@ fn read_interruption(
 ) -> Option<u64> {
     let resumed = group.resumptions.iter().find(|at| period.contains(at))?;
     let delivered = group.delivered(..=period.start);
+    let is_passed = |record: &Record| {
+        record.log.cluster == failover.from && group.passed.get(&record.log) > Some(&record.offset)
+    };
     let unread = durable(sites, |one| {
         one.flow.is_none()
-            && one.cluster == failover.from
+            && [failover.from, sites.sites.index_of(&failover.action.to)].contains(&one.cluster)
             && group.topics.contains(&*one.partition.topic)
             && !group.state_topics.contains(&*one.partition.topic)
     })
-    .filter(|one| !delivered.contains(&one.value()) && group.passed.get(&one.log) <= Some(&one.offset));
+    .filter(|record| !delivered.contains(&record.value()) && !is_passed(record));
     let waiting = unread.filter_map(|one| one.acked_at).fold(failover.interrupted_at, Instant::min);
     let deliveries = group.deliveries.iter().map(|one| one.at).filter(|at| *at <= period.start);
     Some(resumed.0 - deliveries.fold(waiting, Instant::max).0)

@@ -42,10 +42,19 @@ impl Check for WithinLimits {
     ) {
         for ((name, is_duration), measure) in Self::BOUNDS.iter().zip([outages, lags, dropped]) {
             let Some(limit) = model.config().bound(WITHIN_LIMITS, name) else { continue };
-            let values = measure(measured);
+            let mut values = measure(measured);
+            let unreachable = end.sites.as_ref().map(|sites| sites.unreachable_records()).unwrap_or_default();
+            if *name == "max_lag" {
+                for (id, count) in &unreachable {
+                    let seen =
+                        format!("the lag of group {id} on the cluster of its producers reached {count}");
+                    values.push((*count, seen, Some(id.to_string())));
+                }
+            }
             let has_lost_readers = end.sites.as_ref().is_some_and(|sites| sites.lost_readers() > 0);
             if *is_duration
                 && (has_lost_readers
+                    || !unreachable.is_empty()
                     || failovers(measured).any(|failover| failover.recovery_time_us.is_none()))
             {
                 let reason = "a client never resumed after a failover or the loss of its site";

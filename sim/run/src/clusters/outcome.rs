@@ -48,6 +48,9 @@ impl ClusterSet {
         let is_complete =
             all.iter().all(|(recorder, _)| end_reason(recorder, &end.reason).0 == EndReason::Settled);
         self.model.finish(finals, is_complete.then_some(end.at));
+        for (cluster, (_, data)) in all.iter_mut().enumerate() {
+            data.lost_with_site = self.model.lost_with_site(cluster);
+        }
         let (first, mut data) = all.remove(0);
         let mut lines = Vec::new();
         for (recorder, own) in all {

@@ -49,8 +49,14 @@ impl Ledger {
             let entries = self.entries.iter().filter(|(own, ..)| *own == outcome);
             let mut claimed = Vec::from_iter(entries.clone().map(|(_, ids, _)| ids.clone()));
             match outcome {
-                RecordOutcome::InLog => claimed
-                    .extend(end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids)),
+                RecordOutcome::InLog => {
+                    claimed.extend(
+                        end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids),
+                    );
+                    let kept = claimed.iter().flat_map(|ids| end.lost_with_site.gaps(ids.start, ids.end));
+                    claimed = kept.map(|(from, to)| from..to).collect();
+                }
+                RecordOutcome::Lost => claimed.extend(end.lost_with_site.ranges()),
                 RecordOutcome::Unknown => claimed.extend(open.ranges()),
                 _ => {}
             }
@@ -80,6 +86,10 @@ impl Ledger {
             }
         }
         self.count_reads(&mut totals, model);
+        for (id, count) in end.sites.iter().flat_map(|sites| sites.unreachable_records()) {
+            let kind = if model.config().share_groups.contains_key(id) { "share group" } else { "group" };
+            totals.readers.entry(format!("{kind} {id}")).or_default().pending += count;
+        }
         totals
     }
 

@@ -6,7 +6,7 @@
 use broker::time::{Duration, Instant};
 use plan::trace::{TraceEvent, WorldEvent};
 use plan::{HostId, HostKind};
-use scenarios::model::{FaultAction, Milli};
+use scenarios::model::FaultAction;
 
 use super::{LogModel, Model, Step};
 use crate::Firing;
@@ -28,24 +28,25 @@ impl Model {
     pub(super) fn on_firing(&mut self, mut firing: Firing, step: &mut Step) {
         let clock =
             if let Some(FaultAction::Clock(clock)) = firing.action() { Some(clock.clone()) } else { None };
-        let is_jump =
-            clock.as_ref().is_some_and(|clock| clock.speed().is_none_or(|speed| speed == Milli::ONE));
+        let size = firing.planned.as_ref().and_then(|planned| self.config.plan.max_delay_of(planned));
         if firing.healed_at.is_some() {
             step.fault = self.faults.active.extract_if(.., |fault| fault.start == firing.start).next();
             if step.fault.as_ref().is_some_and(|fault| fault.size.is_none()) {
                 self.faults.changed_at = self.now;
             }
-        } else if !firing.kind.is_instant() && !is_jump {
+        } else if !firing.is_instant() {
             let others: Duration = self.faults.active.iter().filter_map(|fault| fault.size).sum();
-            let size = firing.planned.as_ref().and_then(|planned| self.config.plan.max_delay_of(planned));
             firing.size = size.filter(|size| others + *size <= self.config.harmless_delay);
             self.faults.max_delay = self.faults.max_delay.max(others + firing.size.unwrap_or_default());
             self.faults.active.push(firing.clone());
             step.fault = Some(firing.clone());
+        } else if size.is_some() {
+            firing.size = size;
+            step.fault = Some(firing.clone());
         }
         if let Some(clock) = clock {
             self.change_clocks(&firing, &clock);
-            if firing.targets.iter().any(|host| self.is_server(*host)) {
+            if size.is_none() && firing.targets.iter().any(|host| self.is_server(*host)) {
                 self.faults.changed_at = self.now;
             }
         }

@@ -21,6 +21,7 @@ fn output(arguments: &[&str]) -> String {
 #[test]
 fn a_mistake_is_reported_with_its_remedy() {
     for (keys, problem, remedy) in [
+        ("[[fault]]\nat = '5s'\nadmin.quota.consumer_byte_rate = 10", "is not simulated", "`client`"),
         ("releases = 0.1", "needs explicit acknowledgement", "share.acknowledgement.mode"),
         (
             "config.isolation.level = 'read_committed'",

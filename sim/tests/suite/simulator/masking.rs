@@ -120,6 +120,7 @@ impl Part<'_> {
             .replace("NAME", name)
             .replace("TOPIC", &topic.name)
             .replace("MORE_PARTITIONS", &(topic.partitions + 1).to_string())
+            .replace("FETCH_RATE", if plan.share_groups.is_empty() { "50" } else { "0" })
             .replace("MIN_ISR", config("min.insync.replicas", "1"))
             .replace("CLEANUP_POLICY", config("cleanup.policy", "delete"))
             .replace("RETENTION_MS", config("retention.ms", "604800000"));

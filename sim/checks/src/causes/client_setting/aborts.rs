@@ -222,6 +222,16 @@ impl Transaction {
             {
                 Some((deletion(&partition.topic), "fails with OUT_OF_ORDER_SEQUENCE_NUMBER"))
             }
+            EventData::Client(HistoryEvent::OutOfSequence { partition, identity, .. }) => {
+                let index = model.log_of(partition)?;
+                let log = model.log(index);
+                let mut discarded = log.forks.iter().flat_map(|fork| log.discarded_batches(fork));
+                let lost = discarded
+                    .find(|batch| (batch.producer_id, batch.producer_epoch) == (identity.0, identity.1))?;
+                let cause =
+                    taints.at(&Subject::Log(index), lost.base).map(|taint| Box::new(taint.cause.clone()));
+                Some((AbortReason::Error(cause), "fails with OUT_OF_ORDER_SEQUENCE_NUMBER"))
+            }
             EventData::Client(HistoryEvent::Failed { error, .. })
             | EventData::World(WorldEvent::ErrorReceived(CoordinatorError { error, .. }))
                 if *error == ErrorCode::InvalidProducerIdMapping && failure.is_none() =>

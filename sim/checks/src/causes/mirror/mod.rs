@@ -311,7 +311,8 @@ impl FlowCauses<'_> {
                 wait: self.wait_at(flow, history, loss.at),
             };
             self.add_at(cause, loss, |n, record| {
-                n >= position || sites.is_lost(to) && !record.copies.is_empty()
+                let was_copied = record.lost_copies.iter().any(|held| held.end > loss.at);
+                n >= position && !was_copied || sites.is_lost(to) && !record.copies.is_empty()
             });
         }
         let lacks_topics = history.copies.is_empty()

@@ -279,6 +279,9 @@ impl WaitingReader<'_> {
         if position.since > self.reader.started && position.progressed_at.is_none() {
             times.push(position.since + self.highest(&outline.metadata_ages));
         }
+        if position.progressed_at.is_none() {
+            times.extend(planned.group.as_ref().and_then(|id| model.share_retries_end(id)));
+        }
         times.into_iter().max()
     }
 

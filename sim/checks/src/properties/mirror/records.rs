@@ -228,7 +228,7 @@ impl SiteCheck for FailoverReadsAll {
     fn check(sites: &SiteModel, findings: &mut Findings) {
         findings.skip(
             sites.lost_readers() as u64,
-            "groups were lost with their site, and may have left records unconsumed",
+            "readers were lost with their site, and may have left records unconsumed",
         );
         if sites.failovers.is_empty() {
             return;

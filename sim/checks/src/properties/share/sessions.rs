@@ -106,12 +106,7 @@ impl Sessions {
         if fault > Instant::ZERO {
             since = since.max(fault + RECOVERY + session);
         }
-        // All subscribed partitions are initialized together, and the request is retried for a deleted one.
-        for topic in group.members.iter().flat_map(|member| &member.topics) {
-            if let Some((_, at)) = model.last_deletion(topic) {
-                since = since.max(at + RECOVERY);
-            }
-        }
+        since = since.max(model.share_retries_end(id).unwrap_or_default());
         let crash = self.crashes.get(id).and_then(|all| all.last()).map(|at| *at + session);
         let changes = coordinators
             .iter()

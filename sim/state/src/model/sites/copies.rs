@@ -9,6 +9,7 @@ use plan::history::Value;
 
 use super::flow::FlowPartition;
 use super::{Flow, LogKey, SiteModel};
+use crate::ranges::RangeSet;
 
 /// One record of a source partition, and what a flow has done with it.
 #[derive(Debug, Clone, Default)]
@@ -129,6 +130,22 @@ impl SiteModel {
         let originals = self.copied.iter().filter(|one| one.flow.is_none() && !self.is_lost(one.cluster));
         all.extend(originals.flat_map(|one| &one.records).filter(|one| one.is_durable).map(Record::value));
         all
+    }
+
+    /// Returns the ids of the records that a cluster had when its site was lost, and that no other site has.
+    pub fn lost_with_site(&self, cluster: usize) -> RangeSet {
+        let mut lost = RangeSet::default();
+        if !self.is_lost(cluster) {
+            return lost;
+        }
+        let survivors = self.survivors();
+        let own = self.copied.iter().filter(|copied| copied.cluster == cluster && copied.flow.is_none());
+        for record in own.flat_map(|copied| &copied.records) {
+            if record.is_durable && !survivors.contains(&record.value()) {
+                lost.insert(record.id as i64);
+            }
+        }
+        lost
     }
 
     /// Sets [`Record::survives_elsewhere`].

@@ -276,6 +276,25 @@ impl SiteModel {
         })
     }
 
+    /// Returns the groups that stayed when their producers moved, each with the number of records that it never got.
+    pub fn unreachable_records(&self) -> Vec<(&Arc<str>, u64)> {
+        let mut all = Vec::new();
+        if self.groups_at.is_some() || self.failovers.is_empty() {
+            return all;
+        }
+        for (id, group) in &self.groups {
+            let (delivered, mut count) = (group.delivered(..), 0);
+            for (_, input) in self.inputs_of(group) {
+                let due = input.records.iter().filter(|record| self.is_due(group, input, record));
+                count += due.filter(|record| !delivered.contains(&record.value())).count() as u64;
+            }
+            if count > 0 {
+                all.push((id, count));
+            }
+        }
+        all
+    }
+
     /// Returns whether a record or its copy is at or after the offset at which a group began on its last cluster.
     pub fn is_ahead_of(&self, id: &Arc<str>, input: &CopiedPartition, record: &Record) -> bool {
         let copy = input.target.zip(record.copies.last().copied());

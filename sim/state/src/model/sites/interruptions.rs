@@ -32,6 +32,8 @@ pub(super) enum Interruption {
     NoNode,
     /// A partition or a quorum that it needs is unavailable.
     Unavailable,
+    /// A quota has throttled one of its clients.
+    Throttled,
     /// This source task has failed.
     FailedTask(u32),
 }
@@ -169,6 +171,14 @@ impl Interruptions {
             .any(|(host, end)| Some(*host) == node && (time..time + self.margin).contains(end))
     }
 
+    /// Returns when a fault or the change of a process first interrupted the flow.
+    pub fn first_fault_at(&self) -> Option<Instant> {
+        let mut all = self.all.iter();
+        let (.., period) =
+            all.find(|(own, ..)| matches!(own, Interruption::Fault(..) | Interruption::Process(_)))?;
+        Some(period.start)
+    }
+
     /// Returns whether no node had started by this time.
     pub fn is_before_start(&self, time: Instant) -> bool {
         time <= self.all[0].2.end
@@ -188,11 +198,11 @@ fn recovery_from(kind: FaultType, action: Option<&FaultAction>) -> Option<Recove
     use FaultType::*;
     if let Some(FaultAction::Operate { operation, .. }) = action {
         return match operation {
-            Operation::Quota { .. } => Some(Recovery::Never),
             Operation::Alter { config, .. } if config.contains_key("min.insync.replicas") => {
                 Some(Recovery::Prompt)
             }
             Operation::Alter { .. }
+            | Operation::Quota { .. }
             | Operation::AddPartitions { .. }
             | Operation::DeleteRecords { .. }
             | Operation::ResetOffsets { .. } => None,
@@ -216,12 +226,19 @@ impl SiteModel {
             (EventData::World(WorldEvent::FaultFired { id, n, kind, targets, .. }), _) => {
                 self.on_fault(cluster, (id, *n, *kind), targets, event.at)
             }
-            _ if let Some(Firing { id, n, .. }) = self.models[cluster].firings.healed_by(event) => {
+            (EventData::World(_), _)
+                if let Some(Firing { id, n, .. }) = self.models[cluster].firings.healed_by(event) =>
+            {
                 for flow in &mut self.flows {
                     flow.interruptions.end(&Interruption::Fault(id.clone(), *n), event.at);
                 }
             }
             (EventData::World(data), Some(host)) => self.on_process_change(cluster, host, data, event.at),
+            (EventData::Node(Observation::QuotaChecked { client_id, throttle_time, .. }), _)
+                if !throttle_time.is_zero() =>
+            {
+                return self.on_throttled(client_id, event.at);
+            }
             (EventData::Node(Observation::LoadStarted { .. } | Observation::LoadEnded { .. }), _) => {}
             _ if step.is_new_metadata || step.fork.is_some() || step.started_serving.is_some() => {}
             _ => return,
@@ -240,6 +257,7 @@ impl SiteModel {
         let fault = plan.faults.iter().find(|fault| fault.id == id && fault.action.fault_type() == kind);
         let action = fault.map(|fault| &fault.action);
         let Some(recovery) = recovery_from(kind, action) else { return };
+        let is_instant = self.models[cluster].firings.0.last().is_some_and(Firing::is_instant);
         let has_server = targets.is_empty() || targets.iter().any(|host| plan.is_server(*host));
         for Flow { planned, interruptions, .. } in &mut self.flows {
             let is_own = |cluster| [planned.from, planned.to].contains(&cluster);
@@ -257,9 +275,21 @@ impl SiteModel {
                     interruptions.margin += delay * 2 * ROUND_TRIPS;
                 }
             } else {
-                let end =
-                    if kind.is_instant() && kind != FaultType::PartitionSites { now } else { Instant::NEVER };
+                let end = if is_instant && kind != FaultType::PartitionSites { now } else { Instant::NEVER };
                 interruptions.all.push((Interruption::Fault(id.to_owned(), n), recovery, now..end));
+            }
+        }
+    }
+
+    fn on_throttled(&mut self, client_id: &str, now: Instant) {
+        for Flow { planned, interruptions, .. } in &mut self.flows {
+            let config = planned.config.typed();
+            for name in planned.nodes.iter().map(|node| self.plans[0].host_name(*node)) {
+                if [name, &config.producer.client_id_of(name), &config.consumer.client_id_of(name)]
+                    .contains(&client_id)
+                {
+                    interruptions.begin(Interruption::Throttled, Recovery::Never, now);
+                }
             }
         }
     }

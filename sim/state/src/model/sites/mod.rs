@@ -181,7 +181,7 @@ impl SiteModel {
         self.lost.contains_key(&cluster)
     }
 
-    /// Returns the number of groups that were on a site when it was lost, and have not moved since.
+    /// Returns the number of groups and consumers that were on a site when it was lost, and have not moved since.
     pub fn lost_readers(&self) -> usize {
         let movable = if self.is_lost(self.groups_at.unwrap_or(0)) { self.groups.len() } else { 0 };
         let mut fixed = VecSet::new();
@@ -190,6 +190,8 @@ impl SiteModel {
             let own = plan.all_members().filter(|(_, host, _)| !self.members.contains_key(host));
             fixed.extend(own.map(|(group, ..)| (cluster, group)));
             fixed.extend(plan.applications.iter().map(|application| (cluster, &application.group)));
+            let consumers = plan.consumers.iter().filter(|consumer| !consumer.is_verifier);
+            fixed.extend(consumers.map(|consumer| (cluster, &plan.hosts[consumer.host.0 as usize].name)));
         }
         fixed.len() + movable
     }
