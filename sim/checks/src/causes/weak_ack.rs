@@ -141,6 +141,9 @@ impl Behaviour for Acks {
         source: "`acks`",
     }];
 
+    const LIMITS: &[&str] = &["**`acks=0`.** If a producer's records can exceed a limit of their topic, \
+        or lack the key that it needs, any of them may be lost."];
+
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         &[&[(Lost, LOST)]]

@@ -121,13 +121,22 @@ impl Ledger {
     /// Looks for the records without an offset in the final logs, and among the delivered records that were removed.
     pub(super) fn close_unplaced(&mut self, end: &EndOfRun, model: &Model) {
         let unplaced = std::mem::take(&mut self.unplaced);
-        let (mut found, mut above) = (Vec::new(), Vec::new());
+        let (mut found, mut above, mut kept) = (Vec::new(), Vec::new(), Vec::new());
         for (log, delivered) in &unplaced.delivered {
             let log = model.log(*log);
+            let leader = model.leader_of(log).and_then(|host| log.replica(host));
+            // The final logs end at the high watermark, which a new leader below `min.insync.replicas` cannot advance.
+            let unreadable = leader.map_or(0..0, |leader| leader.high_watermark..leader.chain.end());
             for (offset, ids) in delivered {
-                let split = ids.start.saturating_add(removed_end(log) - offset).clamp(ids.start, ids.end);
+                let id_at = |at: Offset| ids.start.saturating_add(at - offset).clamp(ids.start, ids.end);
+                let split = id_at(removed_end(log));
                 if !log.is_forked_at(*offset) {
                     found.push(ids.start..split);
+                }
+                for id in id_at(unreadable.start).max(split)..id_at(unreadable.end) {
+                    if !log.is_forked_at(offset + (id - ids.start)) {
+                        kept.push(id..id + 1);
+                    }
                 }
                 above.push(split..ids.end);
             }
@@ -136,6 +145,8 @@ impl Ledger {
         if unplaced.records.is_empty() {
             return;
         }
+        self.enter(RecordOutcome::InLog, kept.iter().cloned(), end.at);
+        found.extend(kept);
         found.extend(end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids));
         let (found, above) = (RangeSet::from_iter(found), RangeSet::from_iter(above));
         let is_uncertain = Vec::from_iter(
@@ -146,10 +157,17 @@ impl Ledger {
             // A producer drops the offset from the response of a topic that it knows to be deleted.
             let may_be_removed = log.is_some_and(|log| is_uncertain[log])
                 || records.acks != Acks::None && model.was_deleted(&records.partition);
+            // The log of a leader that stays down says nothing about the records that it has delivered.
+            let is_led = log
+                .and_then(|log| model.leader_of(model.log(log)))
+                .is_some_and(|host| model.is_running(host));
             for (from, to) in found.gaps(records.ids.start, records.ids.end) {
                 let absence = if may_be_removed && !above.contains(from) {
                     Absence::MayBeRemoved
-                } else if end.is_drained && end.logs.contains_key(&records.partition) {
+                } else if end.is_drained
+                    && end.logs.contains_key(&records.partition)
+                    && (is_led || !above.contains(from))
+                {
                     Absence::Lost
                 } else {
                     Absence::Unsettled

@@ -54,6 +54,8 @@ pub struct Topics {
     deleted: VecMap<String, (u64, Instant)>,
     /// The topics that a client has re-created, each with the time and the new id.
     auto_created: VecMap<String, (Instant, TopicId)>,
+    /// Whether the last created topic has no partition yet. The configs of its CreateTopics request come first.
+    is_creating: bool,
     /// The client and partition whose next polled records come from a different topic id than the client now
     /// knows, with that id.
     next_poll_topic: Option<(HostId, TopicPartition, TopicId)>,
@@ -176,6 +178,7 @@ impl Topics {
             MetadataEvent::TopicCreated { topic, topic_id } => {
                 self.first.entry(topic.clone()).or_insert(*topic_id);
                 self.newest.insert(topic.clone(), *topic_id);
+                self.is_creating = true;
                 let is_left_deleted = matches!(request(topic), Some((_, Operation::DeleteTopic { .. })));
                 match self.deleted.contains_key(topic)
                     && is_left_deleted
@@ -186,8 +189,12 @@ impl Topics {
                 }
                 None
             }
+            MetadataEvent::PartitionChanged { .. } => {
+                self.is_creating = false;
+                None
+            }
             // A topic that is created with configs comes from a retry of the scenario's own CreateTopics.
-            MetadataEvent::ConfigChanged { resource, .. } => {
+            MetadataEvent::ConfigChanged { resource, .. } if self.is_creating => {
                 let topic = resource.topic()?;
                 self.auto_created.retain(|own, (created, _)| own != topic || *created != at);
                 None

@@ -88,7 +88,11 @@ fn rejected(line: &str) -> Vec<&'static (&'static str, &'static str)> {
         word.strip_prefix(stem).is_some_and(|ending| ["", "s", "d", "ed"].contains(&ending))
     };
     let words = spaced.split(|letter: char| !letter.is_ascii_alphabetic());
-    words.filter_map(|word| REJECTED.iter().find(|(stem, _)| is_form_of(word, stem))).collect()
+    let mut found = Vec::new();
+    for word in words.filter(|word| !word.is_empty()) {
+        found.extend(REJECTED.iter().find(|(stem, _)| is_form_of(word, stem)));
+    }
+    found
 }
 
 /// Returns whether a line is part of a recorded run: the program of a finding, or the id of a fault in a

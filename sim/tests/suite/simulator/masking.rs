@@ -487,7 +487,11 @@ fn the_preludes_of_tiered_storage_have_their_effect() {
 #[test]
 #[ignore = "a campaign"]
 fn the_preludes_outside_the_sequence_have_their_effect() {
-    assert_preludes_explain("transactions/copy.toml", ALONE);
+    // The first run phase starts every client, so a member stays down only during or after a scenario.
+    assert_preludes_explain(
+        "transactions/copy.toml",
+        ALONE.iter().filter(|prelude| prelude.name != "member-stays-down"),
+    );
 }
 
 /// Asserts that the causes of each prelude explain something, before a scenario without its bug.
@@ -500,7 +504,11 @@ fn assert_preludes_explain(file: &str, preludes: impl IntoIterator<Item = &'stat
         assert_eq!(violations(&outcome), [""; 0], "{name}");
         let explained =
             Vec::from_iter(outcome.check_results.findings.iter().flat_map(|one| one.causes.iter()));
-        assert!(causes.iter().all(|(cause, _)| explained.contains(&cause)), "{name}: {explained:?}");
+        assert!(
+            causes.iter().all(|(cause, _)| explained.contains(&cause)),
+            "{name}: {explained:?}, not fired: {:?}",
+            outcome.unfired
+        );
     }
 }
 

@@ -69,12 +69,17 @@ impl Generations {
         use ErrorCode::*;
         let (name, group) =
             model.config().groups.iter().find(|(_, group)| group.exit_on_failed_commit.contains(&host))?;
+        let has_lost_state = model.offsets_log(name).is_some_and(|log| !model.log(log).forks.is_empty());
         match error {
             Code(code) if model.client(host).was_injected(code, received_since) => {
                 Some(CommitFailure::Injected)
             }
             Code(UnknownTopicOrPartition) if has_deleted_topic(group, model) => {
                 Some(CommitFailure::TopicDeleted)
+            }
+            // The group's generation has ended with the loss of its records.
+            Code(GroupIdNotFound) if has_lost_state && self.has_ended(host, name, group, model) => {
+                Some(CommitFailure::Rebalance)
             }
             Code(RebalanceInProgress | IllegalGeneration | UnknownMemberId | FencedInstanceId)
             | CommitFailed

@@ -8,7 +8,6 @@ use std::collections::VecDeque;
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use broker::trace::Observation;
 use plan::HostId;
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::EventData;
@@ -42,8 +41,6 @@ pub struct UnansweredWrites {
     /// For each producer, the time until which it may write to a connection that a broker has closed. A broker does
     /// that in place of an error response (`KafkaApis.handleProduceRequest`).
     disconnected_until: VecMap<HostId, Instant>,
-    /// When a broker last rejected a batch for the topic of each producer that can exceed one of its limits.
-    rejected_at: VecMap<HostId, Instant>,
 }
 
 fn permit_loss(value: Value, event: u64, taints: &mut Taints) {
@@ -72,14 +69,6 @@ impl UnansweredWrites {
             {
                 for record in records {
                     self.on_delivery(partition, *record, model, taints);
-                }
-            }
-            (EventData::Node(Observation::ProduceRejected { log, .. }), _) => {
-                for producer in model.config().producers.iter().filter(|producer| producer.acks == Acks::None)
-                {
-                    if producer.topic == *log.partition.topic && can_be_rejected(producer, model) {
-                        self.rejected_at.insert(producer.host, event.at);
-                    }
                 }
             }
             _ => {}
@@ -115,12 +104,15 @@ impl UnansweredWrites {
         if log.is_deleted || log.last_takeover_event == 0 || !model.is_running(model.leader_of(log)?) {
             return None;
         }
+        if model.config().producers.iter().any(|own| own.host == *host && can_be_rejected(own, model)) {
+            return None;
+        }
         let mut since = model.fault_free_since(&[*host])?;
-        if log.newest_epoch > 0 || model.was_deleted(partition) {
+        // In ZooKeeper mode, the first leader rejects writes until UpdateMetadata has followed LeaderAndIsr.
+        if log.newest_epoch > 0 || model.was_deleted(partition) || model.uses_zookeeper() {
             since = since.max(log.changed_at);
         }
-        let others = [model.client(*host).stopped_at, self.rejected_at.get(host).copied()];
-        Some(others.into_iter().flatten().fold(since, Instant::max))
+        Some(since.max(model.client(*host).stopped_at.unwrap_or_default()))
     }
 
     fn on_write(

@@ -127,7 +127,7 @@ impl TopicCopy<'_> {
         )
     }
 
-    /// Returns the first partition of the copy that the source never had, and that nobody else can have created.
+    /// Returns the first partition of the copy that the source never had, and that no other client can have created.
     fn excess_partition(&self) -> Option<Anomaly> {
         let (sites, planned) = (self.sites, &self.flow.planned);
         let plan = &sites.plans[planned.to];

@@ -91,7 +91,7 @@ pub const SEQUENCE: &[Prelude] = &[
 /// The preludes that run only alone.
 pub const ALONE: &[Prelude] = &[
     of("reset-to-latest", 6, &[(ClientSetting, 3)], Needs::Coordinator),
-    of("reset-to-earliest", 12, &[(ClientSetting, 4)], Needs::Coordinator),
+    of("reset-to-earliest", 20, &[(ClientSetting, 4)], Needs::Coordinator),
     of("aborted-read", 5, &[(ClientSetting, 5)], Needs::Coordinator),
     of("stream-reads-again", 22, &[(ClientSetting, 6)], Needs::Coordinator),
     of("false-duplicate", 5, &[(SendFailed, 1)], Needs::Topic),
