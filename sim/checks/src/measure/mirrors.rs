@@ -75,8 +75,10 @@ fn longest(mut times: impl Iterator<Item = Option<u64>>) -> Option<u64> {
 fn write_interruptions(sites: &SiteModel, index: usize, to: usize) -> Vec<Option<u64>> {
     let failover = &sites.failovers[index];
     let Some(started) = failover.producers_started else { return Vec::new() };
-    let next =
-        sites.failovers[index + 1..].iter().find_map(|one| one.producers_started).unwrap_or(Instant::NEVER);
+    let next = sites.failovers[index + 1..]
+        .iter()
+        .find_map(|later| later.producers_started)
+        .unwrap_or(Instant::NEVER);
     let times =
         sites.plans[to].moved_clients.iter().filter_map(|host| sites.producers.get(host)).map(|producer| {
             let first = producer.resumptions.iter().find(|at| (started..next).contains(at))?;

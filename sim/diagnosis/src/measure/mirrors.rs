@@ -16,12 +16,12 @@ use state::sites::{CopiedPartition, Flow, Record, SiteFailover, SiteModel};
 pub fn add_details(sites: &SiteModel, measured: &mut Mirroring) {
     let lost = sites.lost.iter().map(|(cluster, loss)| {
         let is_only = |one: &CopiedPartition| one.flow == sites.flows_of(one.cluster, &one.partition).next();
-        let own = durable(sites, |one| one.cluster == *cluster && is_only(one));
+        let own = durable(sites, |partition| partition.cluster == *cluster && is_only(partition));
         let copied = sites.copied_by(|flow| {
             flow.planned.from == *cluster
                 && sites.lost.get(&flow.planned.to).is_none_or(|other| other.at > loss.at)
         });
-        let recovery_point = lag(own.filter(|one| !copied.contains(&one.value())), loss.at);
+        let recovery_point = lag(own.filter(|record| !copied.contains(&record.value())), loss.at);
         m::LostSite { cluster: sites.name(*cluster).to_owned(), t_us: loss.at.0, recovery_point }
     });
     measured.lost_sites = lost.collect();

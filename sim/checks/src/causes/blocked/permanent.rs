@@ -28,7 +28,7 @@ pub fn missing_internal_topic(scope: Scope, model: &Model) -> Option<Taint> {
 
 fn quorum(model: &Model) -> Option<Taint> {
     let quorum = model.lost_quorum()?;
-    let is_member = |host| quorum.hosts(model.config().kinds()).any(|one| one == host);
+    let is_member = |host| quorum.hosts(model.config().kinds()).any(|member| member == host);
     taint(HostLoss::Outage(PermanentOutage::NoQuorum(quorum)), Subject::Quorum.whole(), is_member, model)
 }
 

@@ -275,7 +275,7 @@ impl Check for CompactionLag {
         let began = log.compacted.active_passes.get(&host).map_or(event.at, |pass| pass.began);
         let lag_ms = model
             .topic_configs_on(host, &log.id.partition.topic, began)
-            .map(|one| one.min_compaction_lag_ms)
+            .map(|config| config.min_compaction_lag_ms)
             .min();
         let Some((lag_ms, replica)) = lag_ms.filter(|ms| *ms > 0).zip(log.replica(host)) else { return };
         for (record, _) in &step.removed {

@@ -236,7 +236,8 @@ mod tests {
     #[test]
     fn failed_sends_are_counted_with_their_error_and_the_limit_that_was_reached() {
         let config = short_timeout_config().with_setting("cleanup.policy", "compact");
-        let mut trace = TraceBuilder::started(config.with_producer(|one| one.limits.has_keys = false));
+        let mut trace =
+            TraceBuilder::started(config.with_producer(|producer| producer.limits.has_keys = false));
         trace.send(values(1..9)).ack(0, values(1..3)).wait(5_000);
         trace.fail(ClientError::Timeout, values(3..5)).fail(ClientError::Timeout, values(5..7));
         trace.fail(ErrorCode::InvalidRecord.into(), values(7..9));
