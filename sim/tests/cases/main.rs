@@ -80,7 +80,7 @@ impl Case {
         cases
     }
 
-    /// Returns whether this is a case or a museum bug. The other shipped scenarios run with `--ignored`, as in `.ci/run`.
+    /// Returns whether this is a case or a museum bug. The other shipped scenarios run with `--ignored`.
     fn is_run_by_default(&self) -> bool {
         let Some(shipped) = self.name.strip_prefix("scenarios/") else { return true };
         shipped.starts_with("museum/") && self.variant.is_none()

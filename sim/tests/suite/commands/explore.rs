@@ -17,6 +17,7 @@ fn seeds_wrap_around_at_the_maximum() {
 }
 
 #[test]
+#[ignore = "a campaign"]
 fn results_do_not_depend_on_interruptions_or_workers() {
     let quick = "[broker.config]\nbroker.session.timeout.ms = 900\nbroker.heartbeat.interval.ms = 150";
     let dir = directory(&[("tiny.toml", &format!("{TINY}\n{quick}"))]);

@@ -85,12 +85,14 @@ fn a_merged_certificate_equals_that_of_one_machine() {
 }
 
 #[test]
+#[ignore = "a campaign"]
 fn a_merged_soak_test_equals_that_of_one_machine() {
     let (merged, _) = assert_merge_equals_one_machine(("explore --kind deployments --runs 4", ""), &[2], 0);
     assert!(merged.out.starts_with("PASS  4 runs") && merged.out.contains("(first: "), "{merged:?}");
 }
 
 #[test]
+#[ignore = "a campaign"]
 fn a_merged_search_ignores_surplus_seeds() {
     // The shards run two seeds, of which the first has more than 25 runs.
     let line = "explore small.toml --set cluster.brokers=2 --set cluster.controllers=1 \

@@ -107,6 +107,10 @@ fn is_exempt(path: &Path, line: &str) -> bool {
 fn code_output_and_documentation_use_no_rejected_word() {
     let mut found = Vec::new();
     for (path, text) in files(&["rs", "md", "snap", "txt", "toml", "sh"]) {
+        let lowercase = text.to_lowercase();
+        if REJECTED.iter().all(|(stem, _)| !lowercase.contains(stem)) {
+            continue;
+        }
         for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !is_exempt(&path, line)) {
             let place = |(word, instead): &(&str, &str)| {
                 format!("{}:{number}: `{word}`, expected {instead}", path.display())

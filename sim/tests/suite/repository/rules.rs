@@ -17,7 +17,10 @@ fn rules(text: &str) -> BTreeSet<&str> {
         let number = FAMILIES.iter().chain(&["L-G"]).find_map(|family| word.strip_prefix(family));
         number.is_some_and(|number| !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit()))
     };
-    words.filter(is_rule).collect()
+    words
+        .filter(|word| word.len() > 2 && word.as_bytes()[word.len() - 1].is_ascii_digit())
+        .filter(is_rule)
+        .collect()
 }
 
 fn read(directory: &Path, text: &mut String) {

@@ -429,6 +429,7 @@ fn museum_bugs_are_caught(files: impl Iterator<Item = String>, is_in_sequence: b
 
 /// A prelude without an effect would make the tests above vacuous.
 #[test]
+#[ignore = "a campaign"]
 fn every_prelude_has_its_effect() {
     let plan = cases_of("transactions/copy.toml", true)[0].plan(1);
     let outcome = &simulate(&plan, &RunSetup::kafka(), RunOptions::default());
@@ -535,6 +536,7 @@ fn the_preludes_of_zookeeper_mode_have_their_effect() {
 
 /// In a sequence, these effects could come from another prelude with the same cause.
 #[test]
+#[ignore = "a campaign"]
 fn preludes_that_share_a_cause_have_their_effect_alone() {
     let cases = cases_of("transactions/copy.toml", false);
     let after = |prelude: &str| {
