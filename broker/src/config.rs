@@ -97,6 +97,8 @@ pub struct NodeConfig {
     pub data: Option<DataVolumes>,
     /// The known Kafka bugs that are injected into this node.
     pub defects: DefectSet,
+    /// How far the wall clock has been set back when the node boots.
+    pub wall_clock_lag: Duration,
 }
 
 impl NodeConfig {

@@ -36,6 +36,7 @@ pub fn node_config(node_id: NodeId) -> NodeConfig {
         delays: Default::default(),
         data: None,
         defects: DefectSet::none(),
+        wall_clock_lag: Default::default(),
     }
 }
 

@@ -347,6 +347,11 @@ impl PartitionLog {
             base_offset: self.log_end_offset(),
             previous: before.map(|segment| segment.name.generation),
         };
+        if name.path(&self.dir) == self.active().path {
+            // The empty file is the new segment. After a restart it counts as the continuation of a truncated one.
+            self.active_mut().continued_bytes = 0;
+            return Ok(());
+        }
         let segment = Segment::create(&self.dir, name, self.sync.next_write(), disk)?;
         self.sync.note_directory_change();
         self.generation = name.generation;
@@ -473,6 +478,17 @@ mod tests {
         }
         let bases: Vec<_> = log.log.segments.iter().map(|segment| segment.base_offset).collect();
         assert_eq!(bases, [0, 2]);
+    }
+
+    #[test]
+    fn rolling_an_empty_segment_keeps_its_file() {
+        let mut log = Fixture::new(LogSettings::default());
+        log.append(batch(1, 1), 0).unwrap();
+        for _ in 0..2 {
+            log.log.roll(&mut log.disk).unwrap();
+        }
+        assert!(log.disk.read_file(&log.log.active().path).unwrap().is_some());
+        log.append(batch(1, 1), 0).unwrap();
     }
 
     #[test]

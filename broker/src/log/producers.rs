@@ -94,11 +94,6 @@ impl ProducerStates {
         self.by_id.iter().map(|(id, state)| (*id, state))
     }
 
-    /// Returns whether the batch duplicates one of its producer's last batches in the same epoch (IDM-1).
-    pub fn is_duplicate(&self, header: &BatchHeader) -> bool {
-        self.by_id.get(&header.producer_id).is_some_and(|state| state.find_duplicate(header).is_some())
-    }
-
     /// Validates a client's batch before it is appended: first for a duplicate (IDM-1), then the producer
     /// epoch, then the sequence number (IDM-2).
     ///

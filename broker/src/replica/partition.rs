@@ -210,7 +210,11 @@ impl Partition {
         if self.is_outdated(registration, rules) {
             return Ok(());
         }
-        if registration.partition_epoch == self.partition_epoch && !is_new_epoch {
+        // In ZooKeeper, an assignment changes without a new partition epoch.
+        if registration.partition_epoch == self.partition_epoch
+            && !is_new_epoch
+            && registration.replicas == self.replicas
+        {
             return Ok(());
         }
         self.apply_registration(registration);

@@ -82,7 +82,7 @@ impl Partitions {
             },
             broker_epoch: -1,
             is_stopping: false,
-            wall_clock_lag: Duration::ZERO,
+            wall_clock_lag: config.wall_clock_lag,
         }
     }
 

@@ -27,7 +27,7 @@ struct NodeMachine(Node);
 
 impl Program for NodeProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
-        let mut config = self.config.clone();
+        let mut config = NodeConfig { wall_clock_lag: boot.wall_clock_lag, ..self.config.clone() };
         match self.mode {
             NodeMode::ZooKeeper => config.voters.clear(),
             NodeMode::Migrating => {}
@@ -125,6 +125,7 @@ pub fn node_program(
             delays: Timing::of(plan.machine).node,
             data,
             defects: plan.defect_set(),
+            wall_clock_lag: Default::default(),
         },
     }))
 }

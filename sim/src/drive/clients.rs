@@ -188,8 +188,14 @@ impl Client {
                 self.boots,
                 context.cluster.plan.seed.derive(&format!("node/{}/{}", self.host.0, self.boots)),
             );
-            self.machine =
-                Some(self.program.boot(Boot { now, disk: &mut disk, seed, incarnation, out: &mut out })?);
+            self.machine = Some(self.program.boot(Boot {
+                wall_clock_lag: Default::default(),
+                now,
+                disk: &mut disk,
+                seed,
+                incarnation,
+                out: &mut out,
+            })?);
             (self.boots, self.is_stopping) = (incarnation + 1, false);
             self.inputs.clear();
             self.apply_effects(number, &mut out, context);

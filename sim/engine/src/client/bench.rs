@@ -30,6 +30,7 @@ struct NodeMachine(Node);
 impl Program for NodeProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let config = NodeConfig {
+            wall_clock_lag: boot.wall_clock_lag,
             delays: Default::default(),
             data: None,
             security: None,
@@ -110,6 +111,7 @@ impl Bench {
     pub fn boot(&mut self, i: usize) {
         let (slot, mut out) = (&mut self.slots[i], Outputs::default());
         let boot = Boot {
+            wall_clock_lag: Default::default(),
             now: self.now,
             disk: &mut slot.disk,
             seed: i as u64 * 100 + u64::from(slot.boots),

@@ -47,9 +47,10 @@ fn boot(sim: &mut Sim, host: u32) -> Option<StopKind> {
     let incarnation = slot.incarnation;
     let seed = core.seed.derive(&format!("node/{host}/{incarnation}"));
     let (program, disk, now) = (&slot.program, &mut slot.disk, slot.clock.read(core.now));
-    match catch_panic(|| program.boot(Boot { now, disk, seed, incarnation, out })) {
+    let wall_clock_lag = slot.clock.wall_clock_lag;
+    match catch_panic(|| program.boot(Boot { now, wall_clock_lag, disk, seed, incarnation, out })) {
         Ok(Ok(mut machine)) => {
-            machine.set_wall_clock_lag(slot.clock.wall_clock_lag);
+            machine.set_wall_clock_lag(wall_clock_lag);
             slot.machine = Some(machine);
             None
         }

@@ -495,8 +495,16 @@ mod tests {
     fn boot_at(load: &ProduceLoad, is_topic_known: bool) -> FakeCluster<OnHost> {
         let (mut disk, mut out) = (MemoryDisk::new(), Outputs::default());
         let now = Instant(1_000_000);
-        let machine =
-            load.boot(Boot { now, disk: &mut disk, seed: 9, incarnation: 1, out: &mut out }).unwrap();
+        let machine = load
+            .boot(Boot {
+                wall_clock_lag: Default::default(),
+                now,
+                disk: &mut disk,
+                seed: 9,
+                incarnation: 1,
+                out: &mut out,
+            })
+            .unwrap();
         let mut cluster = FakeCluster::unstarted(OnHost(machine));
         cluster.is_topic_known = is_topic_known;
         cluster.apply_outputs(out);

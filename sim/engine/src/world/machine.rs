@@ -56,6 +56,8 @@ pub trait Machine: Send {
 pub struct Boot<'a> {
     /// The current time on the machine's own clock.
     pub now: Instant,
+    /// How far its wall clock has been set back.
+    pub wall_clock_lag: Duration,
     /// The machine's disk as the last incarnation left it, minus anything lost in a power loss.
     pub disk: &'a mut dyn Disk,
     /// The machine's seed, different for each incarnation.

@@ -61,7 +61,7 @@ impl StreamInstance {
         application: Arc<Application>,
         specs: Vec<ThreadSpec>,
         global_thread: Option<HostId>,
-        Boot { now, disk, seed, out, incarnation }: Boot<'_>,
+        Boot { now, disk, seed, out, incarnation, .. }: Boot<'_>,
     ) -> StreamInstance {
         let (mut global_stores, name) =
             (GlobalStores::new(), format!("{}-global", specs[0].member.client_id));
