@@ -85,7 +85,7 @@ pub struct Group {
     /// name or by the exception of a Java client that did not send them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_commits: BTreeMap<String, u64>,
-    /// The number of acknowledged records that the group never received.
+    /// The number of records that the group has left out between its start and the last one that it has processed.
     pub lost: u64,
     /// Whether the group commits its offsets in the transactions that hold its results.
     #[serde(default)]

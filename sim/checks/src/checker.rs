@@ -346,7 +346,7 @@ impl Checker {
             )
         });
         let mut findings = Vec::from_iter(findings);
-        crate::tolerated::list_deletions_once(&mut findings);
+        crate::tolerated::list_deletions_once(&mut findings, &self.model);
         CheckResults {
             findings,
             coverage: self.coverage.clone(),

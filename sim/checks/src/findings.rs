@@ -107,6 +107,8 @@ pub struct PermittedLoss {
     pub offsets: (Offset, Offset),
     /// Number of records concerned.
     pub records: u64,
+    /// If they are lost through a deletion: the log, the offsets and the number of records of each part.
+    pub deleted: Vec<(usize, Range<Offset>, u64)>,
     /// The event at which the check detected the anomaly.
     pub event: u64,
     /// The simulated time at which the anomaly was detected.

@@ -20,7 +20,7 @@
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations and permitted losses |
 //! | `measure/` | [`Measurements`]: availability, and the progress of readers |
-//! | `fixture.rs` | `TraceBuilder`: hand-written traces for tests |
+//! | `fixture/` | `TraceBuilder`: hand-written traces for tests |
 //!
 //! # Example
 //!

@@ -2,17 +2,18 @@
 
 use std::ops::Range;
 
-use broker::collections::{VecSet, sort_by_key};
+use broker::collections::{VecMap, VecSet, sort_by_key};
 use broker::ids::TopicPartition;
 use plan::trace::TraceEvent;
 use reports::model::{Anomaly as Harm, CauseKind};
+use state::ranges::RangeSet;
 use state::{ContributingEvent, EvidenceStep, Model};
 
 use crate::anomaly::{Anomaly, RecordCount};
 use crate::causes::mirror::MirrorCause;
 use crate::causes::{Cause, ExplainedPart, Taints};
 use crate::findings::inclusive;
-use crate::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
+use crate::{Finding, Findings, Level, PermittedLoss, Violation, WHOLE_TOPIC};
 
 /// Beyond this many entries, a permitted loss is added to one with the same reason in another partition.
 const MAX_LISTED_LOSSES: usize = 256;
@@ -84,7 +85,13 @@ impl ExplainedAnomalies {
         let is_owner =
             |id: &&str| anomaly.is_about_stored_offset || model.config().share_groups.contains_key(*id);
         let owner = anomaly.group.as_deref().filter(is_owner);
+        let mut deleted = Vec::new();
+        if let (Harm::Lost, true, Some(log), Some(offsets)) = (harm, is_deletion(cause), anomaly.log, offsets)
+        {
+            deleted.push((log, offsets.clone(), records));
+        }
         self.merge_loss(PermittedLoss {
+            deleted,
             is_written_by_mirror: false,
             anomaly: harm,
             cause: cause.clone(),
@@ -122,19 +129,44 @@ impl ExplainedAnomalies {
         if let Some(known) = same.map(|index| &mut self.permitted[index]) {
             known.offsets = (known.offsets.0.min(loss.offsets.0), known.offsets.1.max(loss.offsets.1));
             known.records += loss.records;
+            known.deleted.extend(loss.deleted);
             (known.event, known.at) = (loss.event, loss.at);
         } else if let Some(known) = self.permitted.iter_mut().find(|known| is_full && has_same_reason(known))
         {
             known.records += loss.records;
+            known.deleted.extend(loss.deleted);
         } else {
             self.permitted.push(loss);
         }
     }
 }
 
+fn is_deletion(cause: &Cause) -> bool {
+    matches!(cause.kind(), CauseKind::DeletedByRequest | CauseKind::Retention)
+}
+
+/// Leaves each deleted record in only one loss, however many readers and flows have missed it.
+pub(crate) fn list_deletions_once(findings: &mut [Finding], model: &Model) {
+    let mut listed = VecMap::<usize, RangeSet>::new();
+    for finding in findings.iter_mut().filter(|finding| finding.level == Level::Error) {
+        for loss in &mut finding.permitted {
+            for (log, offsets, records) in &loss.deleted {
+                let listed = listed.entry(*log).or_default();
+                let shared = listed.overlaps(offsets.start, offsets.end).into_iter();
+                let count: u64 =
+                    shared.map(|(from, to)| model.log(*log).readable_between(from, to, false)).sum();
+                loss.records -= count.min(*records);
+                listed.insert_range(offsets.start, offsets.end);
+            }
+        }
+        finding.permitted.retain(|loss| loss.records > 0 || loss.deleted.is_empty());
+    }
+    remove_uncopied(findings);
+}
+
 /// Removes the records that the first cluster deleted before they were copied from its own losses, so that the totals
 /// count them once.
-pub(crate) fn list_deletions_once(findings: &mut [Finding]) {
+fn remove_uncopied(findings: &mut [Finding]) {
     let is_uncopied = |loss: &&PermittedLoss| {
         loss.cause == Cause::Mirror(MirrorCause::SourceDeleted) && loss.cluster.is_none()
     };
@@ -142,9 +174,11 @@ pub(crate) fn list_deletions_once(findings: &mut [Finding]) {
         Vec::from_iter(findings.iter().flat_map(|one| &one.permitted).filter(is_uncopied).cloned())
     {
         let has_others = |own: &mut PermittedLoss| {
-            let is_deletion = matches!(own.cause.kind(), CauseKind::DeletedByRequest | CauseKind::Retention);
             let shared = own.offsets.1.min(uncopied.offsets.1) + 1 - own.offsets.0.max(uncopied.offsets.0);
-            if !is_deletion || own.anomaly != Harm::Lost || own.partition != uncopied.partition || shared <= 0
+            if !is_deletion(&own.cause)
+                || own.anomaly != Harm::Lost
+                || own.partition != uncopied.partition
+                || shared <= 0
             {
                 return true;
             }

@@ -74,7 +74,7 @@ impl MeterObserver for Diagnoser {
         self.partition_waits.observe(observed);
         self.host_failures.observe(observed);
         if let Some((log, Some(from))) = changed_log(observed) {
-            self.groups.on_records_lost(&model.log(log).id.partition, from);
+            self.groups.on_records_lost(&model.key_of(&model.log(log).id.partition), from);
             self.wait_reasons.on_records_lost(log, from);
         }
     }

@@ -8,6 +8,9 @@ use crate::{Plan, PlannedFault, usual_range};
 /// The most delayed messages that one timeout has to cover: a connection, a request and its replication. Source: ours.
 const MESSAGES_PER_TIMEOUT: u32 = 8;
 
+/// The same for the timeouts of the KRaft quorum, whose responses wait for no other host. Source: ours.
+const MESSAGES_PER_QUORUM_TIMEOUT: u32 = 4;
+
 /// The most syncs, and the most appends, for which one request waits. Source: ours.
 const DISK_OPERATIONS: (u64, u64) = (4, 50);
 
@@ -47,10 +50,11 @@ impl Plan {
     pub fn harmless_delay(&self) -> Duration {
         let (broker, controller) = (self.first_broker_config(), self.first_controller_config());
         let session = self.broker_session_timeout();
+        let quorum = controller
+            .quorum_election_timeout
+            .min(controller.quorum_request_timeout / 2)
+            .min(controller.quorum_fetch_timeout / 2);
         let mut margins = vec![
-            controller.quorum_request_timeout,
-            controller.quorum_election_timeout,
-            controller.quorum_fetch_timeout / 2,
             broker.replica_lag_time_max.saturating_sub(broker.replica_fetch_wait_max * 2),
             if self.is_zookeeper_mode() {
                 session / 3
@@ -71,6 +75,7 @@ impl Plan {
             margins.push(consumer.session_timeout.saturating_sub(consumer.heartbeat_interval));
         }
         (margins.into_iter().min().unwrap_or_default() / MESSAGES_PER_TIMEOUT)
+            .min(quorum / MESSAGES_PER_QUORUM_TIMEOUT)
             .saturating_sub(self.max_latency())
     }
 

@@ -167,6 +167,10 @@ impl Recorder {
         let event = TraceEvent { event: self.fingerprint.event(at, host, &data), at, host, data };
         self.line(event.event, at, host, || format!("{:?}", event.data));
         self.stats.observe(&self.plan, &event);
+        // The ledger needs the outcome of every record, also of those in the buffers of a lost site.
+        if matches!(event.data, EventData::World(WorldEvent::BufferLost { .. })) {
+            self.checker.observe(&event);
+        }
         if self.options.trace_until >= Some(event.event) {
             self.trace.push(event);
         }

@@ -222,7 +222,6 @@ impl RunStats {
             | HistoryEvent::Retried { .. }
             | HistoryEvent::EndOffset { .. }
             | HistoryEvent::TopicFound { .. }
-            | HistoryEvent::FromOtherTopic { .. }
             | HistoryEvent::TopicReplaced { .. }
             | HistoryEvent::SentAgain { .. }
             | HistoryEvent::Processed { .. }

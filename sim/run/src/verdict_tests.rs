@@ -28,6 +28,7 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
     let (event, at, partition) = (1, Instant::ZERO, TopicPartition::new("orders", 0));
     let (reason, responsible) = ("acks=1".to_owned(), Vec::new());
     let loss = PermittedLoss {
+        deleted: Vec::new(),
         is_written_by_mirror: false,
         cluster: None,
         anomaly: Anomaly::Lost,

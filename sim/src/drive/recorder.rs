@@ -120,7 +120,7 @@ impl<'a> Recorder<'a> {
             HistoryEvent::TransactionEnded { is_committed } => {
                 self.end_transaction(&process_name, is_committed)
             }
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 let records: Vec<_> =
                     records.into_iter().map(|(offset, value)| (offset, name(value))).collect();
                 self.record_consumer_op(

@@ -242,7 +242,7 @@ impl Recorder {
                     acked.set(acked.last().max(base + count), || at);
                 }
             }
-            HistoryEvent::Polled { partition, records }
+            HistoryEvent::Polled { partition, records, .. }
             | HistoryEvent::Share(ShareMemberEvent::Polled { log: LogId { partition, .. }, records }) => {
                 let at = self.timeline.record(event.event, event.at.0);
                 self.machines[host.0 as usize].read.add(records.len() as i64, || at);

@@ -482,7 +482,7 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
         HistoryEvent::Refused { topic, value, error, setting, .. } => {
             (Info, format!("{topic} send() rejected {}: {error} ({setting})", records(plan, &[*value])))
         }
-        HistoryEvent::Polled { partition, records } => {
+        HistoryEvent::Polled { partition, records, .. } => {
             let first = records.first().map_or(0, |(offset, _)| *offset);
             let values: Vec<Value> = records.iter().map(|(_, value)| *value).collect();
             (Debug, format!("{partition} consumes {} from offset {first}", self::records(plan, &values)))
@@ -506,9 +506,6 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
         }
         HistoryEvent::TopicFound { topic, topic_id } => {
             (Debug, format!("discovers topic {topic} ({topic_id})"))
-        }
-        HistoryEvent::FromOtherTopic { partition, .. } => {
-            (Info, format!("delivers records of {partition} fetched from a deleted topic of that name"))
         }
         HistoryEvent::TopicReplaced { topic, topic_id } => {
             (Info, format!("detects that topic {topic} was re-created ({topic_id})"))
@@ -597,6 +594,7 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
         HistoryEvent::Stream(event) => (Info, event.to_string()),
         HistoryEvent::Share(
             event @ (ShareMemberEvent::Polled { .. }
+            | ShareMemberEvent::Acknowledged { .. }
             | ShareMemberEvent::Processed { outcome: Outcome::Accepted, .. }),
         ) => (Debug, describe_share_member(event)),
         HistoryEvent::Share(event) => (Info, describe_share_member(event)),

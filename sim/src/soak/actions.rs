@@ -165,7 +165,7 @@ impl FaultGenerator<'_> {
 
     pub fn degrade_links(&mut self) -> FaultAction {
         let (delay, loss, bandwidth) = self.rng.pick(&[
-            (Some(Distribution::constant(Micros::from_millis(100))), Ppm(0), None),
+            (Some(Distribution::constant(Micros::from_millis(200))), Ppm(0), None),
             (Some(Distribution::Exponential { mean: Micros::from_millis(300) }), Ppm(0), None),
             (None, Ppm(100_000), None),
             (None, Ppm(0), Some(1_000_000)),

@@ -123,7 +123,7 @@ impl PullTracker {
             HistoryEvent::Positioned { partition, offset, .. } => {
                 _ = thread.positions.insert(partition.clone(), *offset)
             }
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 thread.positions.extend(records.last().map(|(offset, _)| (partition.clone(), offset + 1)))
             }
             HistoryEvent::OffsetsCommitted { offsets, .. } => self.on_commit(host, offsets, name, spec),

@@ -432,7 +432,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<producer::RejectionsLegal>(
         "rejections-legal",
         CheckKind::State,
-        "a broker rejects a batch only if the condition for the returned error holds",
+        "a broker rejects a batch beyond the limits of its topic, and only if the condition for the returned error holds",
         "REP-10; KIP-937",
         &[Fault, Heal, Restart, Change],
         always,

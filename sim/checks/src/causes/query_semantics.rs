@@ -24,7 +24,8 @@ impl Behaviour for QueryRule {
         "A cause that touches one record behind a stream result explains any value of that result, except \
         a count above the number of deliveries. All keys count as behind an aggregation of joined tables, all keys within \
         the window as behind a stream-stream join, and all records as behind a stream with a `TIMESTAMP` column. Of a \
-        result with uncommitted input, only the count is compared.",
+        result with uncommitted input, only the count is compared. A stream record may be joined with any version of a \
+        table's row, so timestamp synchronization (KIP-695) is not checked.",
     ];
 
     fn explains(&self) -> Explains {

@@ -26,7 +26,7 @@ impl Detector for Streams {
         let EventData::Client(data) = &event.data else { return };
         let Some((name, spec)) = model.config().stream_of(event) else { return };
         let taint = match data {
-            HistoryEvent::Polled { partition, records } if !spec.is_exactly_once => {
+            HistoryEvent::Polled { partition, records, .. } if !spec.is_exactly_once => {
                 read_again(name, partition, records, observed)
             }
             HistoryEvent::Positioned { partition, offset, reason: Reset | TruncationDetected } => {

@@ -111,8 +111,9 @@ impl Detector for ReplacedTopics {
                 record: MetadataEvent::TopicCreated { topic, .. },
                 ..
             }) if step.is_new_metadata && model.is_auto_created(topic) => {
-                let before = model.logs_of(topic).count();
-                if model.config().nodes().any(|node| node.num_partitions as usize != before) {
+                let most = model.logs_of(topic).count();
+                let fewest = model.config().plan.topic(topic).map_or(most, |own| own.partitions as usize);
+                if model.config().nodes().any(|node| node.num_partitions as usize != most || fewest != most) {
                     let cause =
                         Cause::TopicReplaced(ReplacedTopic(topic.as_str().into(), Carryover::PartitionCount));
                     let created = ContributingEvent::event(event, format!("a client re-creates {topic}"));
@@ -195,7 +196,7 @@ impl ReplacedTopics {
             HistoryEvent::Positioned { partition, offset, reason } => {
                 (partition, *offset, *reason == PositionReason::Committed)
             }
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 (partition, records.last().map_or(0, |(last, _)| last + 1), false)
             }
             _ => return,

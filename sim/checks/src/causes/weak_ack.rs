@@ -192,34 +192,44 @@ mod tests {
     use super::*;
     use crate::CheckResult;
     use crate::fixture::{ConfigEdits, PRODUCER, TraceBuilder, config, partition, values};
+    use crate::properties::zk_mode;
 
-    /// Record 3 is in flight when a broker crashes, and record 5 is the first that arrives afterwards.
+    /// Sends eight records with `acks=0`, of which one is lost. Record 3 is in flight when a follower crashes, record 5 is
+    /// the first that arrives afterwards, and at the end the leader stays down.
+    fn outcome_of_loss(mut trace: TraceBuilder, lost: u64) -> CheckResult {
+        for n in 0..8 {
+            let record = values(n..n + 1);
+            let written = HistoryEvent::Acked {
+                partition: partition(),
+                acks: Acks::None,
+                is_idempotent: false,
+                base_offset: None,
+                values: record.clone(),
+            };
+            trace.wait(1_000).client(PRODUCER, written);
+            if n != lost {
+                trace.poll(n as i64, record.clone()).add_final_records(0, None, record);
+            }
+            if n == 3 {
+                trace.crash(1, plan::trace::CrashMode::Process);
+            }
+        }
+        trace.crash(0, plan::trace::CrashMode::Power);
+        trace.outcome("writes-succeed")
+    }
+
     #[test]
     fn acks_0_explains_only_the_losses_around_a_fault() {
         use CheckResult::{PermittedLoss, Violated};
+        let config = || config().with_producer(|producer| producer.acks = Acks::None);
         for (lost, expected) in [(1, Violated), (3, PermittedLoss), (4, PermittedLoss), (6, Violated)] {
-            let mut trace =
-                TraceBuilder::started(config().with_producer(|producer| producer.acks = Acks::None));
-            for n in 0..8 {
-                let (acks, record) = (Acks::None, values(n..n + 1));
-                let values = record.clone();
-                let written = HistoryEvent::Acked {
-                    partition: partition(),
-                    acks,
-                    is_idempotent: false,
-                    base_offset: None,
-                    values,
-                };
-                trace.wait(1_000).client(PRODUCER, written);
-                if n != lost {
-                    trace.poll(n as i64, record.clone()).add_final_records(0, None, record);
-                }
-                if n == 3 {
-                    trace.crash(1, plan::trace::CrashMode::Process);
-                }
+            for start in [TraceBuilder::started, zk_mode::tests::started_with] {
+                assert_eq!(outcome_of_loss(start(config()), lost), expected, "record {lost}");
             }
-            assert_eq!(trace.outcome("writes-succeed"), expected, "record {lost}");
         }
+        // Only in ZooKeeper mode can the first leader reject a write.
+        assert_eq!(outcome_of_loss(TraceBuilder::started(config()), 0), Violated);
+        assert_eq!(outcome_of_loss(zk_mode::tests::started_with(config()), 0), PermittedLoss);
     }
 
     #[test]

@@ -309,15 +309,30 @@ impl AvailabilityTracker {
         Some(sent)
     }
 
-    /// Forgets the pending records of a producer that has stopped.
+    /// Ends the wait of a producer that has stopped.
     pub fn on_producer_stopped(&mut self, producer: HostId, at: Instant) {
         let oldest = self.waiting.remove(&producer).and_then(|records| records.oldest());
         if let Some(sent) = oldest {
             self.producer_waits.waited(producer, (sent, at), self.succeeded_at);
+            if at - sent >= STALL_THRESHOLD + self.linger {
+                self.abandon_stalled(sent, at);
+            }
         }
         if oldest.is_some() && oldest <= self.unread_since {
             self.unread_since = self.waiting.values().filter_map(InFlightRecords::oldest).min();
         }
+    }
+
+    /// Counts the outage of records that get no response any more. It ends now, unless others still wait.
+    fn abandon_stalled(&mut self, sent: Instant, at: Instant) {
+        if self.oldest_pending_send().is_some() {
+            (self.failed, self.failed_at) = (earliest(self.failed, Some(sent)), at);
+            return;
+        }
+        let interrupted = self.interrupted;
+        self.detect_stall(at, Some(sent));
+        self.close(at, Some(sent));
+        self.interrupted = interrupted;
     }
 
     /// Returns the send time of the oldest record that has not succeeded yet.

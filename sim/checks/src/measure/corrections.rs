@@ -1,6 +1,7 @@
 //! The outages that are added or removed at the end of the run.
 
 use broker::time::{Duration, Instant};
+use plan::history::Acks;
 use reports::model::{Availability, Window};
 use state::Model;
 
@@ -49,10 +50,14 @@ impl Measurements {
             let Some(partition) = self.availability.get_mut(&log.id.partition.to_string()) else { continue };
             // Only a restoration reads a changelog, so the time between two reads says nothing.
             let is_changelog = config.streams.values().any(|stream| stream.is_changelog(topic));
+            // With `acks=0`, no write waits, so only the reads show an outage of the cluster.
+            let mut writers = config.producers.iter().filter(|producer| producer.topic == topic);
+            let is_of_cluster = stopped_high_watermark(index, partition, outages).is_some()
+                || writers.all(|producer| producer.acks == Acks::None)
+                    && read_outage_reason(index, partition, outages).is_some();
             // The stalls of the groups say what the application saw.
-            let is_of_verifier = config.is_read_by_groups(topic)
-                && has_separate_read_outage(partition)
-                && stopped_high_watermark(index, partition, outages).is_none();
+            let is_of_verifier =
+                config.is_read_by_groups(topic) && has_separate_read_outage(partition) && !is_of_cluster;
             if is_changelog || is_of_verifier {
                 (partition.unreadable_us, partition.unreadable_from_us) = (0, 0);
                 (partition.unreadable_reason, partition.is_unreadable_at_end) = (None, false);
@@ -94,11 +99,15 @@ fn has_separate_read_outage(partition: &Availability) -> bool {
 
 /// Returns what stopped the high watermark of a log during its read outage, if nothing else accounts for that.
 pub fn stopped_high_watermark(log: usize, partition: &Availability, outages: &Outages) -> Option<RootCause> {
+    read_outage_reason(log, partition, outages)
+        .filter(|root| matches!(root, RootCause::BelowMinIsr { .. } | RootCause::FollowerUnreachable))
+}
+
+fn read_outage_reason(log: usize, partition: &Availability, outages: &Outages) -> Option<RootCause> {
     if !has_separate_read_outage(partition) || partition.unreadable_reason.is_some() {
         return None;
     }
     let (from, length) =
         (Instant(partition.unreadable_from_us), Duration::from_micros(partition.unreadable_us));
-    let root = main_cause(&outages.durations([log], (from, from + length), true), length * 2);
-    root.filter(|root| matches!(root, RootCause::BelowMinIsr { .. } | RootCause::FollowerUnreachable))
+    main_cause(&outages.durations([log], (from, from + length), true), length * 2)
 }

@@ -1,8 +1,9 @@
 //! Counts records that are gone without an error: left in a producer's buffer, or deleted early by retention.
 
 use broker::ids::Offset;
+use broker::tiered::TieredChange;
 use broker::time::Duration;
-use broker::trace::{ExpiredSegment, Observation};
+use broker::trace::Observation;
 use plan::HostId;
 use plan::history::Value;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
@@ -28,10 +29,20 @@ pub(super) fn count(
         EventData::World(WorldEvent::BufferLost { values }) => {
             (DropKind::Unsent, unsent(host, values, model))
         }
-        EventData::Node(Observation::SegmentsExpired { log, segments }) => (
-            DropKind::ExpiredEarly,
-            model.index_of(log).and_then(|log| expired_early(log, segments, times, model)),
-        ),
+        EventData::Node(Observation::SegmentsExpired { log, segments }) => {
+            let ages = Vec::from_iter(segments.iter().map(|segment| (segment.end, segment.age_ms)));
+            (
+                DropKind::ExpiredEarly,
+                model.index_of(log).and_then(|log| expired_early(log, &ages, times, model)),
+            )
+        }
+        EventData::Node(Observation::Tiered(tiered)) => {
+            let (TieredChange::Expiring { to }, Some(log)) = (&tiered.change, model.index_of(&tiered.log))
+            else {
+                return;
+            };
+            (DropKind::ExpiredEarly, expired_early(log, &remote_ages(log, *to, host, model), times, model))
+        }
         _ => return,
     };
     let Some((topic, count, reason)) = found else { return };
@@ -54,11 +65,23 @@ fn unsent(host: HostId, values: &[Value], model: &Model) -> Option<Found> {
     Some((producer.topic.clone(), values.len() as u64, reason))
 }
 
+/// Returns the end and the age in milliseconds of each remote segment that a broker expires, in order.
+fn remote_ages(log: usize, to: Offset, host: HostId, model: &Model) -> Vec<(Offset, i64)> {
+    let (log, mut ages) = (model.log(log), Vec::new());
+    for segment in log.remote.segments.values().map(|known| &known.segment) {
+        if (log.start + 1..=to).contains(&segment.offsets.end) {
+            ages.push((segment.offsets.end, model.wall_clock_ms(host) - segment.max_timestamp));
+        }
+    }
+    ages.sort_unstable();
+    ages
+}
+
 /// Finds the records that expire by age less than half of `retention.ms` after they were committed. Only the
 /// first replica to delete a record counts.
 fn expired_early(
     index: usize,
-    segments: &[ExpiredSegment],
+    segments: &[(Offset, i64)],
     times: &CommitTimes,
     model: &Model,
 ) -> Option<Found> {
@@ -66,7 +89,7 @@ fn expired_early(
     let topic = &log.id.partition.topic;
     let ms =
         model.topic_configs(topic).iter().map(|config| config.retention_ms).filter(|ms| *ms >= 0).min()?;
-    let end: Offset = segments.iter().take_while(|segment| segment.age_ms > ms).last()?.end;
+    let end: Offset = segments.iter().take_while(|(_, age_ms)| *age_ms > ms).last()?.0;
     let (start, committed) =
         times.get(&index)?.first_younger_than(Duration::from_millis(ms as u64 / 2), now)?;
     let start = start.max(log.start);

@@ -289,7 +289,7 @@ impl Meter {
             HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {
                 self.on_acked(host, partition, (*acks, *base_offset), values, model, observer)
             }
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 let Some(tracker) = self.partitions.get_mut(partition) else { return };
                 if model.config().is_standalone_consumer(host) {
                     tracker.read(event.at, partition, model);

@@ -23,7 +23,9 @@ fn minor_faults_extend_bounds_until_their_sum_can_cause_a_timeout() {
     assert!(trace.model().fault_delay().is_zero());
     trace.fire("slow", FaultType::MetadataLag, &[0]);
     assert_eq!(trace.model().fault_free_since(&[]), Some(Instant::ZERO));
-    assert!(!trace.model().fault_delay().is_zero());
+    assert_eq!(trace.model().fault_delay().as_micros(), 100);
+    assert_eq!(trace.wait(2).register(0).model().fault_delay().as_micros(), 4_100);
+    assert_eq!(trace.wait(1_000).register(0).model().fault_delay().as_micros(), 6_000);
     trace.fire("slow", FaultType::MetadataLag, &[1]);
     assert_eq!(trace.model().fault_free_since(&[]), None);
     assert_eq!([0, 1].map(|own| trace.model().is_disturbed(|host| host == HostId(own))), [false, true]);

@@ -71,9 +71,17 @@ fn a_client_that_never_knew_the_old_topic_refers_to_the_new_one() {
     assert_eq!(trace.outcome("offsets-consistent"), CheckResult::Violated);
 }
 
+fn polled_from(topic_id: TopicId) -> HistoryEvent {
+    HistoryEvent::Polled {
+        topic_id: Some(topic_id),
+        partition: partition(),
+        records: (0..).zip(values(1..3)).collect(),
+    }
+}
+
 #[test]
 fn records_fetched_from_the_old_topic_may_be_delivered_late() {
-    for (is_notified, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+    for (topic_id, wanted) in [(OLD, CheckResult::Held), (NEW, CheckResult::Violated)] {
         let mut trace = deleted(true);
         recreated(&mut trace);
         for host in [PRODUCER, CONSUMER] {
@@ -81,11 +89,8 @@ fn records_fetched_from_the_old_topic_may_be_delivered_late() {
             trace.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
         }
         trace.ack(0, values(7..9));
-        if is_notified {
-            trace.client(CONSUMER, HistoryEvent::FromOtherTopic { partition: partition(), topic_id: OLD });
-        }
-        trace.poll(0, values(1..3));
-        assert_eq!(trace.outcome("offsets-consistent"), wanted, "{is_notified}");
+        trace.client(CONSUMER, polled_from(topic_id));
+        assert_eq!(trace.outcome("offsets-consistent"), wanted, "{topic_id}");
     }
 }
 
@@ -97,8 +102,7 @@ fn records_fetched_from_the_new_topic_count_even_after_stale_metadata() {
         trace.client(host, HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id });
     }
     trace.ack(0, values(7..9));
-    trace.client(CONSUMER, HistoryEvent::FromOtherTopic { partition: partition(), topic_id: NEW });
-    trace.poll(0, values(1..3));
+    trace.client(CONSUMER, polled_from(NEW));
     assert_eq!(trace.outcome("offsets-consistent"), CheckResult::Violated);
 }
 

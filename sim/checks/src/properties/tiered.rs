@@ -3,13 +3,13 @@
 use std::ops::Range;
 
 use broker::collections::VecMap;
-use broker::config::{Tiering, TopicConfig};
+use broker::config::Tiering;
 use broker::ids::{Offset, ProducerId};
 use broker::tiered::{PrefixSource, RemoteSegment, SegmentState, TieredChange};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{EndOfRun, LogModel, Model, Replica, Step, agreeing};
+use state::{EndOfRun, LogModel, Model, Replica, Step, agreeing, upload_settings};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
@@ -55,9 +55,8 @@ impl Place<'_> {
         let (chain, now_ms) = (&self.replica.chain, model.max_wall_clock_ms(self.host));
         let total: i64 =
             self.log.batches(chain, offsets.start..chain.end()).map(|batch| i64::from(batch.bytes)).sum();
-        let configs =
-            model.topic_configs(&self.log.id.partition.topic).iter().filter_map(TopicConfig::tiering);
-        configs.filter(|tiering| tiering.copies).map(limits).any(|(ms, bytes)| {
+        let configs = model.topic_configs(&self.log.id.partition.topic).iter().filter_map(upload_settings);
+        configs.map(limits).any(|(ms, bytes)| {
             let mut newer = total;
             self.log.batches(chain, offsets.clone()).all(|batch| {
                 newer -= i64::from(batch.bytes);
@@ -226,8 +225,7 @@ impl UploadsStable {
         let end = *self.known_ends.get(&(at.index, at.host))?;
         let is_repeated = offsets.end <= end
             && at.is_known_from(offsets.start, model)
-            && model.logs().all(|(_, log)| log.forks.is_empty())
-            && at.log.not_uploaded(&at.replica.chain, offsets.clone()).is_empty();
+            && model.logs().all(|(_, log)| log.forks.is_empty());
         is_repeated.then(|| format!("expected it to continue after the remote segments, at offset {end}"))
     }
 }
@@ -245,6 +243,11 @@ impl Check for UploadsStable {
             self.known_ends.insert((at.index, at.host), segment.offsets.end);
         }
         let TieredChange::UploadBegan(segment) = change else { return };
+        // A leader that has to fill a gap, such as a segment that its predecessor was deleting, goes on from there.
+        let is_expired = segment.offsets.end <= at.log.start && segment.offsets.end > at.replica.start;
+        if is_expired || !at.log.not_uploaded(&at.replica.chain, segment.offsets.clone()).is_empty() {
+            self.known_ends.remove(&(at.index, at.host));
+        }
         findings.count_comparison(1);
         if let Some(problem) =
             at.wrong_upload(segment, model).or_else(|| self.repetition(&at, &segment.offsets, model))

@@ -12,8 +12,8 @@ use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::Group;
-use state::Model;
-use state::ranges::RangeSet;
+use state::ledger::Reader;
+use state::{Model, PartitionKey};
 
 use super::redeliveries::Redeliveries;
 use super::unread::ReaderTracker;
@@ -71,6 +71,17 @@ fn is_same(one: &[TopicPartition], other: &[TopicPartition]) -> bool {
     one.len() == other.len() && one.iter().zip(other).all(is_same)
 }
 
+/// Returns how many records a group has left out between its start and the last one that it has processed.
+fn skipped_records(id: &str, model: &Model) -> u64 {
+    let mut count = 0;
+    for (log, read) in model.ledger().reads_of(&Reader::Group(id.into())) {
+        for (from, to) in read.done.gaps(read.start, read.done.end()) {
+            count += model.log(log).readable_between(from, to, model.config().groups[id].is_read_committed);
+        }
+    }
+    count
+}
+
 /// The collector of the measurements of every group.
 #[derive(Debug, Clone, Default)]
 pub struct GroupMeter {
@@ -78,9 +89,6 @@ pub struct GroupMeter {
     states: VecMap<String, GroupState>,
     /// The time since which each idle member has had no assignment.
     idle: VecMap<HostId, Instant>,
-    /// By group and partition: the first offset that the group should read, and the offsets that were
-    /// delivered.
-    delivered: VecMap<(String, TopicPartition), (Offset, RangeSet)>,
     readers: ReaderTracker,
 }
 
@@ -92,8 +100,14 @@ impl GroupMeter {
         }
         self.readers.observe(event, model);
         match (&event.data, event.host) {
-            (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) if is_first => {
-                self.on_metadata_record(event.at, data, model);
+            (
+                EventData::Node(Observation::MetadataCommitted {
+                    record: MetadataEvent::PartitionChanged { log, .. },
+                    ..
+                }),
+                _,
+            ) if is_first => {
+                self.readers.on_partition_seen(&log.partition, event.at, model);
             }
             (
                 EventData::Node(
@@ -120,22 +134,8 @@ impl GroupMeter {
     }
 
     /// Records that a partition has lost its records from this offset on, so that new ones reuse their offsets.
-    pub fn on_records_lost(&mut self, partition: &TopicPartition, from: Offset) {
+    pub fn on_records_lost(&mut self, partition: &PartitionKey, from: Offset) {
         self.states.values_mut().for_each(|state| state.redeliveries.on_records_lost(partition, from));
-    }
-
-    fn on_metadata_record(&mut self, at: Instant, data: &MetadataEvent, model: &Model) {
-        match data {
-            MetadataEvent::PartitionChanged { log, .. } => {
-                self.readers.on_partition_seen(&log.partition, at, model)
-            }
-            MetadataEvent::TopicDeleted { topic, .. } => {
-                self.readers.on_topic_deleted(topic);
-                self.states.values_mut().for_each(|state| state.redeliveries.on_topic_deleted(topic));
-                self.delivered.retain(|(_, partition), _| *partition.topic != **topic);
-            }
-            _ => {}
-        }
     }
 
     /// Records an assignment that the coordinator committed.
@@ -183,18 +183,8 @@ impl GroupMeter {
                 self.idle.remove(&host);
                 self.mark_ready(host, at, model);
             }
-            HistoryEvent::Positioned { partition, offset, .. } => {
-                let key = (group.to_owned(), partition.clone());
-                let start = model.first_expected(group, partition).min(*offset);
-                self.delivered.entry(key).or_insert_with(|| (start, RangeSet::default()));
-            }
-            HistoryEvent::Polled { partition, records } => {
-                let key = (group.to_owned(), partition.clone());
-                // In a re-created topic, members continue without a position event.
-                let expected_start = || (model.first_expected(group, partition), RangeSet::default());
-                let (_, delivered) = self.delivered.entry(key).or_insert_with(expected_start);
+            HistoryEvent::Polled { partition, records, .. } => {
                 let offsets = records.iter().map(|(offset, _)| *offset);
-                delivered.insert_polled(records);
                 let is_consumed = !model.config().groups[group].per_record_members.contains(&host);
                 let state = self.states.entry(group.to_owned()).or_default();
                 state.redeliveries.on_consumed(host, partition, offsets.filter(|_| is_consumed), model);
@@ -244,16 +234,8 @@ impl GroupMeter {
             }
             measured.unconsumed_us.insert(partition.to_string(), time);
         }
-        for ((group, partition), (start, delivered)) in &self.delivered {
-            let Some(log) = model.log_of(partition).map(|index| model.log(index)) else { continue };
-            let gaps = delivered.gaps(*start, delivered.end());
-            let spec = model.config().groups.get(group);
-            let is_read_committed = spec.is_some_and(|group| group.is_read_committed);
-            let lost: u64 =
-                gaps.into_iter().map(|(from, to)| log.readable_between(from, to, is_read_committed)).sum();
-            self.measured.entry(group.clone()).or_default().lost += lost;
-        }
         for (id, group) in &mut self.measured {
+            group.lost = skipped_records(id, model);
             if let Some(state) = self.states.get(id) {
                 symptoms.extend(state.redeliveries.finish(id, group, model));
             }

@@ -9,7 +9,7 @@ use plan::trace::HostState;
 use plan::{ClientRole, HostId};
 use reports::model::Group;
 use state::ranges::RangeSet;
-use state::{GroupSpec, Model};
+use state::{GroupSpec, Model, PartitionKey};
 
 use super::sessions;
 use crate::suggestion::Timer;
@@ -72,7 +72,7 @@ struct Partition {
 /// The redeliveries of one group.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Redeliveries {
-    partitions: VecMap<TopicPartition, Partition>,
+    partitions: VecMap<PartitionKey, Partition>,
     /// When the coordinator last removed a member whose session had expired.
     pub session_expired_at: Option<Instant>,
     /// The number of records, by the reason for their second delivery, unless that is an operator.
@@ -90,8 +90,8 @@ pub(super) struct Redeliveries {
 }
 
 impl Redeliveries {
-    fn partition(&mut self, partition: &TopicPartition) -> &mut Partition {
-        self.partitions.entry(partition.clone()).or_default()
+    fn partition(&mut self, partition: &TopicPartition, model: &Model) -> &mut Partition {
+        self.partitions.entry(model.key_of(partition)).or_default()
     }
 
     /// Processes a member's commit, OffsetFetch or change of position.
@@ -102,7 +102,9 @@ impl Redeliveries {
                 self.end_absence(host, model);
             }
             HistoryEvent::OffsetsCommitted { offsets, .. } => {
-                offsets.iter().for_each(|(one, _)| self.partition(one).committed_at = Some(model.now()))
+                for (partition, _) in offsets {
+                    self.partition(partition, model).committed_at = Some(model.now());
+                }
             }
             HistoryEvent::GroupRevoked { is_lost: true, .. } => {
                 let own =
@@ -110,12 +112,14 @@ impl Redeliveries {
                 own.for_each(|one| one.is_reader_evicted = true)
             }
             HistoryEvent::OffsetsFetched { offsets, .. } => {
-                offsets.iter().for_each(|(one, offset)| self.partition(one).has_no_offset = offset.is_none())
+                for (partition, offset) in offsets {
+                    self.partition(partition, model).has_no_offset = offset.is_none();
+                }
             }
             HistoryEvent::Positioned { partition, reason, .. } => {
                 let is_after_expiry =
                     self.session_expired_at.is_some_and(|at| model.now() - at < REBALANCE_TIME);
-                let partition = self.partition(partition);
+                let partition = self.partition(partition, model);
                 partition.reason = partition.explain(*reason, is_after_expiry, spec, model);
                 partition.has_no_offset = false;
                 if let (Some(Reason::SessionExpired), Some((member, _))) =
@@ -160,7 +164,7 @@ impl Redeliveries {
         offsets: impl IntoIterator<Item = Offset>,
         model: &Model,
     ) {
-        let state = self.partitions.entry(partition.clone()).or_default();
+        let state = self.partitions.entry(model.key_of(partition)).or_default();
         (state.reader, state.is_reader_evicted) = (Some((host, model.client(host).started)), false);
         let (group, mut others) = (model.config().group_of(host).unwrap_or_default(), 0);
         let is_second = |offset: &Offset| !state.consumed.insert(*offset) && state.repeated.insert(*offset);
@@ -181,17 +185,12 @@ impl Redeliveries {
     }
 
     /// Records that a partition has lost its records from this offset on, so that new ones reuse their offsets.
-    pub fn on_records_lost(&mut self, partition: &TopicPartition, from: Offset) {
+    pub fn on_records_lost(&mut self, partition: &PartitionKey, from: Offset) {
         let Some(partition) = self.partitions.get_mut(partition) else { return };
         let consumed = std::mem::take(&mut partition.consumed);
         for range in consumed.ranges().filter(|range| range.start < from) {
             partition.consumed.insert_range(range.start, range.end.min(from));
         }
-    }
-
-    /// Forgets the partitions of a deleted topic.
-    pub fn on_topic_deleted(&mut self, topic: &str) {
-        self.partitions.retain(|partition, _| *partition.topic != *topic);
     }
 
     /// Returns what prevents the redeliveries that have this reason.

@@ -109,6 +109,7 @@ impl ShareMeter {
             ShareMemberEvent::AcknowledgeFailed { count, .. } => own.failed_acknowledgements += count,
             ShareMemberEvent::Assigned { .. }
             | ShareMemberEvent::Hidden { .. }
+            | ShareMemberEvent::Acknowledged { .. }
             | ShareMemberEvent::Closing => {}
         }
     }

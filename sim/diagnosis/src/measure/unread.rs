@@ -220,12 +220,6 @@ impl ReaderTracker {
         }
     }
 
-    /// Forgets the open periods of a deleted topic.
-    pub fn on_topic_deleted(&mut self, topic: &str) {
-        self.unassigned_since.retain(|(_, partition), _| *partition.topic != *topic);
-        self.undelivered_since.retain(|(_, partition), _| *partition.topic != *topic);
-    }
-
     /// Ends the run and returns the longest periods, by group and partition.
     pub fn finish(mut self, now: Instant, model: &Model) -> VecMap<GroupPartition, UnreadPeriod> {
         for (key, since) in std::mem::take(&mut self.unassigned_since) {

@@ -119,7 +119,9 @@ impl NoticeMeter {
         if model.config().streams.contains_key(group) {
             self.idle_since.insert(host, model.now());
         }
-        if self.started_groups.insert(group.to_owned()) {
+        // `failover-reads-all` reports what a moved group misses.
+        if self.started_groups.insert(group.to_owned()) && !model.config().plan.moved_clients.contains(&host)
+        {
             self.found.extend(deleted_before_start(group, model).map(|notice| (notice, None)));
         }
     }

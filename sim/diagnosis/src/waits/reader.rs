@@ -304,7 +304,7 @@ impl Reader {
             HistoryEvent::Referred { partition, replica } => {
                 self.named(partition, model)?.read_replica = Some(*replica)
             }
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 self.delivered_at.insert(host, model.now());
                 self.on_delivery(
                     host,

@@ -122,7 +122,7 @@ impl StepFormatter<'_> {
     /// Describes a consumer's poll, position change or commit. Also returns the offset.
     pub fn read(&self, data: &HistoryEvent) -> (String, Option<Offset>) {
         match data {
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 let end = |record: Option<&(Offset, Value)>| {
                     record.map_or("nothing".to_owned(), |(offset, value)| {
                         format!("{} at {offset}", self.record(*value))

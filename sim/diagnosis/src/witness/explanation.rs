@@ -97,7 +97,7 @@ fn records(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> Vec<S
             }) if of == partition => {
                 values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value)).collect()
             }
-            EventData::Client(HistoryEvent::Polled { partition: of, records }) if of == partition => {
+            EventData::Client(HistoryEvent::Polled { partition: of, records, .. }) if of == partition => {
                 records.clone()
             }
             _ => continue,

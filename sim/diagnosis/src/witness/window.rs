@@ -141,10 +141,12 @@ fn reads(query: &ExplainQuery<'_>, partition: &TopicPartition, trace: &[TraceEve
     let host: Option<HostId> = query.host.filter(|_| query.check == "reads-monotonic");
     let (low, high) = query.offsets.unwrap_or((Offset::MIN, Offset::MAX));
     last(trace, READS, |event| match &event.data {
-        EventData::Client(HistoryEvent::Polled { partition: of, records }) if of == partition => match host {
-            Some(host) => event.host == Some(host),
-            None => records.iter().any(|(offset, _)| (low..=high).contains(offset)),
-        },
+        EventData::Client(HistoryEvent::Polled { partition: of, records, .. }) if of == partition => {
+            match host {
+                Some(host) => event.host == Some(host),
+                None => records.iter().any(|(offset, _)| (low..=high).contains(offset)),
+            }
+        }
         EventData::Client(HistoryEvent::Positioned { partition: of, .. }) => {
             of == partition && host.is_some() && event.host == host
         }

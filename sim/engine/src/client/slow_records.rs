@@ -59,7 +59,7 @@ pub(crate) fn records_of<'a>(
     events: &'a [HistoryEvent],
 ) -> impl Iterator<Item = &'a (Offset, Value)> {
     events.iter().flat_map(|event| match event {
-        HistoryEvent::Polled { partition, records } if *partition == polled.partition => &records[..],
+        HistoryEvent::Polled { partition, records, .. } if *partition == polled.partition => &records[..],
         _ => &[],
     })
 }

@@ -291,7 +291,7 @@ impl TransformMachine {
 /// Returns the partition, offset and id of each record in a `Polled` event.
 fn records_of(event: &HistoryEvent) -> Vec<(TopicPartition, Offset, Value)> {
     match event {
-        HistoryEvent::Polled { partition, records } => {
+        HistoryEvent::Polled { partition, records, .. } => {
             records.iter().map(|(offset, value)| (partition.clone(), *offset, *value)).collect()
         }
         _ => Vec::new(),

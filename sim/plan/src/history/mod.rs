@@ -19,7 +19,6 @@
 //! | [`HistoryEvent::Positioned`] | the consumer's position changed other than by reading |
 //! | [`HistoryEvent::EndOffset`] | ok: the client looked up a partition's end offset |
 //! | [`HistoryEvent::TopicFound`] | the client learned a topic's id |
-//! | [`HistoryEvent::FromOtherTopic`] | the next delivered records were fetched under a different topic id |
 //! | [`HistoryEvent::TopicReplaced`] | the client learned that a topic was re-created |
 //! | [`HistoryEvent::GroupAssigned`], [`HistoryEvent::GroupRevoked`], [`HistoryEvent::GroupFenced`], [`HistoryEvent::LeftPaused`] | changes to what a group member may read |
 //! | [`HistoryEvent::OffsetsCommitted`], [`HistoryEvent::OffsetsFetched`] | ok: a group's committed offsets |
@@ -40,8 +39,7 @@
 //! | [`HistoryEvent::Mirror`] | what a MirrorMaker node copies and translates |
 //! | [`HistoryEvent::External`] | what an external client sent or received, as [`FrameDecoder`] sees it |
 //!
-//! [`InFlightRecords`] tracks the records whose outcome is still pending. [`StaleAssignments`] tracks the
-//! partitions that a group's assignment may lack.
+//! [`InFlightRecords`] tracks the records whose outcome is still pending.
 
 pub mod aborted;
 mod external;
@@ -49,7 +47,6 @@ mod frames;
 mod in_flight;
 mod mirror;
 mod share;
-mod stale_assignments;
 mod stream;
 
 use std::fmt;
@@ -70,7 +67,6 @@ pub use frames::FrameDecoder;
 pub use in_flight::InFlightRecords;
 pub use mirror::{CopiedRecord, MirrorEvent};
 pub use share::{Outcome, ShareMemberEvent};
-pub use stale_assignments::{STALE_ASSIGNMENT, StaleAssignments};
 pub use stream::{
     BlockingCall, PullFailure, ServedQuery, StoreRole, StreamEvent, TaskOutput, raw, task_name,
 };
@@ -249,8 +245,9 @@ pub enum HistoryEvent {
     /// A broker throttled the client for exceeding its quota; the client sends it nothing before this time
     /// (KIP-219).
     Throttled { until: Instant },
-    /// Records were delivered to the application, in this order.
-    Polled { partition: TopicPartition, records: Vec<(Offset, Value)> },
+    /// Records were delivered to the application, in this order. `topic_id` is the id under which they were fetched,
+    /// if the client knew one. That topic may have been deleted since.
+    Polled { partition: TopicPartition, topic_id: Option<TopicId>, records: Vec<(Offset, Value)> },
     /// An application with a processing time finished the records in this offset range (end exclusive).
     Processed { partition: TopicPartition, offsets: (Offset, Offset) },
     /// The consumer continues reading at `offset`.
@@ -263,10 +260,6 @@ pub enum HistoryEvent {
     EndOffset { partition: TopicPartition, offset: Offset },
     /// The client learned the id of a topic that it did not know before.
     TopicFound { topic: String, topic_id: TopicId },
-    /// The next delivered records of this partition were fetched when the name resolved to this topic id.
-    /// That is usually a deleted topic, to which a broker with stale metadata may also have led the client
-    /// back.
-    FromOtherTopic { partition: TopicPartition, topic_id: TopicId },
     /// The client learned that a topic was deleted and re-created with this id (KIP-516). Its later events
     /// refer to the new topic.
     TopicReplaced { topic: String, topic_id: TopicId },
@@ -384,7 +377,7 @@ impl HistoryEvent {
             HistoryEvent::Acked { partition, acks: Acks::All, base_offset: Some(base), values, .. } => {
                 (partition, *base, &values[..], &[][..])
             }
-            HistoryEvent::Polled { partition, records } => (partition, 0, &[][..], &records[..]),
+            HistoryEvent::Polled { partition, records, .. } => (partition, 0, &[][..], &records[..]),
             _ => return None,
         };
         Some((partition, (base..).zip(acked.iter().copied()).chain(polled.iter().copied())))

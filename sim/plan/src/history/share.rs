@@ -19,6 +19,8 @@ pub enum ShareMemberEvent {
     /// The client has acquired these offsets, and does not return them while the application renews other records. Both
     /// ends are included.
     Hidden { log: LogId, offsets: (Offset, Offset) },
+    /// A leader has responded with success to the ACCEPT or REJECT of these offsets.
+    Acknowledged { log: LogId, offsets: Vec<Offset> },
     /// The acknowledgements for this many offsets have failed with this error of Kafka, and are not sent again.
     AcknowledgeFailed { log: LogId, count: u64, error: ClientError },
     /// The application calls `close()`.
@@ -33,6 +35,7 @@ impl ShareMemberEvent {
             Self::Polled { log, .. }
             | Self::Processed { log, .. }
             | Self::Hidden { log, .. }
+            | Self::Acknowledged { log, .. }
             | Self::AcknowledgeFailed { log, .. } => Some(log),
         }
     }

@@ -121,6 +121,9 @@ pub fn describe_share_member(event: &ShareMemberEvent) -> String {
             offsets(*first, *last),
             log.partition
         ),
+        ShareMemberEvent::Acknowledged { log, offsets } => {
+            format!("gets no error for its acknowledgements in {}, offsets: {}", log.partition, offsets.len())
+        }
         ShareMemberEvent::AcknowledgeFailed { log, count, error } => {
             format!("gets {error} for its acknowledgements in {}, offsets: {count}", log.partition)
         }

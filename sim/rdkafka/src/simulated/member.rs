@@ -317,7 +317,7 @@ fn decode(polled: &[Polled], history: &[HistoryEvent]) -> Vec<BorrowedMessage<'s
     let mut messages = Vec::new();
     for one in polled {
         let lists = history.iter().filter_map(|event| match event {
-            HistoryEvent::Polled { partition, records } if *partition == one.partition => Some(records),
+            HistoryEvent::Polled { partition, records, .. } if *partition == one.partition => Some(records),
             _ => None,
         });
         let mut wanted = lists.flatten().map(|(offset, _)| *offset).peekable();

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{Offset, TopicId, TopicPartition};
+use broker::ids::{Offset, TopicPartition};
 use broker::trace::{MetadataEvent, Observation};
 use broker::wire::ErrorCode;
 
@@ -31,9 +31,6 @@ pub struct Process {
     replaces: Option<usize>,
     /// The client's open transaction, as an index into [`Collector::writes`].
     transaction: Option<usize>,
-    /// The topic id of the client's next poll, if it differs from the id that the client currently has for
-    /// that name.
-    polled_topic: Option<TopicId>,
 }
 
 /// A single send, or a transaction.
@@ -145,7 +142,7 @@ impl Collector {
         let name = format!("{}.{incarnation}", first.name);
         let process = Process { name, ..first.clone() };
         self.current[host.0 as usize] = self.processes.len();
-        self.processes.push(Process { group: None, transaction: None, polled_topic: None, ..process });
+        self.processes.push(Process { group: None, transaction: None, ..process });
         self.keys.on_client_restart(host);
     }
 
@@ -195,7 +192,6 @@ impl Collector {
             | HistoryEvent::TopicReplaced { topic, topic_id } => {
                 keys.on_client_metadata(host, topic, *topic_id);
             }
-            HistoryEvent::FromOtherTopic { topic_id, .. } => process.polled_topic = Some(*topic_id),
             HistoryEvent::GroupAssigned { group, generation, .. } => {
                 process.group = Some((group.clone(), *generation));
                 self.mark_replaced_member(number);
@@ -232,8 +228,8 @@ impl Collector {
                 let key = keys.of_client(host, partition);
                 values.iter().for_each(|value| self.resolve(*value, key, None, is_definite.then_some(false)));
             }
-            HistoryEvent::Polled { partition, records } => {
-                let key = match process.polled_topic.take() {
+            HistoryEvent::Polled { partition, topic_id, records } => {
+                let key = match *topic_id {
                     Some(topic_id) => keys.of(partition, topic_id),
                     None => keys.of_client(host, partition),
                 };

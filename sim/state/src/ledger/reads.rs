@@ -81,7 +81,7 @@ pub struct ReaderProgress {
     jumps: Vec<(Range<Offset>, u64)>,
     /// The offset of the last record whose processing always fails, and the reaction to it.
     pub poison: Option<(Offset, OnFailure)>,
-    /// The event of the last failover to this cluster after which the reader has had a position.
+    /// The event of the last failover to this cluster, or translated commit, after which the reader has had a position.
     arrival: u64,
     /// The offsets of `done` that a failover has passed, because they were read on another cluster.
     pub elsewhere: RangeSet,
@@ -106,9 +106,10 @@ impl ReaderProgress {
 
     /// Notes a position after a failover. `failover-reads-all` covers what the first one skips.
     fn arrive(&mut self, offset: Offset, arrival: u64) {
-        if std::mem::replace(&mut self.arrival, arrival) == arrival {
+        if arrival <= self.arrival {
             return;
         }
+        self.arrival = arrival;
         if !std::mem::replace(&mut self.has_started, true) {
             self.start = offset;
         }
@@ -203,7 +204,7 @@ impl Reads {
     ) -> Option<()> {
         let reader = &Reader::of(host, model)?;
         match data {
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 for run in records.chunk_by(|record, next| record.0 + 1 == next.0) {
                     self.on_poll(
                         (host, reader, model.log_of(partition)?),
@@ -240,11 +241,15 @@ impl Reads {
                 self.finish_processing(host, reader, *is_committed != Some(false));
             }
             HistoryEvent::Positioned { partition, offset, reason } => {
-                let read = self.progress_mut(reader, model.log_of(partition)?);
+                let log = model.log_of(partition)?;
+                let read = self.progress_mut(reader, log);
                 if let Reader::Group(id) = reader
                     && let Some(arrival) = model.arrivals.get(&**id)
                 {
-                    read.arrive(*offset, *arrival);
+                    // MirrorMaker can move the offset again whenever the group is empty.
+                    let moved =
+                        model.translated_commit(&(id.clone(), partition.clone()), *offset).unwrap_or(0);
+                    read.arrive(model.log(log).start.max(*offset), moved.max(*arrival));
                 }
                 if *reason == PositionReason::Committed {
                     read.confirm(*offset);

@@ -79,7 +79,7 @@ impl Unplaced {
                     .is_some()
                 {}
             }
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 let log = model.log_of(partition)?;
                 let identified = self.identified.entry(log).or_default();
                 for run in records

@@ -410,7 +410,7 @@ impl Model {
                 client.note_long_poll(event.at, event.at - client.polled_at);
                 (client.processing_time, client.is_processing) = (event.at - client.polled_at, false)
             }
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 (client.polled_at, client.is_processing) = (event.at, true);
                 let next = records.last().map_or(0, |(offset, _)| offset + 1);
                 let Some((log, read)) = self.read_mut(event, host, partition) else {
@@ -468,5 +468,19 @@ impl Model {
             let own = records.iter().filter(|(_, value)| value.load() == producer.number);
             self.logs[log].delivered.extend(own.copied());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_poll_counts_for_twice_its_length() {
+        let (mut client, took) = (Client::default(), Duration::from_secs(10));
+        let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
+        client.note_long_poll(at(100), took);
+        client.note_long_poll(at(101), took / 10);
+        assert_eq!([119, 120].map(|now| client.repeated_processing_time(at(now))), [took, Duration::ZERO]);
     }
 }

@@ -18,6 +18,8 @@ pub struct Commit {
     pub offset: Offset,
     /// The event at which the coordinator accepted the commit, which identifies it.
     pub event: u64,
+    /// Whether a member sent it, and not an operator or MirrorMaker.
+    pub is_by_member: bool,
     /// The time at which a client first received the acknowledgement.
     pub acked_at: Option<Instant>,
 }
@@ -33,10 +35,12 @@ impl Commits {
         partition: &TopicPartition,
         offset: Offset,
         event: u64,
+        is_by_member: bool,
     ) {
         self.0.entry((group.clone(), partition.clone())).or_default().push(Commit {
             offset,
             event,
+            is_by_member,
             acked_at: None,
         });
     }
@@ -53,6 +57,13 @@ impl Model {
     /// Returns the commits of a group for one partition, oldest first.
     pub fn commits(&self, key: &GroupPartition) -> &[Commit] {
         self.commits.0.get(key).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the event at which MirrorMaker committed this offset of a copy, if that is a group's last commit.
+    pub fn translated_commit(&self, key: &GroupPartition, offset: Offset) -> Option<u64> {
+        let last = self.commits(key).last().filter(|last| last.offset == offset && !last.is_by_member)?;
+        let is_reset = self.offset_moves_of(&key.0, &key.1).any(|moved| moved.event == last.event);
+        (self.config.is_copy(&key.1.topic) && !is_reset).then_some(last.event)
     }
 
     /// Returns every partition for which a group has committed, with the commits.

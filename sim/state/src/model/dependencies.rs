@@ -118,7 +118,7 @@ impl Model {
 
     /// Returns the network time that a new consumer may need until its first fetch.
     pub fn startup_latency(&self) -> Duration {
-        self.round_trip() * STARTUP_ROUND_TRIPS
+        self.round_trips(STARTUP_ROUND_TRIPS)
     }
 
     /// Returns whether a running consumer has had the time to receive the records that wait for it. Always

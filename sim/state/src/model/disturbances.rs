@@ -164,7 +164,10 @@ impl Model {
         &'a self,
         clients: &'a [HostId],
     ) -> impl Iterator<Item = (Instant, Option<Instant>)> {
-        let dropped = self.dropped_connections().iter().filter(|one| clients.contains(&one.client));
+        let dropped = self
+            .dropped_connections()
+            .iter()
+            .filter(|dropped| clients.iter().any(|client| self.config.process_of(*client) == dropped.client));
         let write_behind = self.long_write_behind().map(|since| (since, None));
         self.disturbances
             .of(move |host| self.is_server(host) || clients.contains(&host))

@@ -19,6 +19,8 @@ pub(super) struct Faults {
     active: Vec<Firing>,
     /// The highest sum of the sizes of minor faults that were active together.
     max_delay: Duration,
+    /// The time in which the minor faults that are healed have delayed messages.
+    past_time: Duration,
     /// The last time that a lasting fault was healed, or a node started, stopped, paused or resumed.
     changed_at: Instant,
 }
@@ -31,8 +33,10 @@ impl Model {
         let size = firing.planned.as_ref().and_then(|planned| self.config.plan.max_delay_of(planned));
         if firing.healed_at.is_some() {
             step.fault = self.faults.active.extract_if(.., |fault| fault.start == firing.start).next();
-            if step.fault.as_ref().is_some_and(|fault| fault.size.is_none()) {
-                self.faults.changed_at = self.now;
+            match &step.fault {
+                Some(fault) if fault.size.is_none() => self.faults.changed_at = self.now,
+                Some(fault) => self.faults.past_time += self.delaying_time(fault),
+                None => {}
             }
         } else if !firing.is_instant() {
             let others: Duration = self.faults.active.iter().filter_map(|fault| fault.size).sum();
@@ -145,12 +149,23 @@ impl Model {
 
     /// Returns the time by which the minor faults so far extend a time bound.
     pub fn fault_delay(&self) -> Duration {
-        self.faults.max_delay * MESSAGES_PER_BOUND
+        self.delay_of(MESSAGES_PER_BOUND)
     }
 
-    /// Returns the longest usual round-trip time, with the minor faults so far.
-    pub fn round_trip(&self) -> Duration {
-        self.config.round_trip + self.faults.max_delay * 2
+    /// Returns the most that the minor faults so far delay this many messages in a row: no longer than they have lasted.
+    fn delay_of(&self, messages: u32) -> Duration {
+        let active: Duration = self.faults.active.iter().map(|fault| self.delaying_time(fault)).sum();
+        (self.faults.max_delay * messages).min(self.faults.past_time + active)
+    }
+
+    /// Returns the time from the start of a minor fault until the arrival of a message that is sent now.
+    fn delaying_time(&self, fault: &Firing) -> Duration {
+        fault.size.map_or(Duration::ZERO, |size| self.now - fault.start.at + size)
+    }
+
+    /// Returns the longest usual time for this many round trips in a row, with the minor faults so far.
+    pub fn round_trips(&self, count: u32) -> Duration {
+        self.config.round_trip * count + self.delay_of(2 * count)
     }
 
     /// Returns the time since which no network, disk or clock fault has been active and no node has changed

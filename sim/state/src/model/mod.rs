@@ -91,7 +91,7 @@ pub use shares::{Acknowledgement, InFlight, Lock, ShareKey, SharePartition, batc
 pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, Step};
 pub use stream_records::{InputStage, ReceivedRecord, StreamRecords, WrittenRecord};
 pub use summary::{SUMMARISED, Summary};
-pub use tiers::{KnownSegment, agreeing};
+pub use tiers::{KnownSegment, agreeing, upload_settings};
 pub use topics::{EventView, PartitionKey, TopicDeletion};
 pub use transaction_owners::InitRequest;
 pub use zookeeper::UnnoticedRestart;

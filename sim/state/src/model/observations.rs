@@ -158,8 +158,8 @@ impl Model {
                 let index = self.index(log);
                 self.on_cleaner_event(event, (index, host), observation, step);
             }
-            Observation::OffsetCommitAccepted { group, partition, offset, .. } => {
-                self.commits.accepted(group, partition, *offset, event.event);
+            Observation::OffsetCommitAccepted { group, partition, offset, member, .. } => {
+                self.commits.accepted(group, partition, *offset, event.event, !member.is_empty());
             }
             Observation::LogDirFailed { path, logs, .. } => self.log_dir_failed(event, host, path, logs),
             Observation::LogMoved { log, path } => {

@@ -342,12 +342,17 @@ impl Model {
     pub fn first_share_start(&self, key: &ShareKey) -> Option<Offset> {
         let is_earliest =
             self.config.share_groups.get(&key.0).is_some_and(|spec| spec.reset_policy() == "earliest");
+        let first_start = self.shares.partitions.get(key).and_then(|partition| partition.first_start);
+        // `failover-reads-all` covers what was deleted before a group has moved here.
+        if is_earliest && self.arrivals.contains_key(&*key.0) {
+            return first_start.or(Some(0));
+        }
         if is_earliest || self.is_added_share_partition(key) {
             return Some(0);
         }
         let at_start =
             self.shares.ends_at_start.get(&key.0).map(|ends| ends.get(key.1).copied().unwrap_or(0));
-        at_start.into_iter().chain(self.shares.partitions.get(key).and_then(|one| one.first_start)).min()
+        at_start.into_iter().chain(first_start).min()
     }
 
     /// Notes the start of a process that may be the first member of a share group.

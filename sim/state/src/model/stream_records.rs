@@ -172,7 +172,7 @@ impl StreamRecords {
             HistoryEvent::Positioned { partition, reason: Start | Committed | Sought, .. } => {
                 self.input(partition).start_reading(thread);
             }
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 if let Some(log) = model.log_named_by(event, partition) {
                     self.input(partition).deliver(thread, log, records, event.event);
                 }

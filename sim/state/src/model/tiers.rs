@@ -4,12 +4,34 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet, sort_by_key};
+use broker::config::{Tiering, TopicConfig};
 use broker::ids::{Offset, Uuid};
 use broker::tiered::{PrefixSource, RemoteSegment, SegmentState, TieredChange, TieredEvent};
 use plan::HostId;
 use plan::trace::{TraceEvent, describe_tiered};
 
 use super::{HashChain, LogModel, Model, Step};
+
+/// Returns the limits of a topic whose segments are uploaded (KIP-405, KIP-950, KIP-1241). This does not use
+/// [`TopicConfig::tiering`], which is under test.
+pub fn upload_settings(config: &TopicConfig) -> Option<Tiering> {
+    if !config.is_tiered || config.is_copy_disabled || config.cleanup_policy.compacts {
+        return None;
+    }
+    let ms = if config.local_retention_ms == -2 { config.retention_ms } else { config.local_retention_ms };
+    let bytes = if config.local_retention_bytes == -2 {
+        config.retention_bytes
+    } else {
+        config.local_retention_bytes
+    };
+    Some(Tiering {
+        copies: true,
+        local_retention_ms: ms,
+        local_retention_bytes: bytes,
+        copy_lag_ms: if config.copy_lag_ms == -1 { ms } else { config.copy_lag_ms },
+        copy_lag_bytes: if config.copy_lag_bytes == -1 { bytes } else { config.copy_lag_bytes },
+    })
+}
 
 /// A remote segment, in the latest state that any broker has read.
 #[derive(Debug, Clone)]

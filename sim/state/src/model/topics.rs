@@ -56,9 +56,6 @@ pub struct Topics {
     auto_created: VecMap<String, (Instant, TopicId)>,
     /// Whether the last created topic has no partition yet. The configs of its CreateTopics request come first.
     is_creating: bool,
-    /// The client and partition whose next polled records come from a different topic id than the client now
-    /// knows, with that id.
-    next_poll_topic: Option<(HostId, TopicPartition, TopicId)>,
     /// The topic id of the records that each client received last. Absent if it has received nothing since
     /// the first deletion, in which case the first id is assumed.
     last_polled_topic: VecMap<(HostId, TopicPartition), Option<TopicId>>,
@@ -120,28 +117,14 @@ impl Topics {
         firings: &Firings,
         plan: &Plan,
     ) -> Option<TopicDeletion> {
-        if let (Some(host), EventData::Client(data)) = (event.host, &event.data)
-            && !matches!(data, HistoryEvent::Polled { .. })
-        {
-            self.next_poll_topic = match data {
-                HistoryEvent::FromOtherTopic { partition, topic_id } => {
-                    Some((host, partition.clone(), *topic_id))
-                }
-                _ => None,
-            };
-        }
         match (&event.data, event.host) {
             (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) if is_first => {
                 self.on_metadata_record(data, event, firings, plan)
             }
-            (EventData::Client(HistoryEvent::Polled { partition, .. }), Some(host))
+            (EventData::Client(HistoryEvent::Polled { partition, topic_id, .. }), Some(host))
                 if !self.deleted.is_empty() =>
             {
-                let next_poll_topic = self
-                    .next_poll_topic
-                    .take()
-                    .filter(|(client, polled, _)| (*client, polled) == (host, partition));
-                let id = next_poll_topic.map(|(.., id)| id).or_else(|| self.known(host, &partition.topic));
+                let id = topic_id.or_else(|| self.known(host, &partition.topic));
                 self.last_polled_topic.insert((host, partition.clone()), id);
                 None
             }

@@ -80,12 +80,11 @@ impl ClusterState {
             }
 
             HistoryEvent::GroupRevoked { .. } => self.set_assignment(host, VecSet::new()),
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 self.record_position(host, partition, records.last().map_or(0, |(offset, _)| offset + 1));
                 return Change::NONE;
             }
-            HistoryEvent::FromOtherTopic { .. }
-            | HistoryEvent::GroupFenced { .. }
+            HistoryEvent::GroupFenced { .. }
             | HistoryEvent::LeftPaused { .. }
             | HistoryEvent::ProcessingFailed { .. }
             | HistoryEvent::TransactionCheckpointed

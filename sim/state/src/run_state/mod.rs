@@ -116,7 +116,7 @@ pub struct ClusterState {
     has_mirrors: bool,
     /// The `client.id`s with which external clients have sent a request.
     external_clients: VecSet<Arc<str>>,
-    /// The partitions in each broker's metadata cache, in ZooKeeper mode and if there are external clients.
+    /// The partitions that are known to be in each broker's metadata cache, if there are external clients.
     cached: VecSet<(HostId, TopicPartition)>,
     writers: Vec<Writer>,
     transactional_producers: Vec<Writer>,
@@ -364,6 +364,14 @@ impl ClusterState {
     }
 
     fn node(&mut self, host: HostId, observation: &Observation) -> Change {
+        if let Observation::BecameLeader { log, .. } | Observation::BecameFollower { log, .. } = observation
+            && self.expects_all_topics
+            && !self.has_mirrors
+            && !self.cluster.is_zookeeper_mode()
+            && self.cached.insert((host, log.partition.clone()))
+        {
+            self.change = self.change.union(Change::HOSTS);
+        }
         match observation {
             // Ignore logs of an earlier topic of the same name, which are being deleted or were in a failed
             // directory.

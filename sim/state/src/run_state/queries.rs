@@ -58,10 +58,13 @@ impl ClusterState {
         };
         let mut brokers = plan.brokers().into_iter().filter(|host| !plan.standby.contains(host));
         let declared = || self.expected.keys().filter(|partition| self.topics.contains(&*partition.topic));
-        // A ZooKeeper controller informs each broker separately, and a busy one much later than the others.
-        let is_informed = |host| {
-            !plan.is_zookeeper_mode() || declared().all(|one| self.cached.contains(&(host, one.clone())))
+        // A busy broker learns of a partition much later than the others. In KRaft, only replicas report that.
+        let knows = |host, partition: &TopicPartition| {
+            let mut replicas = self.partition(partition).into_iter().flat_map(|state| &state.replicas);
+            self.cached.contains(&(host, partition.clone()))
+                || !plan.is_zookeeper_mode() && replicas.all(|node| self.cluster.host_of(*node) != Some(host))
         };
+        let is_informed = |host| declared().all(|partition| knows(host, partition));
         brokers.all(|host| self.cluster.has_started(host) && self.is_in_service(host) && is_informed(host))
             && declared().all(|partition| is_led(partition) && is_in_sync(partition))
     }

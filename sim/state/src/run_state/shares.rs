@@ -47,6 +47,7 @@ impl ClusterState {
             }
             ShareMemberEvent::Closing
             | ShareMemberEvent::Hidden { .. }
+            | ShareMemberEvent::Acknowledged { .. }
             | ShareMemberEvent::AcknowledgeFailed { .. } => {
                 return Change::NONE;
             }

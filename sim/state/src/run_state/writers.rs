@@ -71,7 +71,9 @@ impl ClusterState {
         let is_blocked =
             |one: &Writer| one.transactional_id.as_deref() == Some(id) && blocked.clients.contains(&one.host);
         let is_unwritable = |topic: &str| blocked.unwritable.iter().any(|one| *one.topic == *topic);
+        let mut markers = self.transactions.get(id).into_iter().flatten();
         self.writers.iter().any(is_blocked)
+            || markers.any(|partition| self.no_eligible_leader.contains(partition))
             || MirrorConfig::task_of(id).is_some() && self.awaits_unwritable_partition(id, blocked)
             || blocked.lost_transactions.contains(id)
             || self.transactional_producers.iter().any(|one| {

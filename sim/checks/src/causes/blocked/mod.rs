@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use broker::ids::{Offset, TopicPartition};
-use plan::history::{STALE_ASSIGNMENT, STAYS_PAUSED};
+use plan::history::STAYS_PAUSED;
 use plan::{Fix, Misconfiguration};
 use reports::model::{Anomaly as Harm, CauseKind};
 use scenarios::model::OnFailure;
@@ -26,6 +26,7 @@ pub mod poison;
 pub mod propagation;
 pub mod quotas;
 pub mod refused_members;
+mod stale_assignments;
 pub mod stream_timeouts;
 pub mod throttles;
 
@@ -221,7 +222,10 @@ impl Behaviour for BlockReason {
                 format!("{config}={rate} keeps {follower} out of the ISR for as long as the writes continue")
             }
             BlockReason::LeftPaused => STAYS_PAUSED.0.to_owned(),
-            BlockReason::StaticAssignment => STALE_ASSIGNMENT.to_owned(),
+            BlockReason::StaticAssignment => {
+                "group.instance.id keeps an assignment that is older than the partition or the subscription"
+                    .to_owned()
+            }
             BlockReason::OutputDeleted(topic) => format!("deletion of {topic} by request"),
             BlockReason::InvalidTimestamps(topic) => {
                 format!("writes to {topic} fail with INVALID_TIMESTAMP")

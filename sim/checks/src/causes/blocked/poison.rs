@@ -46,7 +46,7 @@ impl Detector for PoisonRecords {
         let key =
             |partition| model.config().group_of(host).map(Arc::<str>::from).zip(model.log_of(partition));
         match &event.data {
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 let record = planned.and_then(|poison| poison.record);
                 let copies = records.iter().filter(|(_, value)| Some(*value) == record);
                 self.received.extend(copies.map(|(offset, _)| (host, partition.clone(), *offset)));

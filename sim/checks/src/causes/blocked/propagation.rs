@@ -94,7 +94,16 @@ impl Causes {
             let cause = Cause::Blocked(BlockReason::OutputDeleted(producer.topic.as_str().into()));
             all.push(Blocking::temporary(Taint { cause, ..deletion.derive(client().whole()) }));
         }
-        let Some(group) = model.config().group_of(producer.host) else { return all };
+        let group = model.config().group_of(producer.host);
+        // A transaction ends only when each of its partitions has got a marker.
+        if group.is_some() || producer.transactional_id.is_some() {
+            let state = producer.transactional_id.as_ref().and_then(|id| model.transaction_log(id));
+            let logs = model.logs_of(&producer.topic).chain(state.map(|log| model.log(log)));
+            for taint in logs.filter(|log| !log.is_deleted).filter_map(|log| leaderless(log, client())) {
+                all.push(Blocking::permanent(taint.derive_as(Consequence::Transactions, client().whole())));
+            }
+        }
+        let Some(group) = group else { return all };
         all.extend(blocked_by_setting(&model.blocking_setting(group), client()));
         let slow = model.repeated_slow_poll(&model.config().groups[group]);
         all.extend(slow.and_then(|slow| delayed_by_setting(&slow.setting, client())));
@@ -117,14 +126,6 @@ impl Causes {
             ..taint.derive_as(Consequence::Transactions, client().whole())
         });
         all.extend(deleted.map(Blocking::permanent));
-        let state = producer.transactional_id.as_ref().and_then(|id| model.transaction_log(id));
-        let logs = model.logs_of(&producer.topic).chain(state.map(|log| model.log(log)));
-        let unavailable = logs.filter(|log| !log.is_deleted).filter_map(|log| leaderless(log, client()));
-        all.extend(
-            unavailable.map(|taint| {
-                Blocking::permanent(taint.derive_as(Consequence::Transactions, client().whole()))
-            }),
-        );
         let lost = self
             .detectors
             .coordinators
@@ -246,7 +247,11 @@ impl Causes {
         if spec.is_static {
             let missed = model.logs().filter(|(_, log)| {
                 spec.subscribes_to(&log.id.partition.topic)
-                    && self.detectors.assignments.static_assignments.may_omit(name, &log.id.partition)
+                    && self
+                        .detectors
+                        .assignments
+                        .static_assignments
+                        .may_omit(name, &model.key_of(&log.id.partition))
             });
             let taint = |log| {
                 Taint::new(

@@ -17,20 +17,15 @@ use crate::causes::{Context, Detector, Observed, Taint, Taints};
 /// Follows the groups whose commits can run ahead of their processing.
 #[derive(Debug, Default)]
 pub struct EarlyCommits {
-    /// The records that each member has polled but not yet processed: partition, first offset and end.
-    in_progress: VecMap<HostId, Vec<(TopicPartition, Offset, Offset)>>,
+    /// The records that each member has polled but not yet processed: log, first offset and end.
+    in_progress: VecMap<HostId, Vec<(usize, Offset, Offset)>>,
     /// The polled records that a member last sought back to.
     retried: VecMap<GroupPartition, Range<Offset>>,
 }
 
 impl Detector for EarlyCommits {
     fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
-        let Observed { event, step, model } = observed;
-        if let Some(deletion) = &step.topic_deletion {
-            for polls in self.in_progress.values_mut() {
-                polls.retain(|(partition, ..)| !deletion.includes(partition));
-            }
-        }
+        let Observed { event, model, .. } = observed;
         let (Some(host), EventData::Client(_) | EventData::World(_)) = (event.host, &event.data) else {
             return;
         };
@@ -44,11 +39,12 @@ impl Detector for EarlyCommits {
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 self.on_member_stopped(host, observed, taints)
             }
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 if let Some(((first, _), (last, _))) = records.first().zip(records.last())
                     && matches!(model.event_view(event), EventView::Unchanged)
+                    && let Some(log) = model.log_of(partition)
                 {
-                    self.in_progress.entry(host).or_default().push((partition.clone(), *first, last + 1));
+                    self.in_progress.entry(host).or_default().push((log, *first, last + 1));
                 }
             }
             EventData::Client(HistoryEvent::Processed { partition, offsets }) => {
@@ -81,7 +77,7 @@ impl EarlyCommits {
         let Some(polls) = self.in_progress.get_mut(&host) else { return };
         let poison = || model.config().groups.values().flat_map(|group| &group.poison);
         polls.retain_mut(|(other, first, end)| {
-            if (&*other, *first) != (partition, from) {
+            if (Some(*other), *first) != (model.log_of(partition), from) {
                 return true;
             }
             *first = last + 1;
@@ -100,8 +96,8 @@ impl EarlyCommits {
         let Some((polls, group)) = self.in_progress.remove(&host).zip(model.config().group_of(host)) else {
             return;
         };
-        for (partition, from, to) in polls {
-            let Some(log) = model.log_of(&partition) else { continue };
+        for (log, from, to) in polls {
+            let partition = &model.log(log).id.partition;
             let own = || {
                 ContributingEvent::event(
                     event,
@@ -156,7 +152,7 @@ impl EarlyCommits {
         }
         for host in spec.members.iter().filter(|host| Some(**host) != event.host) {
             let polls = self.in_progress.get(host).into_iter().flatten();
-            for (_, from, to) in polls.filter(|(polled, from, _)| polled == partition && *from < offset) {
+            for (_, from, to) in polls.filter(|(polled, from, _)| *polled == log && *from < offset) {
                 let what = format!(
                     "group {group} continues {partition} at offset {offset} while {} still processes offset {from}",
                     model.name(*host)

@@ -38,7 +38,7 @@ impl Detector for Workers {
         };
         let polls = self.0.entry(host).or_default();
         match &event.data {
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 let Some(((first, _), (last, _))) = records.first().zip(records.last()) else { return };
                 polls.push(Poll { partition: partition.clone(), offsets: *first..last + 1, overtaken_to: 0 });
             }

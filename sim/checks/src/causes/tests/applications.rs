@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use broker::ids::TopicPartition;
+use broker::ids::{NodeId, TopicPartition};
 use broker::io::{ConnectionId, ExitReason};
 use broker::time::{Duration, Instant};
-use broker::trace::{Observation, TransactionState};
+use broker::trace::{BatchSummary, Observation, TransactionState};
 use broker::wire::{ApiKey, ClientError, ErrorCode};
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{CoordinatorError, WorldEvent};
@@ -175,14 +175,19 @@ fn received(api: ApiKey, error: ErrorCode, requested_at: Instant) -> WorldEvent 
     })
 }
 
+/// Returns a config whose group member exits when a commit fails.
+fn exiting_group() -> CheckerConfig {
+    group_config().with_group(|group| {
+        group.exit_on_failed_commit.push(HostId(CONSUMER));
+        group.rebalance_timeout = Duration::from_secs(300);
+        group.min_session_duration = Duration::from_secs(40);
+    })
+}
+
 #[test]
 fn a_commit_may_fail_only_between_the_start_of_a_rebalance_and_the_next_assignment() {
     let finding = |api, is_assigned_again| {
-        let (mut config, error) = (group_config(), ErrorCode::RebalanceInProgress);
-        let group = config.groups.get_mut(GROUP).unwrap();
-        group.exit_on_failed_commit.extend([HostId(CONSUMER)]);
-        (group.rebalance_timeout, group.min_session_duration) =
-            (Duration::from_secs(300), Duration::from_secs(40));
+        let (config, error) = (exiting_group(), ErrorCode::RebalanceInProgress);
         let assigned = |generation| HistoryEvent::GroupAssigned {
             group: GROUP.into(),
             generation,
@@ -200,6 +205,50 @@ fn a_commit_may_fail_only_between_the_start_of_a_rebalance_and_the_next_assignme
     assert_explained(&finding(ApiKey::Heartbeat, false), CauseKind::Blocked);
     assert_violated(&finding(ApiKey::Heartbeat, true));
     assert_violated(&finding(ApiKey::OffsetCommit, false));
+}
+
+#[test]
+fn a_commit_may_find_no_group_only_between_the_loss_of_its_records_and_the_next_assignment() {
+    let finding = |is_lost, is_assigned_again| {
+        let mut trace = TraceBuilder::started(exiting_group());
+        trace.coordinate(0).persist_group(1).owns(1, vec![partition()]);
+        if is_lost {
+            trace.lose_group_record();
+        } else {
+            trace.elect_coordinator(Some(0), 1).become_coordinator(0, 1, 1);
+        }
+        if is_assigned_again {
+            trace.wait(1_000).owns(2, vec![partition()]);
+        }
+        let error = ErrorCode::GroupIdNotFound.into();
+        trace
+            .client(CONSUMER, HistoryEvent::CommitFailed { error })
+            .exit(CONSUMER, ExitReason::FailedCommit(error));
+        trace.verdict("no-fatal-errors")
+    };
+    assert_explained(&finding(true, false), CauseKind::Blocked);
+    assert_violated(&finding(false, false));
+    assert_violated(&finding(true, true));
+}
+
+#[test]
+fn a_sequence_error_explains_an_abort_only_if_a_batch_of_that_producer_epoch_was_lost() {
+    let finding = |producer_id, producer_epoch| {
+        let mut trace = TraceBuilder::started(transactional_config().with_unclean_elections());
+        let lost = BatchSummary { producer_id, producer_epoch, ..batch(0, 1, 0, 1) };
+        trace.elect(Some(0), 0, &[0]).write(0, &[], lost).commit(0, 0, 0, 1).elect_unclean(0);
+        trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(1..2));
+        let (first, identity) = (values(1..2)[0], (7, 1, 1));
+        trace.client(
+            PRODUCER,
+            HistoryEvent::OutOfSequence { partition: partition(), first, identity, by: NodeId(1) },
+        );
+        trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(false) });
+        trace.verdict("transactions-commit")
+    };
+    assert_explained(&finding(7, 1), CauseKind::ClientSetting);
+    assert_violated(&finding(7, 0));
+    assert_violated(&finding(8, 1));
 }
 
 /// Starts a trace in which this host is planned to fail at the producer's record `n`.

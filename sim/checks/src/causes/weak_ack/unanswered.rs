@@ -64,7 +64,7 @@ impl UnansweredWrites {
                 EventData::Client(HistoryEvent::Acked { acks: Acks::None, partition, values, .. }),
                 Some(host),
             ) => self.on_write((host, partition.clone()), values, observed),
-            (EventData::Client(HistoryEvent::Polled { partition, records }), _)
+            (EventData::Client(HistoryEvent::Polled { partition, records, .. }), _)
                 if !self.writes.is_empty() =>
             {
                 for record in records {
@@ -124,7 +124,7 @@ impl UnansweredWrites {
         let (host, since) = (key.0, self.undisturbed_since(&key, model));
         let writes = self.writes.entry(key).or_default();
         if since.is_none_or(|since| writes.confirmed_at < since) {
-            self.disconnected_until.insert(host, event.at + model.round_trip());
+            self.disconnected_until.insert(host, event.at + model.round_trips(1));
         }
         let may_be_misdirected = self.disconnected_until.get(&host).is_some_and(|until| event.at <= *until);
         for &value in values {

@@ -16,7 +16,7 @@ impl Reader {
     pub(super) fn observe(&mut self, host: HostId, data: &HistoryEvent, model: &Model) -> Option<()> {
         let is_transactional = self.planned.is_transactional;
         match data {
-            HistoryEvent::Polled { partition, records }
+            HistoryEvent::Polled { partition, records, .. }
                 if !is_transactional && !self.planned.processing_members.contains(&host) =>
             {
                 self.advance(StallKind::Processing, model.log_of(partition)?, records.last()?.0 + 1, model)

@@ -166,7 +166,7 @@ impl Check for ReadsMonotonic {
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         match &event.data {
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 self.on_poll(event, (host, partition), records, model, findings)
             }
             EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {

@@ -142,7 +142,7 @@ impl Check for TruncationNoticed {
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let (partition, records) = match &event.data {
-            EventData::Client(HistoryEvent::Polled { partition, records }) => (partition, records),
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => (partition, records),
             EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
                 if let Some(position) = self.positions.remove(&(host, model.key_of(partition)))
                     && let Some(log) = model.log_of(partition)

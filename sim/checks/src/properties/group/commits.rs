@@ -177,7 +177,7 @@ impl CommitsBehindReads {
     /// Updates the group's highest position if this event advances a member.
     fn track_position(&mut self, event: &TraceEvent, model: &Model) {
         let (partition, reached) = match &event.data {
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 (partition, records.last().map_or(0, |(offset, _)| offset + 1))
             }
             EventData::Client(HistoryEvent::Positioned { partition, offset, .. }) => (partition, *offset),

@@ -65,7 +65,7 @@ impl Check for GroupHandsOver {
             EventData::Client(HistoryEvent::AutoCommitStarted { offsets }) => {
                 self.compare((host, offsets), "automatically", event, model, findings)
             }
-            EventData::Client(HistoryEvent::Polled { partition, records }) if !stores_offsets => {
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) if !stores_offsets => {
                 if let Some((last, _)) = records.last() {
                     findings.examined += records.len() as u64;
                     self.read.insert((host, model.key_of(partition)), last + 1);

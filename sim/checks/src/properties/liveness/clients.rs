@@ -208,7 +208,7 @@ impl Check for GroupsConverge {
                 }
                 return;
             }
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 let next = records.last().map_or(0, |(offset, _)| offset + 1);
                 let progress = self.progress_of(host, partition, model);
                 progress.into_iter().for_each(|progress| progress.read = (next, event.at));

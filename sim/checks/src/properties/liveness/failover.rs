@@ -46,6 +46,8 @@ struct PendingElection {
     counted_from: Option<Instant>,
     /// The controller's log end offset at the deadline.
     written: Option<Offset>,
+    /// The interval of the task that must elect, if no event does.
+    interval: Duration,
 }
 
 impl PendingElection {
@@ -66,14 +68,29 @@ fn needs_leader(log: &LogModel, model: &Model) -> bool {
         && !log.is_unannounced()
 }
 
-/// Returns a replica that the controller must elect if the partition needs a leader.
-fn candidate(log: &LogModel, model: &Model) -> Option<NodeId> {
-    let state = log.partition.as_ref()?;
-    let eligible = match () {
-        () if model.elects_uncleanly_at_once(log) => &state.replicas,
-        () if state.isr.is_empty() => &state.elr,
-        () => &state.isr,
+/// Returns a replica that the controller must elect if the partition needs a leader, and how long it may wait. In KRaft,
+/// unclean elections that an operator has enabled wait for `unclean.leader.election.interval.ms`.
+fn candidate(log: &LogModel, model: &Model) -> Option<(NodeId, Duration)> {
+    if let Some(node) = eligible_replica(log, model.elects_uncleanly_at_once(log), model) {
+        return Some((node, Duration::ZERO));
+    }
+    let configs = model.topic_configs(&log.id.partition.topic);
+    if !model.are_settings_applied() || !configs.iter().all(|config| config.unclean_leader_election) {
+        return None;
+    }
+    let controller = model.config().node(model.cluster().controller()?)?;
+    let interval = if model.cluster().is_zookeeper_mode() {
+        Duration::ZERO
+    } else {
+        controller.unclean_leader_election_interval
     };
+    Some((eligible_replica(log, true, model)?, interval))
+}
+
+fn eligible_replica(log: &LogModel, is_unclean: bool, model: &Model) -> Option<NodeId> {
+    let state = log.partition.as_ref()?;
+    let clean = if state.isr.is_empty() { &state.elr } else { &state.isr };
+    let eligible = if is_unclean { &state.replicas } else { clean };
     eligible.iter().copied().find(|node| {
         let is_staying = model.cluster().broker(*node).is_some_and(|broker| !broker.is_shutting_down);
         running_host(model, *node).is_some()
@@ -118,10 +135,16 @@ impl LeaderElected {
         for (index, log) in partitions(model).filter(|(_, log)| needs_leader(log, model)) {
             let election =
                 self.waiting.entry(index).or_insert(before.get(&index).copied().unwrap_or_default());
-            let Some(node) = candidate(log, model).filter(|_| model.election_block(log).is_none()) else {
+            let Some((node, interval)) =
+                candidate(log, model).filter(|_| model.election_block(log).is_none())
+            else {
                 election.restart();
                 continue;
             };
+            if election.interval != interval {
+                *election = PendingElection { interval, ..PendingElection::default() };
+            }
+            let bound = bound.saturating_add(interval);
             if before.contains_key(&index) {
                 election.waited += elapsed;
             }

@@ -113,7 +113,7 @@ impl Check for Liveness {
             EventData::Client(HistoryEvent::CaughtUp { partition, offset }) => {
                 self.read.insert((host, model.key_of(partition)), *offset);
             }
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 let next = records.last().map_or(0, |(offset, _)| offset + 1);
                 self.read.insert((host, model.key_of(partition)), next);
             }

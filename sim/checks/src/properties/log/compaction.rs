@@ -219,7 +219,7 @@ impl Check for TombstonesSeen {
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         match (&event.data, event.host) {
-            (EventData::Client(HistoryEvent::Polled { partition, records }), Some(host))
+            (EventData::Client(HistoryEvent::Polled { partition, records, .. }), Some(host))
                 if model.config().has_tombstones =>
             {
                 let Some(of) = model.log_of(partition).zip(self.reader(host, model)) else { return };

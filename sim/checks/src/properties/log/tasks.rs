@@ -1,7 +1,8 @@
 //! `log-tasks-on-time`: retention and uploads keep up while the run lasts.
 //!
 //! Brokers do not report where their segments end. The check derives from `segment.bytes` and `segment.ms` by which offset a
-//! segment must have been rolled, so it notices missing rolls too.
+//! segment must have been rolled, so it notices missing rolls too. The cleaner merges segments, so the check starts again after
+//! each of its passes.
 
 use std::collections::VecDeque;
 
@@ -14,7 +15,7 @@ use broker::trace::{BatchSummary, Observation};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, usual_range};
 use scenarios::model::FaultType;
-use state::{KnownSegment, LogModel, Model, Replica, Step, agreeing};
+use state::{KnownSegment, LogModel, Model, Replica, Step, agreeing, upload_settings};
 
 use crate::{Check, Findings, Interest};
 
@@ -140,7 +141,7 @@ impl Segments {
         now_ms: i64,
     ) -> Option<(Offset, Offset)> {
         let (config, committed) = (&self.config, replica.high_watermark);
-        let copying = config.tiering().filter(|tiering| tiering.copies);
+        let copying = upload_settings(config);
         let local = copying.map(|tiering| (tiering.local_retention_ms, tiering.local_retention_bytes));
         let (local_start, leads) =
             (replica.local_start.max(replica.start), config.is_tiered && replica.led_until == u64::MAX);
@@ -227,7 +228,7 @@ fn call_time(host: HostId, model: &Model) -> Option<Duration> {
     let logs = model.logs().filter(|(_, log)| !log.remote.segments.is_empty()).count() as u64;
     Some(
         Duration::from_micros(usual_range(&store.latency).1.saturating_mul(1 + logs / threads))
-            + model.round_trip() * 8,
+            + model.round_trips(8),
     )
 }
 
@@ -237,7 +238,9 @@ impl TasksOnTime {
         let is_hosted = |log: &LogModel, host| {
             model.are_settings_applied()
                 && model.is_running(host)
+                && model.cluster().has_started(host)
                 && !log.is_deleted
+                && !log.compacted.active_passes.contains_key(&host)
                 && log.replica(host).is_some_and(|replica| {
                     !replica.is_closed
                         && !replica.is_offline
@@ -245,12 +248,9 @@ impl TasksOnTime {
                 })
         };
         self.replicas.retain(|(log, host), _| is_hosted(model.log(*log), *host));
-        // In a compacted log, retention waits for the cleaner.
         let has_work = |config: &TopicConfig| {
             let is_short = (0..model.config().time_limit().as_millis() as i64).contains(&config.retention_ms);
-            config.cleanup_policy.deletes
-                && !config.cleanup_policy.compacts
-                && (config.is_tiered || is_short || config.retention_bytes >= 0)
+            config.cleanup_policy.deletes && (config.is_tiered || is_short || config.retention_bytes >= 0)
         };
         for topic in model
             .config()
@@ -359,14 +359,22 @@ impl TasksOnTime {
     }
 }
 
-/// Returns how long a broker may take for a task. `needs_roll`: local retention must first roll the active segment.
-fn time_for(task: Task, needs_roll: bool, host: HostId, model: &Model) -> Option<Duration> {
+/// Returns how long a broker may take for a task to reach the offset `due`.
+fn time_for(task: Task, due: Offset, segments: &Segments, host: HostId, model: &Model) -> Option<Duration> {
     let broker = model.config().node(host)?;
     let (check, interval) = (broker.retention_check_interval, broker.remote_task_interval);
     let own = match task {
+        // The cleaner applies retention to its logs, between its passes.
+        Task::Retention if segments.config.cleanup_policy.compacts && broker.cleaner_enable => {
+            if model.logs().any(|(_, log)| log.compacted.active_passes.contains_key(&host)) {
+                return None;
+            }
+            broker.cleaner_backoff
+        }
         Task::Retention => check,
         Task::LocalRetention => check + interval,
-        Task::Upload if needs_roll => check + (interval + call_time(host, model)?) * 2,
+        // Local retention must first roll the active segment.
+        Task::Upload if due == segments.active.end => check + (interval + call_time(host, model)?) * 2,
         Task::Upload => interval + call_time(host, model)? * 2,
         Task::RemoteRetention | Task::RemoteDeletion => interval + call_time(host, model)?,
     };
@@ -375,7 +383,8 @@ fn time_for(task: Task, needs_roll: bool, host: HostId, model: &Model) -> Option
 
 impl Check for TasksOnTime {
     fn interest(&self) -> Interest {
-        let logs = Interest::LOG_CONTENT.and(Interest::METADATA).and(Interest::TIERED);
+        let logs =
+            Interest::LOG_CONTENT.and(Interest::CLEANING).and(Interest::METADATA).and(Interest::TIERED);
         logs.and(Interest::OTHER_NODE).and(Interest::FAULT).and(Interest::PAUSED).and(Interest::TICK)
     }
 
@@ -407,6 +416,14 @@ impl Check for TasksOnTime {
                 Some(key),
             ) => {
                 self.replicas.remove(&key);
+            }
+            (EventData::Node(Observation::CleaningBegan { .. }), Some(key)) => {
+                self.replicas.remove(&key);
+                for ((_, host), segments) in self.replicas.iter_mut() {
+                    if *host == key.1 && segments.config.cleanup_policy.compacts {
+                        segments.due.clear();
+                    }
+                }
             }
             (EventData::Node(Observation::LogMoved { .. }) | EventData::World(WorldEvent::Paused), _) => {
                 self.replicas.retain(|(_, host), _| Some(*host) != event.host);
@@ -467,7 +484,7 @@ impl Check for TasksOnTime {
                     }
                     Some(waiting) => _ = segments.due.insert(task, waiting),
                     None if reached < due
-                        && let Some(time) = time_for(task, due == segments.active.end, host, model) =>
+                        && let Some(time) = time_for(task, due, segments, host, model) =>
                     {
                         _ = segments.due.insert(task, (due, now, now + time))
                     }

@@ -326,12 +326,17 @@ fn a_dead_leader_may_stay_only_if_it_was_fenced_before_the_copy() {
 
 #[test]
 fn after_a_rollback_only_a_state_with_a_higher_controller_epoch_blocks_elections() {
-    for (quorum_epoch, is_blocked) in [(4, true), (3, false)] {
+    let outcome = |quorum_epoch, check| {
         let mut run = Run::hybrid();
         run.store(quorum_epoch, 0, &[0, 1, 2]).roll_back().write(ZnodeWrite::ControllerEpoch(3));
         (0..3).for_each(|broker| _ = run.trace.control_request(broker, 3, 0));
         run.trace.active(1, 3, true).crash(0, CrashMode::Process);
-        assert_eq!(run.trace.outcome_after_idling(40, "leader-elected") != Violated, is_blocked);
+        run.trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) });
+        run.trace.outcome_after_idling(90, check)
+    };
+    for check in ["leader-elected", "controller-acts"] {
+        assert_ne!(outcome(4, check), Violated, "{check}");
+        assert_eq!(outcome(3, check), Violated, "{check}");
     }
 }
 

@@ -54,8 +54,14 @@ impl Trace {
 
     /// Like [`Trace::new`], with this `name = value` among the configs of the flow.
     pub fn with(config: &str) -> Trace {
+        Trace::with_nodes(1, config)
+    }
+
+    /// Like [`Trace::with`], for a flow with this many nodes. Only the first has started.
+    pub fn with_nodes(count: u32, config: &str) -> Trace {
         static LANGUAGE: LazyLock<Language> = LazyLock::new(Language::default);
         let mut parsed = LANGUAGE.parse("x.toml", SCENARIO).unwrap();
+        parsed.scenario.sites.mirrors[0].nodes = scenarios::model::Value::Fixed(count);
         for (name, value) in
             ["emit.heartbeats.enabled=false", config].iter().filter_map(|line| line.split_once('='))
         {
@@ -151,6 +157,12 @@ impl Trace {
 
     pub fn restart(&mut self) -> &mut Trace {
         self.mirror(MirrorEvent::TaskStarted { task: 0, partitions: vec![(source(), None)] })
+    }
+
+    /// Starts a task for the same partition on another host.
+    pub fn start_elsewhere(&mut self) -> &mut Trace {
+        let started = MirrorEvent::TaskStarted { task: 0, partitions: vec![(source(), None)] };
+        self.event(0, self.model.sites.mirrors[0].nodes[1], EventData::Client(HistoryEvent::Mirror(started)))
     }
 
     pub fn store(&mut self, offset: Offset) -> &mut Trace {
@@ -251,7 +263,7 @@ impl Trace {
         self.event(
             1,
             member,
-            EventData::Client(HistoryEvent::Polled { partition: log(1).partition, records }),
+            EventData::Client(HistoryEvent::Polled { partition: log(1).partition, topic_id: None, records }),
         )
     }
 

@@ -313,3 +313,15 @@ fn a_sync_that_is_not_due_waits_for_an_offset_flush() {
     };
     assert_eq!(["offset.lag.max = 0", "offset.lag.max = 100"].map(result), [Held, Violated]);
 }
+
+#[test]
+fn a_task_must_stop_when_another_node_takes_its_partition() {
+    for (stops, expected) in [(true, Held), (false, Violated)] {
+        let mut trace = Trace::with_nodes(2, "");
+        trace.copy(0..10).store(9);
+        if stops {
+            trace.mirror(MirrorEvent::TaskStopped { task: 0, error: None });
+        }
+        assert_eq!(trace.start_elsewhere().wait(600).finding("mirror-copies-once").result, expected);
+    }
+}

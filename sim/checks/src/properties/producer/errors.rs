@@ -1,12 +1,13 @@
 //! Checks that the errors that a producer sees are legitimate. A cause may explain their consequences,
 //! so the errors themselves must be checked first.
 //!
-//! - `rejections-legal` (REP-10): a broker rejects a batch only if the condition of the error holds.
+//! - `rejections-legal` (REP-10): a broker rejects a batch only if the condition of the error holds, and
+//!   always if it exceeds a limit of its topic.
 //! - `retries-legal` (KIP-91): a producer retries within `retries`, and no request times out early.
 
 use broker::collections::VecSet;
 use broker::time::{Duration, Instant};
-use broker::trace::{Observation, ProduceRejection};
+use broker::trace::{AppendRole, BatchSummary, Observation, ProduceRejection};
 use broker::wire::ErrorCode;
 use plan::HostId;
 use plan::history::HistoryEvent;
@@ -17,7 +18,7 @@ use crate::{Check, Findings, Interest};
 
 /// A broker returns `NOT_LEADER_OR_FOLLOWER` only if it does not lead or is shutting down;
 /// `NOT_ENOUGH_REPLICAS` only for `acks=all` and while the last ISR that it knows to be committed is too
-/// small; `MESSAGE_TOO_LARGE` and `INVALID_TIMESTAMP` only beyond the topic's limits. Source: REP-10;
+/// small; `MESSAGE_TOO_LARGE` and `INVALID_TIMESTAMP` exactly beyond the topic's limits. Source: REP-10;
 /// KIP-937, `Partition.appendRecordsToLeader`.
 #[derive(Debug, Default)]
 pub struct RejectionsLegal {
@@ -76,13 +77,55 @@ impl RejectionsLegal {
     }
 }
 
+/// Describes the limit of its topic that an appended batch exceeds, whichever config the leader has.
+fn exceeded_limit(batch: &BatchSummary, topic: &str, host: HostId, model: &Model) -> Option<String> {
+    let (age, mut exceeded) = (model.wall_clock_ms(host).saturating_sub(batch.max_timestamp), None);
+    for config in model.topic_configs(topic) {
+        let has_timestamp = !config.log_append_time && batch.max_timestamp >= 0;
+        exceeded = Some(if i64::from(batch.bytes) > config.max_message_bytes.into() {
+            format!(
+                "of {} bytes, expected at most max.message.bytes={}",
+                batch.bytes, config.max_message_bytes
+            )
+        } else if has_timestamp && age - 1 > config.timestamp_before_max_ms {
+            format!(
+                "that is {age} ms old, expected at most message.timestamp.before.max.ms={}",
+                config.timestamp_before_max_ms
+            )
+        } else if has_timestamp && -age - 1 > config.timestamp_after_max_ms {
+            format!(
+                "that is {} ms ahead, expected at most message.timestamp.after.max.ms={}",
+                -age, config.timestamp_after_max_ms
+            )
+        } else {
+            return None;
+        });
+    }
+    exceeded
+}
+
 impl Check for RejectionsLegal {
     fn interest(&self) -> Interest {
-        Interest::OTHER_NODE
+        Interest::OTHER_NODE.and(Interest::APPENDED)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let (EventData::Node(data), Some(host)) = (&event.data, event.host) else { return };
+        if let (Observation::Appended { log, role: AppendRole::Leader(_), batch }, Some(index)) =
+            (data, step.log)
+            && !batch.is_control
+            && !model.config().has_external_clients
+            && model.config().producers.iter().any(|producer| producer.topic == *log.partition.topic)
+            && let Some(limit) = exceeded_limit(batch, &log.partition.topic, host, model)
+            && self.reported.insert(index)
+        {
+            findings.report(
+                event,
+                model,
+                Some(index),
+                format!("{log}: {} appends a batch {limit}", model.name(host)),
+            );
+        }
         if let (Observation::ProduceRejected { log, rejection }, Some(index)) = (data, step.log) {
             findings.count_comparison(1);
             if let Some(reason) = self
@@ -174,6 +217,23 @@ mod tests {
     use super::*;
     use crate::CheckResult::{Held, Violated};
     use crate::fixture::*;
+
+    #[test]
+    fn a_batch_beyond_a_limit_must_be_rejected() {
+        let ahead =
+            |ms: i64| BatchSummary { max_timestamp: Instant::ZERO.as_unix_ms() + ms, ..batch(0, 1, 0, 1) };
+        for (limit, within, beyond) in [
+            ("max.message.bytes", batch(0, 10, 0, 1), batch(0, 11, 0, 1)),
+            ("message.timestamp.before.max.ms", ahead(-900), ahead(-1_100)),
+            ("message.timestamp.after.max.ms", ahead(900), ahead(1_100)),
+        ] {
+            for (batch, is_violated) in [(within, false), (beyond, true)] {
+                let mut trace = TraceBuilder::started(config().with_setting(limit, "1000"));
+                trace.write(0, &[], batch);
+                assert_eq!(trace.outcome("rejections-legal") == Violated, is_violated, "{limit}");
+            }
+        }
+    }
 
     #[test]
     fn a_rejection_needs_its_condition() {

@@ -203,7 +203,7 @@ impl Check for KeyOrder {
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
         let config = model.config();
-        if let (EventData::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
+        if let (EventData::Client(HistoryEvent::Polled { partition, records, .. }), Some(host)) =
             (&event.data, event.host)
             && config.grown_topics().any(|topic| *partition.topic == *topic)
         {

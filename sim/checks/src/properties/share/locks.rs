@@ -281,7 +281,7 @@ impl DeliveryCounts {
                 && failure.stored_from.is_some_and(|at| {
                     now - at
                         > model.disturbed_for(now - at, &[]).unwrap_or_default()
-                            + model.round_trip() * 4
+                            + model.round_trips(4)
                             + TIMER_SLACK
                 })
         };

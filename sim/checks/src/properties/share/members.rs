@@ -89,7 +89,7 @@ impl Member {
 
     /// Returns the longest that an acknowledgement or a renewal waits for fetches that are in flight.
     fn send_time(&self, model: &Model) -> Duration {
-        self.planned.config.typed().consumer.fetch_max_wait * 2 + model.round_trip() * 20 + SLACK
+        self.planned.config.typed().consumer.fetch_max_wait * 2 + model.round_trips(20) + SLACK
     }
 
     /// Notes that a poll has returned records which this leader gave out at this time.
@@ -186,6 +186,8 @@ impl Member {
                     "expected the session of a running member to stay open without a fault".to_owned(),
                 );
             }
+            // Retention has moved the start offset, below which a leader ignores acknowledgements.
+            Trigger::Expiry if offsets.start < log.start.min(changed.partition.max_start) => return None,
             Trigger::Expiry => return self.needless_expiry(changed, offsets.start, lock, is_connected),
             Trigger::SessionClosed | Trigger::FailedWrite => return None,
         };

@@ -7,7 +7,8 @@ use broker::ids::Offset;
 use broker::share::ShareChange;
 use broker::wire::share::RecordState;
 use plan::HostId;
-use plan::trace::TraceEvent;
+use plan::history::{HistoryEvent, ShareMemberEvent};
+use plan::trace::{EventData, TraceEvent};
 use reports::time::seconds;
 use state::{Acknowledgement, Model, ShareKey, Step, batch_offsets};
 
@@ -15,8 +16,8 @@ use super::{ALL, Changed};
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
 
-/// Once the holder's ACCEPT or REJECT has succeeded, the record is not delivered again. Neither does one succeed at a leader
-/// whose successor has delivered the record. Source: KIP-932, KAFKA-17796, KAFKA-19476.
+/// The holder's ACCEPT or REJECT succeeds only once it is stored, and the record is then not delivered again. None succeeds at
+/// a leader whose successor has delivered the record. Source: KIP-932, KAFKA-17796, KAFKA-19476.
 #[derive(Debug, Default)]
 pub struct AcknowledgedOnce;
 
@@ -34,6 +35,26 @@ impl AcknowledgedOnce {
         findings.anomaly(
             changed.anomaly(AnomalyKind::Duplicate, vec![scope], offsets, text).with_record_count(count),
         );
+    }
+
+    fn check_response(event: &TraceEvent, model: &Model, findings: &mut Findings) -> Option<()> {
+        let EventData::Client(HistoryEvent::Share(ShareMemberEvent::Acknowledged { log, offsets })) =
+            &event.data
+        else {
+            return None;
+        };
+        let key = model.share_key(event.host?, log).filter(|(_, log)| !model.log(*log).is_deleted)?;
+        let partition = model.shares().partitions.get(&key)?;
+        // A leader ignores acknowledgements below its start offset.
+        let offset = offsets
+            .iter()
+            .find(|offset| **offset >= partition.max_start && !partition.acknowledged.contains(**offset))?;
+        let summary = format!(
+            "share group {}, {log}: the acknowledgement of offset {offset} succeeds, expected an error, because it was not stored",
+            key.0
+        );
+        findings.report_in_group(event, model, Some(key.1), summary, &key.0);
+        Some(())
     }
 
     fn check_fencing(changed: &Changed<'_>, stored: &Acknowledgement, findings: &mut Findings) {
@@ -58,10 +79,11 @@ impl AcknowledgedOnce {
 
 impl Check for AcknowledgedOnce {
     fn interest(&self) -> Interest {
-        Interest::SHARE
+        Interest::SHARE.and(Interest::SHARE_MEMBER)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        Self::check_response(event, model, findings);
         let Some(changed) = Changed::of(event, model) else { return };
         if let Some(stored) = &model.shares().step.stored {
             Self::check_fencing(&changed, stored, findings);

@@ -79,7 +79,7 @@ impl Sessions {
             .max()
             .unwrap_or_default();
         let error = model.session_clock_error(coordinator, &hosts(group), model.ago(within));
-        (silence + heartbeat * 2 + model.round_trip() * 2 + error < session).then(|| format!(
+        (silence + heartbeat * 2 + model.round_trips(2) + error < session).then(|| format!(
             "share group {id}: a session expired at most {} ms after its heartbeats can have stopped, expected it to last share.session.timeout.ms={}",
             silence.as_millis(), session.as_millis()))
     }

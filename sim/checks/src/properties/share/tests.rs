@@ -1,4 +1,6 @@
-use broker::share::{DeadLetterDrop, ShareChange, Trigger, WireError};
+use broker::group::OFFSETS_TOPIC;
+use broker::ids::TopicId;
+use broker::share::{DeadLetterDrop, SHARE_STATE_TOPIC, ShareChange, Trigger, WireError};
 use broker::trace::Observation;
 use broker::wire::ErrorCode;
 use broker::wire::share::RecordState;
@@ -7,7 +9,7 @@ use plan::trace::CrashMode;
 use reports::model::CauseKind;
 
 use super::fixture::*;
-use crate::fixture::{batch, log, partition, values};
+use crate::fixture::{batch, log, partition, run_quorum, values};
 
 fn held_by_a() -> Trace {
     let mut trace = Trace::new(&[EARLIEST]);
@@ -256,4 +258,36 @@ fn a_former_follower_reads_the_stored_state_again() {
     };
     resigned().load(0, 0, &[]).acquire("a", 0..5, 1).holds("share-one-holder");
     resigned().acquire("a", 0..5, 1).violates("share-one-holder", "at a former follower");
+}
+
+#[test]
+fn a_deleted_topic_delays_the_assignment_only_while_its_initialization_is_retried() {
+    let unassigned_for = |seconds, is_recreated| {
+        let mut trace = Trace::new(&[EARLIEST]);
+        if is_recreated {
+            trace.0.delete_topic().create("orders", TopicId::from_u128(80), 0);
+        }
+        trace.0.create(OFFSETS_TOPIC, TopicId::from_u128(81), 0).create(
+            SHARE_STATE_TOPIC,
+            TopicId::from_u128(82),
+            0,
+        );
+        run_quorum(&mut trace.0, 0..seconds);
+        trace
+    };
+    unassigned_for(40, false).violates("share-sessions", "expected an assignment");
+    unassigned_for(80, true).holds("share-sessions");
+    unassigned_for(100, true).violates("share-sessions", "expected an assignment");
+}
+
+#[test]
+fn an_acknowledgement_succeeds_only_if_its_write_does() {
+    let confirmed = |error| {
+        let mut trace = held_by_a();
+        trace.begin("a", Trigger::Accept, state(0..1, RecordState::Acknowledged, 1)).written(error);
+        trace.member(ShareMemberEvent::Acknowledged { log: log(), offsets: vec![0] });
+        trace
+    };
+    confirmed(None).holds("share-acknowledged-once");
+    confirmed(Some(ErrorCode::NotCoordinator)).violates("share-acknowledged-once", "was not stored");
 }

@@ -341,7 +341,7 @@ impl Check for ExactlyOnce {
                     .into_iter()
                     .for_each(|log| self.on_ack(log, values.iter().map(|value| (0, *value))));
             }
-            EventData::Client(HistoryEvent::Polled { partition, records })
+            EventData::Client(HistoryEvent::Polled { partition, records, .. })
                 if model.config().reads_transactions(host, &partition.topic) =>
             {
                 records.iter().for_each(|record| self.read(partition, *record, model, findings));
@@ -583,12 +583,15 @@ mod tests {
             derive(&mut trace, 8, 3);
             trace.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
             derive(&mut trace, 9, 4);
-            trace.client(PRODUCER, HistoryEvent::FromOtherTopic { partition: partition(), topic_id: OLD });
             let records = vec![(4, values(0..1)[0])];
-            let given = HistoryEvent::Polled { partition: partition(), records };
-            trace.client(PRODUCER, given.clone()).client(PRODUCER, HistoryEvent::TransactionBegun);
+            let polled = |id| HistoryEvent::Polled {
+                topic_id: Some(id),
+                partition: partition(),
+                records: records.clone(),
+            };
+            trace.client(PRODUCER, polled(OLD)).client(PRODUCER, HistoryEvent::TransactionBegun);
             derive(&mut trace, 10, 4);
-            trace.poll_output(10, values(8..11)).client(PRODUCER, given);
+            trace.poll_output(10, values(8..11)).client(PRODUCER, polled(NEW));
             for offset in 3..5 {
                 derive(&mut trace, offset as u64 + 10, offset);
             }
@@ -623,7 +626,11 @@ mod tests {
             trace.client(PRODUCER, assigned(1)).event(None, EventData::World(fired));
             trace.delete_topic().create("orders", NEW, 3);
             let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
-            let given = HistoryEvent::Polled { partition: partition(), records: vec![(1, values(0..1)[0])] };
+            let given = HistoryEvent::Polled {
+                partition: partition(),
+                topic_id: None,
+                records: vec![(1, values(0..1)[0])],
+            };
             trace.client(PRODUCER, replaced).client(PRODUCER, assigned(generation)).client(PRODUCER, given);
             (8..10).for_each(|n| derive(&mut trace, n, 1));
             trace.poll_output(3, values(8..10));
@@ -645,7 +652,11 @@ mod tests {
             trace.client(PRODUCER, HistoryEvent::Positioned { partition: partition(), offset: 3, reason });
             trace.event(None, EventData::World(fired)).delete_topic().create("orders", NEW, 3);
             let replaced = |topic_id| HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id };
-            let given = HistoryEvent::Polled { partition: partition(), records: vec![(1, values(0..1)[0])] };
+            let given = HistoryEvent::Polled {
+                partition: partition(),
+                topic_id: None,
+                records: vec![(1, values(0..1)[0])],
+            };
             trace.client(PRODUCER, replaced(NEW)).client(PRODUCER, given.clone());
             derive(&mut trace, 8, 1);
             let reason = PositionReason::TruncationDetected;
@@ -665,7 +676,7 @@ mod tests {
         {
             let mut trace = copied(transform_config());
             let records = (0..).zip(values(10..13)).collect();
-            trace.client(PRODUCER, HistoryEvent::Polled { partition: partition(), records });
+            trace.client(PRODUCER, HistoryEvent::Polled { partition: partition(), topic_id: None, records });
             trace.coordinate(0).commit_input(3).coordinate(1);
             let (group, by, offsets) = ("copy".into(), NodeId(by), vec![(partition(), Some(offset))]);
             let requested_at = trace.at();
@@ -689,7 +700,10 @@ mod tests {
             trace.client(PRODUCER, replaced).client(PRODUCER, positioned);
             if !waits {
                 let records = vec![(0, values(0..1)[0])];
-                trace.client(PRODUCER, HistoryEvent::Polled { partition: partition(), records });
+                trace.client(
+                    PRODUCER,
+                    HistoryEvent::Polled { partition: partition(), topic_id: None, records },
+                );
             }
             assert_eq!(trace.outcome(NAME), wanted);
         }

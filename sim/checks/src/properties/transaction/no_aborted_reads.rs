@@ -112,7 +112,7 @@ impl Check for NoAbortedReads {
             EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {
                 self.ended(host, *is_committed == Some(false), model, findings)
             }
-            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 model
                     .log_of(partition)
                     .into_iter()

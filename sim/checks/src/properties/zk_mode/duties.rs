@@ -16,8 +16,11 @@ use crate::{Check, Findings, Interest};
 
 /// The time allowed for handling an event, or for the first check of a term for leader imbalance. Source: ours.
 const SLACK: Duration = Duration::from_secs(6);
-/// The most round trips to ZooKeeper that an event may wait for. Source: ours.
-const ROUND_TRIPS: u32 = 200;
+
+/// Returns how long an event may wait for the controller's requests to ZooKeeper, which are pipelined. Source: ours.
+fn queue_time(model: &Model) -> Duration {
+    model.round_trips(40 + model.logs().count() as u32 / 2)
+}
 
 /// While the controller can work, it does each [`Duty`] in time. A first ISR has every working replica, a reassignment ends
 /// only after its targets were in sync, and a working leader is replaced only on request. Source: `KafkaController`.
@@ -85,7 +88,7 @@ impl ControllerActs {
             .as_ref()
             .filter(|_| log.resent_write.is_none() && model.election_block(log).is_none())?;
         // StopReplica is not sent again by a later controller, nor ControlledShutdown after a few attempts.
-        let was_heard = |at: &Instant| *at > self.works_from + model.round_trip() * ROUND_TRIPS;
+        let was_heard = |at: &Instant| *at > self.works_from + queue_time(model);
         if !state.replicas.contains(&node) {
             let is_due =
                 self.unassigned.get(&(index, node)).is_some_and(was_heard) && self.works(node, log, model);
@@ -261,7 +264,7 @@ impl Check for ControllerActs {
         {
             return;
         }
-        let slack = SLACK + model.round_trip() * ROUND_TRIPS + model.nodes_clock_loss();
+        let slack = SLACK + queue_time(model) + model.nodes_clock_loss();
         for (index, log) in model.logs() {
             for (node, _) in cluster.nodes() {
                 let Some((duty, interval)) = self.duty(index, node, model) else { continue };

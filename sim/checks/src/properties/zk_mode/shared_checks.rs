@@ -3,11 +3,11 @@
 
 use broker::ids::{LogId, NodeId, TopicId, TopicPartition};
 use broker::node::SHUTTING_DOWN;
-use broker::trace::{AppendRole, Election, MetadataEvent, Observation, PartitionSnapshot};
+use broker::trace::{AppendRole, ConfigResource, Election, MetadataEvent, Observation, PartitionSnapshot};
 use plan::trace::{CrashMode, WorldEvent};
-use scenarios::model::FaultType;
+use scenarios::model::{AlterTarget, FaultType};
 
-use super::tests::started;
+use super::tests::{started, started_with};
 use crate::CheckResult::{Held, PermittedLoss, Violated};
 use crate::fixture::*;
 
@@ -378,5 +378,24 @@ fn a_resent_write_explains_only_the_previous_state_in_the_caches_of_its_controll
             trace.active(0, 1, false).active(1, 2, true);
         }
         assert_eq!(trace.outcome_after_idling(90, "broker-views-converge"), expected, "{case}");
+    }
+}
+
+#[test]
+fn enabling_unclean_elections_elects_a_leader_at_once() {
+    for (enabled, is_violated) in [("true", true), ("false", false)] {
+        let topic = AlterTarget::Topic("orders".to_owned());
+        let mut trace = started_with(config().with_change(topic, "unclean.leader.election.enable", enabled));
+        trace
+            .elect(Some(1), 1, &[1])
+            .crash(1, CrashMode::Process)
+            .elect(None, 2, &[1])
+            .fire_admin_fault(CONFIGURE);
+        trace.commit_metadata(MetadataEvent::ConfigChanged {
+            resource: ConfigResource::Topic("orders".to_owned()),
+            name: "unclean.leader.election.enable".to_owned(),
+            value: Some(enabled.to_owned()),
+        });
+        assert_eq!(trace.outcome_after_idling(90, "leader-elected") == Violated, is_violated);
     }
 }

@@ -269,7 +269,7 @@ fn a_broker_that_fails_or_shuts_down_leaves_the_isr() {
         if leaves {
             trace.elect(Some(0), 1, &[0, 1]);
         }
-        assert_eq!(trace.outcome_after_idling(30, "controller-acts"), expected, "{event:?}");
+        assert_eq!(trace.outcome_after_idling(14, "controller-acts"), expected, "{event:?}");
     }
 }
 

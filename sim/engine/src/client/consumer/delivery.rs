@@ -87,7 +87,7 @@ impl Consumer {
     /// Delivers at most `limit` records of a partition. The rest of the fetched data is kept for the next
     /// poll.
     fn deliver(&mut self, number: i32, limit: usize, now: Instant, out: &mut Outputs) -> Option<Polled> {
-        let (partition, known) = (self.topic_partition(number), self.cluster.metadata().last_id(&self.topic));
+        let partition = self.topic_partition(number);
         let position = self.positions.get_mut(&number).filter(|position| position.stage == Stage::Fetch)?;
         let fetched = position.fetched.pop_front()?;
         let (records, result) = read(position, &fetched, self.config.check_crcs, limit);
@@ -97,7 +97,7 @@ impl Consumer {
         if self.defects.has(Defect::NoPositionValidation) {
             position.offset_epoch = NO_EPOCH;
         }
-        let other_topic = fetched.topic_id.filter(|topic_id| Some(*topic_id) != known);
+        let topic_id = fetched.topic_id;
         let batches = fetched.records.clone();
         let is_exhausted =
             records.len() < limit || fetched.end.is_some_and(|end| end.offset <= position.offset);
@@ -120,10 +120,7 @@ impl Consumer {
         });
         self.update_prefetching(number);
         if polled.is_some() {
-            if let Some(topic_id) = other_topic {
-                out.history.push(HistoryEvent::FromOtherTopic { partition: partition.clone(), topic_id });
-            }
-            out.history.push(HistoryEvent::Polled { partition, records });
+            out.history.push(HistoryEvent::Polled { partition, topic_id, records });
         }
         if result.is_err() {
             self.corrupt_responses += 1;

@@ -242,7 +242,7 @@ impl<'a> SourceTask<'a> {
                         self.context
                             .report_about(&topic, MirrorEvent::Positioned { partition, offset, reason });
                     }
-                    HistoryEvent::Polled { partition, records } => {
+                    HistoryEvent::Polled { partition, records, .. } => {
                         let index = self.by_source[&partition];
                         let batches = fetches.get_mut(&partition).and_then(Iterator::next);
                         all.extend(batches.map(|batches| Fetched { index, records, batches }));

@@ -11,7 +11,7 @@ use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicId};
 use broker::io::{Address, Input};
 use broker::records::InVersion;
 use broker::time::{Duration, Instant, earliest};
-use broker::wire::share::acknowledge_type::{GAP, RENEW};
+use broker::wire::share::acknowledge_type::{ACCEPT, GAP, REJECT, RENEW};
 use broker::wire::share::*;
 use broker::wire::{ErrorCode, Request, Response};
 use plan::config::ShareConsumerConfig;
@@ -401,9 +401,14 @@ impl Fetcher {
         now: Instant,
         out: &mut Outputs,
     ) -> bool {
-        let Some(error) = ErrorCode::try_from_code(code) else { return true };
         let log = sent.keys().find(|log| is_partition(log, topic, partition)).cloned();
         let Some((log, offsets)) = log.and_then(|log| Some((log.clone(), sent.remove(&log)?))) else {
+            return true;
+        };
+        let Some(error) = ErrorCode::try_from_code(code) else {
+            let completed = offsets.iter().filter(|(_, kind)| [ACCEPT, REJECT].contains(kind));
+            let offsets = completed.map(|(offset, _)| *offset).collect();
+            record(ShareMemberEvent::Acknowledged { log, offsets }, out);
             return true;
         };
         let session = self.sessions.entry(node).or_default();

@@ -42,7 +42,7 @@ impl ProcessingWait {
         let Some((member, polled_at, count)) = self.members.get_mut(&host) else { return };
         let group = &member.group;
         match event {
-            HistoryEvent::Polled { partition, records } => {
+            HistoryEvent::Polled { partition, records, .. } => {
                 *count = records.len() as u64 + if *polled_at == now { *count } else { 0 };
                 *polled_at = now;
                 let wait = Duration::from_micros(member.processing_us(*count)) * 2 + REBALANCE_TIME;

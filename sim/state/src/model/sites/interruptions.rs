@@ -118,6 +118,17 @@ impl Interruptions {
         }
     }
 
+    /// Replaces a pause that was too short for any timeout, and what began with it, by an extension of the bounds.
+    fn on_short_pause(&mut self, host: HostId, now: Instant) {
+        let mut open = self.all.iter().filter(|(.., period)| period.end == Instant::NEVER);
+        let Some((.., pause)) = open.find(|(own, ..)| *own == Interruption::Process(host)).cloned() else {
+            return;
+        };
+        let effects = [Interruption::Process(host), Interruption::Unavailable];
+        self.all.retain(|(own, _, period)| *period != pause || !effects.contains(own));
+        self.margin += now - pause.start;
+    }
+
     /// Returns the periods, each with its recovery.
     fn periods(&self) -> impl Iterator<Item = Range<Instant>> {
         self.all.iter().map(|(_, recovery, period)| {
@@ -232,6 +243,12 @@ impl SiteModel {
                 for flow in &mut self.flows {
                     flow.interruptions.end(&Interruption::Fault(id.clone(), *n), event.at);
                 }
+            }
+            (_, Some(host)) if step.is_short_pause => {
+                for flow in &mut self.flows {
+                    flow.interruptions.on_short_pause(host, event.at);
+                }
+                self.on_process_change(cluster, host, &WorldEvent::Resumed, event.at)
             }
             (EventData::World(data), Some(host)) => self.on_process_change(cluster, host, data, event.at),
             (EventData::Node(Observation::QuotaChecked { client_id, throttle_time, .. }), _)

@@ -306,7 +306,13 @@ impl SiteModel {
     ) -> Option<()> {
         let (id, log) = (self.members.get(&host)?, self.log_of(cluster, partition)?);
         if let HistoryEvent::Positioned { offset, .. } = data {
-            self.groups.get_mut(id)?.first_positions.entry(log).or_insert((*offset, event.at));
+            let first = self.log(log).start.max(*offset);
+            let is_translated =
+                self.models[cluster].translated_commit(&(id.clone(), partition.clone()), *offset).is_some();
+            let known = self.groups.get_mut(id)?.first_positions.entry(log).or_insert((first, event.at));
+            if is_translated && known.0 < first {
+                *known = (first, event.at);
+            }
         }
         match data {
             HistoryEvent::Polled { records, .. }

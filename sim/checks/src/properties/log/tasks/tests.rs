@@ -20,9 +20,11 @@ fn written(settings: &[(&str, &str)]) -> TraceBuilder {
         .map(|(name, value)| (name.to_string(), value.to_string()));
     config.plan.topics[0].config.extend(own);
     let config = config
+        .with_node_setting("log.cleaner.backoff.ms", "1000")
         .with_node_setting("log.retention.check.interval.ms", "1000")
         .with_node_setting("remote.log.manager.task.interval.ms", "1000");
     let mut trace = TraceBuilder::started(config);
+    trace.node(0, Observation::BrokerState { state: "running" });
     run_quorum(trace.create(REMOTE_METADATA_TOPIC, TopicId::from_u128(405), 1), 0..1);
     trace.write(0, &[1, 2], batch(0, 1, 0, 1)).write(0, &[1, 2], batch(1, 1, 0, 2)).commit(0, 0, 0, 2);
     trace
@@ -52,6 +54,7 @@ fn is_late(mut trace: TraceBuilder, task: Task) -> bool {
 fn retention_deletes_the_segments_that_breach_it() {
     for (setting, to) in [(("retention.bytes", "100"), 1), (("retention.ms", "1000"), 2)] {
         assert!(is_late(written(&[setting]), Task::Retention));
+        assert!(is_late(written(&[setting, ("cleanup.policy", "compact,delete")]), Task::Retention));
         let mut trace = written(&[setting]);
         trace.expire(0, to);
         assert!(!is_late(trace, Task::Retention));
@@ -90,5 +93,35 @@ fn no_task_of_a_tiered_log_runs_early() {
         let mut trace = uploaded(("local.retention.bytes", limit), 100);
         trace.tiered(0, LocalDeleted { offsets: 0..1 });
         assert_eq!(trace.outcome("local-deletion-safe"), expected);
+    }
+}
+
+#[test]
+fn a_new_leader_repeats_an_upload_only_after_it_has_filled_a_gap() {
+    let segment = |offset: Offset, id| {
+        let (max_timestamp, epochs) = (Instant::ZERO.as_unix_ms(), vec![(0, offset)]);
+        Arc::new(RemoteSegment {
+            log: log(),
+            id: Uuid::from_u128(id),
+            offsets: offset..offset + 1,
+            max_timestamp,
+            bytes: 100,
+            epochs,
+        })
+    };
+    for (is_expired, fills_gap, expected) in
+        [(false, true, Held), (true, true, Held), (true, false, Violated)]
+    {
+        let mut trace = written(&[TIERED]);
+        trace.tiered(0, Stored(segment(1, 1))).tiered(1, Recorded(segment(1, 1), SegmentState::CopyFinished));
+        if is_expired {
+            trace.expire(0, 1);
+        }
+        trace.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 2).commit(1, 1, 0, 2);
+        if fills_gap {
+            trace.tiered(1, UploadBegan(segment(0, 2)));
+        }
+        trace.tiered(1, UploadBegan(segment(1, 3)));
+        assert_eq!(trace.outcome("uploads-stable"), expected);
     }
 }
