@@ -291,3 +291,23 @@ fn an_acknowledgement_succeeds_only_if_its_write_does() {
     confirmed(None).holds("share-acknowledged-once");
     confirmed(Some(ErrorCode::NotCoordinator)).violates("share-acknowledged-once", "was not stored");
 }
+
+#[test]
+fn the_lock_of_an_accepted_record_may_expire_only_if_retention_has_passed_it() {
+    let expired = |log_start, share_start| {
+        let mut trace = Trace::new(&[EARLIEST]);
+        trace.member(ShareMemberEvent::Assigned { member: "a".into(), partitions: vec![partition()] });
+        trace
+            .acquire("a", 2..3, 1)
+            .member(ShareMemberEvent::Polled { log: log(), records: (2..).zip(values(2..3)).collect() });
+        trace.0.expire(0, log_start);
+        trace
+            .emit(ShareChange::StartAdvanced { to: share_start, complete_to: 0 })
+            .process(2..3, Outcome::Accepted);
+        trace.expire(30_000, state(2..3, RecordState::Available, 1));
+        trace
+    };
+    expired(3, 3).holds("share-members-agree");
+    expired(2, 2).violates("share-members-agree", "processed nothing");
+    expired(3, 2).violates("share-members-agree", "processed nothing");
+}
