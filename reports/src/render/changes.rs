@@ -60,10 +60,10 @@ pub(crate) fn best(report: &Report) -> Vec<&AdvisedChange> {
             others.push(change);
         }
     }
-    // Below the change for the worst effect, what was rerun comes first.
-    if let Some(rest) = first.get_mut(1..) {
-        rest.sort_by_key(|change| change.status);
-    }
+    // What was rerun comes first, unless it is for a less serious effect than the worst.
+    let level = |change: &AdvisedChange| Some(report.effects.get(*change.effects.first()?)?.level);
+    let worst = first.first().and_then(|change| level(change));
+    first.sort_by_key(|change| (level(change) != worst, change.status));
     [first, others].concat()
 }
 

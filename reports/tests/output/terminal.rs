@@ -7,6 +7,7 @@ use kafkasim_reports::model::{
     Verdict, Window,
 };
 use kafkasim_reports::render::{self, Style};
+use serde_json::json;
 
 fn narrow() -> Style {
     Style { colour: false, width: 80, ..Style::default() }
@@ -379,5 +380,29 @@ fn an_outage_is_a_warning_beyond_a_minute_or_the_limit_of_the_scenario() {
             render::verdict_line(&report),
             (word, format!("no records lost; topic t: no writes for {seconds}s"))
         );
+    }
+}
+
+#[test]
+fn a_remedy_comes_before_a_suggestion_for_an_equally_serious_effect() {
+    for (level, remedy_is_first) in [("warning", true), ("notable", false)] {
+        let effect = |level: &str| {
+            json!({
+                "subject": { "group": "g" }, "kind": "no-progress", "description": "stall", "size": 90_000_000,
+                "unit": "microseconds", "partitions": 1, "is_permanent": false, "level": level,
+            })
+        };
+        let rest = json!({ "effect": 1, "size": 0, "partitions": 0 });
+        let changes = json!([
+            { "description": "suggested", "status": "manual", "effects": [0], "reductions": [], "new_effects": [] },
+            { "description": "confirmed", "status": "remedy", "effects": [1], "reductions": [rest], "new_effects": [] },
+        ]);
+        let report = Report {
+            effects: serde_json::from_value(json!([effect("warning"), effect(level)])).unwrap(),
+            changes: serde_json::from_value(changes).unwrap(),
+            ..support::pass()
+        };
+        let out = render::run(&report, &narrow());
+        assert_eq!(out.find("confirmed").unwrap() < out.find("suggested").unwrap(), remedy_is_first, "{out}");
     }
 }
