@@ -58,24 +58,35 @@ def _free_ports(count=3):
 
 @contextlib.contextmanager
 def _node(jars, node, quorum, config):
+    """A function that stops the node with a signal and starts it again."""
     with tempfile.TemporaryDirectory() as home:
         file = Path(home, "server.properties")
         own = {"node.id": node, "log.dirs": f"{home}/logs", "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"0@127.0.0.1:{quorum}"}
         file.write_text(properties(CONFIG | own | config))
         subprocess.run([*java(jars), "kafka.tools.StorageTool", "format", "-t", "oracle", "-c", file], check=True, capture_output=True)
-        with running([*java(jars), "kafka.Kafka", file]):
-            yield
+        with contextlib.ExitStack() as stack:
+            start = lambda: stack.enter_context(running([*java(jars), "kafka.Kafka", file]))
+            process = start()
+
+            def restart(signal):
+                nonlocal process
+                process.send_signal(signal)
+                process.wait()
+                process = start()
+
+            yield restart
 
 
 @contextlib.contextmanager
-def kafka(jars):
-    """The port of broker 0."""
+def kafka(jars, config={}):
+    """The port of broker 0, and a function that restarts it after a signal."""
     *ports, quorum = _free_ports()
     with contextlib.ExitStack() as stack:
+        restarts = []
         for node, (roles, more) in enumerate([("broker,controller", f",CONTROLLER://127.0.0.1:{quorum}"), ("broker", "")]):
-            config = {"process.roles": roles, "listeners": f"PLAINTEXT://127.0.0.1:{ports[node]}{more}"}
-            stack.enter_context(_node(jars, node, quorum, config))
-        yield ports[0]
+            own = {"process.roles": roles, "listeners": f"PLAINTEXT://127.0.0.1:{ports[node]}{more}"}
+            restarts.append(stack.enter_context(_node(jars, node, quorum, own | config)))
+        yield ports[0], restarts[0]
 
 
 @contextlib.contextmanager

@@ -68,7 +68,7 @@ def main():
     parser.add_argument("--only", default="", metavar="PREFIX", help="of the names of the drawn conversations; skips the scripted ones and the tools")
     asked = parser.parse_args()
     drawn = [one for one in DRAWN if one.__name__.startswith(asked.only)]
-    with clusters.kafka(asked.jars) as real, clusters.ours(asked.kafkasim) as ours:
+    with clusters.kafka(asked.jars) as (real, _), clusters.ours(asked.kafkasim) as ours:
         pair = connect(asked.jars, (real, ours))
         steps.prepare(pair)
         of_tools = [] if asked.only else tools.compare(pair, asked.jars)
