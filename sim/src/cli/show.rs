@@ -15,7 +15,8 @@ use super::{Exit, Failure, built_in, select};
     after_help = "Example:\n  kafkasim show quickstart > my-scenario.toml"
 )]
 pub struct ShowArgs {
-    /// The name of a built-in scenario, as `kafkasim list scenarios` prints it.
+    /// The name of a built-in scenario, as `kafkasim list scenarios` prints it, or of a random one: `soak/KIND-SEED`,
+    /// with a kind of `explore --kind`.
     scenario: String,
 }
 
@@ -23,6 +24,9 @@ pub struct ShowArgs {
 /// has already created an empty one.
 pub fn show(args: &ShowArgs, screen: &Screen) -> Result<Exit, Failure> {
     let name = args.scenario.as_str();
+    if let Some(text) = crate::soak::file_named(name) {
+        return screen.print(&text);
+    }
     let path = match built_in::text(Path::new(name)) {
         Some(_) => name.into(),
         None => shipped::find(&[&built_in::files(Path::new(select::SHIPPED))], name)?,

@@ -30,7 +30,7 @@ pub(super) struct BaseScenario {
     /// Whether brokers have the log directories `/a` and `/b`.
     pub has_log_dirs: bool,
     /// Whether retention deletes records during the run.
-    has_retention: bool,
+    pub has_retention: bool,
     pub topics: Vec<Topic>,
     /// The groups that commit offsets: those of consumers, of the transform and of the stream application.
     pub groups: Vec<&'static str>,
@@ -89,6 +89,9 @@ const DATA: &str = "[data]
 
 impl BaseScenario {
     pub fn generate(has: Features, rng: &mut SimRng) -> BaseScenario {
+        if has.everyday {
+            return BaseScenario::everyday(has, rng);
+        }
         let (brokers, is_isolated) =
             (rng.between(if has.safety || has.mirror { 3 } else { 1 }, 5), rng.one_in(2));
         let controllers: &[u32] = match has.zookeeper {

@@ -33,6 +33,8 @@ pub enum Kind {
     Shares,
     /// A single fault, which must not break a guarantee that `promises` gives for it.
     Guarantees,
+    /// An ordinary deployment with default timeouts, and one to three faults that `confirm` supports.
+    Everyday,
 }
 
 impl fmt::Display for Kind {
@@ -63,11 +65,17 @@ pub(super) struct Features {
     pub declared_data: bool,
     /// Exactly one fault, of a failure mode that guarantees cover. Excludes `migration`.
     pub single_fault: bool,
+    /// A scenario that can run on a real cluster. Of the other features, it can have only transactions.
+    pub everyday: bool,
 }
 
 impl Features {
     /// Samples the features. Those that cost the most to simulate are the rarest.
     pub fn sample(kind: Kind, rng: &mut SimRng) -> Features {
+        if kind == Kind::Everyday {
+            let (transform, transactional_producer) = (rng.one_in(4), rng.one_in(4));
+            return Features { everyday: true, transform, transactional_producer, ..Features::default() };
+        }
         let mut has = |forced_by: Kind, one_in: u32| rng.one_in(one_in) || kind == forced_by;
         // Kafka 3.9, the last release with ZooKeeper, has no share groups.
         let needs_kraft = kind == Kind::Shares;
@@ -87,6 +95,7 @@ impl Features {
             declared_data: rng.one_in(16),
             zookeeper_target: false,
             single_fault: false,
+            everyday: false,
         };
         // The clusters share their configs, and ZooKeeper mode refuses those of a migration and of share groups.
         has.zookeeper_target =

@@ -16,6 +16,7 @@
 //! | `zookeeper.rs` | the fault actions of ZooKeeper mode |
 //! | `migration.rs` | the operator's actions in a migration to KRaft |
 //! | `mirrors.rs` | a second cluster, and failovers |
+//! | `everyday.rs` | deployments and faults that `confirm` can run on Kafka |
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
@@ -25,6 +26,7 @@ mod actions;
 mod admin;
 mod base;
 mod clients;
+mod everyday;
 mod features;
 mod migration;
 mod mirrors;
@@ -37,6 +39,8 @@ mod targets;
 mod tests;
 mod trial;
 mod zookeeper;
+
+use clap::ValueEnum;
 
 use crate::seed::Seed;
 pub(crate) use actions::messages;
@@ -55,6 +59,12 @@ pub fn file(kind: Kind, seed: u64) -> String {
         "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"30m\"\nallow = {ALLOWED}\n{}\n{script}",
         base.text
     )
+}
+
+/// Generates the scenario file with this name, such as `soak/mixed-7`. Returns `None` for other names.
+pub fn file_named(name: &str) -> Option<String> {
+    let (kind, seed) = name.strip_prefix("soak/")?.split_once('-')?;
+    Some(file(Kind::from_str(kind, false).ok()?, seed.parse().ok()?))
 }
 
 /// Lint warnings that point out probable mistakes in hand-written files. They mean nothing for random ones.

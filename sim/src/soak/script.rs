@@ -33,10 +33,13 @@ type ActionGenerator = fn(&mut FaultGenerator<'_>) -> FaultAction;
 
 type Precondition = fn(&BaseScenario) -> bool;
 
-const ALWAYS: Precondition = |_| true;
+/// A fault action: its weight, the scenarios that can have it, and its generator.
+pub(super) type ActionRow = (usize, Precondition, ActionGenerator);
 
-/// Every fault action: its weight, the scenarios that can have it, and its generator.
-const ACTIONS: &[(usize, Precondition, ActionGenerator)] = &[
+pub(super) const ALWAYS: Precondition = |_| true;
+
+/// Every fault action.
+const ACTIONS: &[ActionRow] = &[
     (6, ALWAYS, |s| s.crash()),
     (3, ALWAYS, |s| s.lossy_crash()),
     (2, ALWAYS, |s| FaultAction::Restart { target: s.nodes() }),
@@ -76,8 +79,8 @@ const ACTIONS: &[(usize, Precondition, ActionGenerator)] = &[
     (8, |base| base.has.mirror, |_| FaultAction::Site(SiteAction::Partition(["a", "b"].map(str::to_owned)))),
 ];
 
-/// The actions of a scenario with a single fault, in the form of [`ACTIONS`].
-const SINGLE_FAULTS: &[(usize, Precondition, ActionGenerator)] = &[
+/// The actions of a scenario with a single fault.
+const SINGLE_FAULTS: &[ActionRow] = &[
     (6, ALWAYS, |s| {
         let broker = s.busy_broker();
         s.stop(broker)
@@ -112,7 +115,9 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
         script.clock_ms = if has.mirror { 8_000 } else { 3_000 };
     }
     let mut elsewhere = String::new();
-    if has.single_fault {
+    if has.everyday {
+        script.add_everyday_faults();
+    } else if has.single_fault {
         script.add_single_fault();
     } else {
         script.add_client_changes();
@@ -187,15 +192,20 @@ impl FaultGenerator<'_> {
         }
     }
 
-    /// Adds one instance of a failure mode, and advances the clock to its end.
-    fn add_single_fault(&mut self) {
+    /// Generates one of the actions that the scenario can have.
+    pub fn pick_action(&mut self, actions: &[ActionRow]) -> FaultAction {
         let mut enabled: Vec<ActionGenerator> = Vec::new();
-        for &(weight, applies, generate) in SINGLE_FAULTS {
+        for &(weight, applies, generate) in actions {
             if applies(self.base) {
                 enabled.extend(std::iter::repeat_n(generate, weight));
             }
         }
-        let action = self.rng.pick(&enabled)(self);
+        self.rng.pick(&enabled)(self)
+    }
+
+    /// Adds one instance of a failure mode, and advances the clock to its end.
+    fn add_single_fault(&mut self) {
+        let action = self.pick_action(SINGLE_FAULTS);
         let length_ms = self.rng.pick(&[300, 1_000, 3_000, 3_000, 6_000, 12_000, 12_000, 40_000]);
         let duration = (action.lasts() && !matches!(action, FaultAction::Drop { .. }))
             .then(|| Micros::from_millis(length_ms));
