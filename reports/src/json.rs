@@ -4,8 +4,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    BenchReport, Certificate, Explanation, HistoryReport, MuseumReport, Report, RunDiff, RunMeta,
-    SuiteReport, SweepReport,
+    BenchReport, Certificate, Confirmation, Explanation, HistoryReport, MuseumReport, RealRun, Report,
+    RunDiff, RunMeta, SuiteReport, SweepReport,
 };
 
 /// A document whose first field is a versioned schema name.
@@ -56,6 +56,8 @@ documents! {
     Certificate: "kafkasim.certificate/2" in "certificate.json",
     Explanation: "kafkasim.explanation/3" in "explanation.json",
     RunDiff: "kafkasim.diff/2" in "diff.json",
+    Confirmation: "kafkasim.confirmation/1" in "confirmation.json",
+    RealRun: "kafkasim.real-run/1" in "real-run.json",
 }
 
 /// The error for a text that is not the expected document.

@@ -10,7 +10,7 @@ pub struct CommittedSchema {
 }
 
 /// All schemas of this crate.
-pub const SCHEMAS: [CommittedSchema; 10] = [
+pub const SCHEMAS: [CommittedSchema; 11] = [
     CommittedSchema { name: "report", text: include_str!("../schema/report.v2.json") },
     CommittedSchema { name: "suite", text: include_str!("../schema/suite.v2.json") },
     CommittedSchema { name: "sweep", text: include_str!("../schema/sweep.v2.json") },
@@ -21,6 +21,7 @@ pub const SCHEMAS: [CommittedSchema; 10] = [
     CommittedSchema { name: "certificate", text: include_str!("../schema/certificate.v2.json") },
     CommittedSchema { name: "explanation", text: include_str!("../schema/explanation.v3.json") },
     CommittedSchema { name: "diff", text: include_str!("../schema/diff.v2.json") },
+    CommittedSchema { name: "confirmation", text: include_str!("../schema/confirmation.v1.json") },
 ];
 
 #[cfg(test)]
@@ -31,8 +32,8 @@ mod tests {
 
     use super::*;
     use crate::model::{
-        BenchReport, Certificate, Explanation, HistoryReport, MuseumReport, Report, RunDiff, RunMeta,
-        SuiteReport, SweepReport,
+        BenchReport, Certificate, Confirmation, Explanation, HistoryReport, MuseumReport, Report, RunDiff,
+        RunMeta, SuiteReport, SweepReport,
     };
 
     /// Generates the schema of `T` as it is serialized, in which nullable fields are still required.
@@ -71,6 +72,7 @@ mod tests {
             generated::<Certificate>(),
             generated::<Explanation>(),
             generated::<RunDiff>(),
+            generated::<Confirmation>(),
         ];
         for (committed, fresh) in SCHEMAS.iter().zip(fresh) {
             if std::env::var_os("UPDATE_SCHEMAS").is_some() {

@@ -8,7 +8,7 @@
 //! Each module may use only the modules to its left; `tests/suite/repository/architecture.rs` enforces the order.
 //!
 //! ```text
-//! console < language < promises < remedies < soak < explore < report < triage < page < suite < sweep < serve < remote < init < drive < cli
+//! console < language < promises < remedies < soak < explore < report < triage < page < suite < sweep < serve < remote < init < drive < confirm < cli
 //! ```
 //!
 //! | module | purpose |
@@ -28,6 +28,7 @@
 //! | [`remote`] | talks to a real cluster over TCP |
 //! | [`init`] | generates a scenario from a real cluster |
 //! | [`drive`] | runs a scenario's clients against a real cluster |
+//! | [`confirm`] | runs a scenario on Apache Kafka, and compares that with the simulation |
 //! | [`cli`] | the command line |
 //!
 //! # Example
@@ -72,6 +73,7 @@ pub use run;
 pub use state;
 
 pub mod cli;
+pub mod confirm;
 pub mod console;
 pub mod drive;
 pub mod explore;

@@ -2,7 +2,8 @@
 
 use super::ControllerContext;
 use super::elections::effective_topic_config;
-use crate::config::NodeConfig;
+use crate::config::BrokerConfig;
+use crate::defects::DefectSet;
 use crate::ids::{LogId, Offset, TopicId, TopicPartition};
 use crate::metadata::{
     LeaderRecoveryState, MetadataDelta, MetadataImage, MetadataRecord, PartitionRegistration,
@@ -11,16 +12,17 @@ use crate::trace::{ConfigResource, Election, MetadataEvent, PartitionSnapshot};
 
 /// Applies a record to the image and returns the event that describes it. Returns `None` for records of no
 /// interest to observers, such as no-ops and amended registrations.
-pub(super) fn apply(
+pub fn apply_committed(
     image: &mut MetadataImage,
     offset: Offset,
     record: &MetadataRecord,
     delta: &mut MetadataDelta,
-    config: &NodeConfig,
+    settings: &BrokerConfig,
+    defects: &DefectSet,
 ) -> Option<MetadataEvent> {
     let before = PreviousState::of(image, record);
     image.apply(offset, record, delta);
-    let context = ControllerContext { image, settings: &config.broker, defects: &config.defects };
+    let context = ControllerContext { image, settings, defects };
     match record {
         MetadataRecord::RegisterBroker(r) => before
             .is_new_registration

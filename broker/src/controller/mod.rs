@@ -66,6 +66,7 @@ mod topics;
 mod unclean;
 mod unregister;
 
+pub use events::apply_committed;
 pub use producer_ids::PRODUCER_ID_BLOCK;
 pub use quorum_controller::Controller;
 pub use topics::MAX_PARTITIONS_PER_REQUEST;

@@ -63,7 +63,9 @@ impl Controller {
             if let Some(kept) = &mut self.unreverted {
                 kept.apply(*offset, &record, &mut MetadataDelta::default());
             }
-            let observation = events::apply(&mut self.committed, *offset, &record, &mut delta, &self.config);
+            let (settings, defects) = (&self.config.broker, &self.config.defects);
+            let observation =
+                events::apply_committed(&mut self.committed, *offset, &record, &mut delta, settings, defects);
             if let Some(observation) = observation {
                 out.emit(Observation::MetadataCommitted { offset: *offset, record: observation });
             }

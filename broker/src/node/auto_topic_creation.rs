@@ -66,7 +66,12 @@ impl AutoTopicCreator {
         config: &BrokerConfig,
         out: &mut Outbox,
     ) {
-        self.send_request(names.iter().map(|name| topic(name, config)).collect(), controller, config, out);
+        self.send_request(
+            names.iter().map(|name| auto_created_topic(name, config)).collect(),
+            controller,
+            config,
+            out,
+        );
     }
 
     /// Requests the creation of a streams group's internal topics, regardless of `auto.create.topics.enable`
@@ -100,7 +105,7 @@ impl AutoTopicCreator {
         config: &BrokerConfig,
         out: &mut Outbox,
     ) {
-        let mut topic = topic(&TopicName(text(name)), config);
+        let mut topic = auto_created_topic(&TopicName(text(name)), config);
         topic.configs.extend((name != SHARE_STATE_TOPIC).then(|| value(ACCEPTS_DEAD_LETTERS, true)));
         self.send_request(vec![topic], controller, config, out);
     }
@@ -138,7 +143,8 @@ fn value(name: &str, value: impl ToString) -> CreatableTopicConfig {
     CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(&value.to_string())))
 }
 
-fn topic(name: &TopicName, config: &BrokerConfig) -> CreatableTopic {
+/// Returns the topic that a broker with this config creates when it first needs it.
+pub fn auto_created_topic(name: &TopicName, config: &BrokerConfig) -> CreatableTopic {
     let compacted =
         |segment_bytes: i32| vec![value("cleanup.policy", "compact"), value("segment.bytes", segment_bytes)];
     let (partitions, replicas, configs) = match &***name {

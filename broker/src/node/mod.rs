@@ -65,5 +65,6 @@ mod transactions;
 mod verification;
 mod zk_mode;
 
+pub use auto_topic_creation::auto_created_topic;
 pub use kraft::{CONTROLLED_SHUTDOWN_TIMEOUT, SHUTTING_DOWN};
 pub use node::{BootError, Node};

@@ -14,6 +14,7 @@
 //! | `run_meta.rs` | [`RunMeta`] | `kafkasim.run-meta/2`: machine-dependent data |
 //! | `bench.rs` | [`BenchReport`] | `kafkasim.bench/2` |
 //! | `certificate.rs` | [`Certificate`] | `kafkasim.certificate/2` |
+//! | `confirmation.rs` | [`Confirmation`], [`RealRun`] | `kafkasim.confirmation/1`, `kafkasim.real-run/1` |
 //! | `explanation.rs` | [`Explanation`] | `kafkasim.explanation/3` |
 //! | `diff.rs` | [`RunDiff`] | `kafkasim.diff/2` |
 //! | `history.rs` | [`HistoryReport`] | `kafkasim.history-report/2` |
@@ -49,6 +50,7 @@ mod certificate;
 mod check;
 mod clients;
 mod cluster;
+mod confirmation;
 mod consistency;
 mod delay;
 mod diff;
@@ -88,6 +90,10 @@ pub use check::{
 };
 pub use clients::{Clients, Config, Coverage, Group, Lag};
 pub use cluster::{Availability, ControllerElection, Elections, Failover, IsrChange, Window};
+pub use confirmation::{
+    ComparedMeasure, ComparedPartition, Confirmation, LeaderAndIsr, Observed, ObservedVerdict, Quantity,
+    RealRun, SimulatedVerdict,
+};
 pub use delay::{Delay, DelayKind};
 pub use diff::{Difference, RunDiff};
 pub use effect::{EffectKind, EffectLevel, EffectSubject, EffectUnit, RunEffect};

@@ -12,6 +12,7 @@
 //! | terminal | [`guarantees`](fn@guarantees) in `guarantees.rs` | the guarantees of a configuration |
 //! | terminal | [`history`](fn@history) in `history.rs` | the anomalies in a history of real clients |
 //! | terminal | [`cluster_state`](fn@cluster_state) in `cluster_state.rs` | the cluster at one time |
+//! | terminal | [`confirmation`](fn@confirmation) in `confirmation.rs` | a run on Kafka beside the simulated ones |
 //! | terminal | [`explanation_start`], [`explanation_rest`] in `explanation.rs` | the causes of a finding |
 //! | terminal | [`diff`](fn@diff) in `diff.rs` | the differences between two runs |
 //! | terminal, CSV | [`sweep`](fn@sweep), [`csv`] in `sweep.rs` | a comparison of configurations |
@@ -40,6 +41,7 @@
 mod certificate;
 pub(crate) mod changes;
 mod cluster_state;
+mod confirmation;
 mod delays;
 mod details;
 mod diff;
@@ -70,6 +72,7 @@ pub(crate) mod witness;
 
 pub use certificate::certificate;
 pub use cluster_state::cluster_state;
+pub use confirmation::confirmation;
 pub use diff::diff;
 pub use explanation::{explanation_rest, explanation_start, headline};
 pub use guarantees::guarantees;

@@ -70,7 +70,7 @@ pub use factory::{KafkaPrograms, ProgramFactory, RunError};
 pub use idle_limits::idle_spec;
 pub use monitor::bytes_in;
 pub use network_limits::is_network_steady;
-pub use outcome::Outcome;
+pub use outcome::{Outcome, run_key};
 pub use programs::node_program;
 pub use recorder::{EventLine, Until};
 pub use serve::{ExternalIo, serve};

@@ -141,6 +141,6 @@ impl Outcome {
 }
 
 /// Returns the key of a plan's run: `scenario[@variant]/seed-N`.
-pub(super) fn run_key(plan: &Plan) -> String {
+pub fn run_key(plan: &Plan) -> String {
     format!("{}/seed-{}", reports::model::scenario_key(&plan.scenario, plan.variant.as_deref()), plan.seed)
 }

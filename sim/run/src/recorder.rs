@@ -282,7 +282,7 @@ impl Recorder {
                         data: EventData::World(data.clone()),
                     });
                 }
-                self.record(at, event_host(&data), EventData::World(data));
+                self.record(at, data.host(), EventData::World(data));
             }
             self.view.state.refresh_host_states(|host| control.state(host));
             change = self.view.state.take_change();
@@ -323,15 +323,6 @@ fn describe(input: &Input) -> String {
             format!("frame of {} bytes on {connection}, {}", frame.len(), &digest[..12])
         }
         other => format!("{other:?}"),
-    }
-}
-
-/// Returns the host that a fault event is attributed to, if the fault has exactly one target.
-fn event_host(data: &WorldEvent) -> Option<HostId> {
-    match data {
-        WorldEvent::OutOfService { host, .. } => Some(*host),
-        WorldEvent::FaultFired { targets, .. } if targets.len() == 1 => targets.first().copied(),
-        _ => None,
     }
 }
 

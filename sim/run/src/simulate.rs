@@ -4,6 +4,7 @@ use std::any::Any;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::collections::VecMap;
+use broker::config::Delay;
 use broker::ids::TopicPartition;
 use broker::io::Disk;
 use broker::time::{Duration, Instant};
@@ -45,6 +46,8 @@ pub struct RunOptions {
     pub wall_watchdog: Duration,
     /// Whether a long run shows its progress on standard error.
     pub shows_progress: bool,
+    /// The time that a node needs to restart, instead of that of the plan's `machine`.
+    pub restart_time: Option<Delay>,
 }
 
 impl Default for RunOptions {
@@ -58,6 +61,7 @@ impl Default for RunOptions {
             branch_point: None,
             wall_watchdog,
             shows_progress: false,
+            restart_time: None,
         }
     }
 }
@@ -137,7 +141,10 @@ fn run_recorded(
 ) -> (Outcome, Vec<EventLine>) {
     let plan = recorder.plan.clone();
     let spec = match world_spec(&plan, setup.factory, options.wall_watchdog) {
-        Ok(spec) => spec,
+        Ok(mut spec) => {
+            spec.timing.boot = options.restart_time.unwrap_or(spec.timing.boot);
+            spec
+        }
         Err(error) => {
             let reason = host::EndReason::Failed { message: error.to_string() };
             let end = SimulationEnd {

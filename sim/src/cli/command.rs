@@ -8,8 +8,8 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use super::screen::{Colour, Screen};
 use super::{
-    Exit, Failure, certify, check, completions, ctl, diff, drive, explain, explore, init, list, merge,
-    promises, replay, run, schema, serve, show, shrink, sql, suite, sweep,
+    Exit, Failure, certify, check, completions, confirm, ctl, diff, drive, explain, explore, init, list,
+    merge, promises, replay, run, schema, serve, show, shrink, sql, suite, sweep,
 };
 use crate::report::tool;
 
@@ -32,7 +32,7 @@ pub const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["run", "suite", "merge", "sweep"]),
     ("Find failures", &["promises", "certify", "explore"]),
     ("Debug", &["replay", "explain", "shrink", "diff"]),
-    ("Real systems", &["serve", "ctl", "init", "drive", "check"]),
+    ("Real systems", &["serve", "ctl", "init", "confirm", "drive", "check"]),
     ("Reference", &["list", "show", "schema", "completions", "sql"]),
 ];
 
@@ -81,6 +81,8 @@ pub enum Command {
     Ctl(ctl::CtlArgs),
     /// Create a scenario from the configuration of a real cluster.
     Init(init::InitArgs),
+    /// Run a scenario on Apache Kafka, and compare the results.
+    Confirm(confirm::ConfirmArgs),
     /// Run a scenario's clients against a real cluster.
     Drive(drive::DriveArgs),
     /// Check a client history from a real cluster for anomalies.
@@ -124,6 +126,7 @@ impl Command {
             Command::Serve(args) => serve::serve(args, screen),
             Command::Ctl(args) => ctl::ctl(args, screen),
             Command::Init(args) => init::init(args, screen),
+            Command::Confirm(args) => confirm::confirm(args, screen),
             Command::Drive(args) => drive::drive(args, screen),
             Command::Check(args) => check::check(args, screen),
             Command::List(args) => list::list(args, screen),

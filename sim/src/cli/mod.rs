@@ -43,6 +43,7 @@ mod cluster_state;
 mod command;
 mod command_config;
 mod completions;
+mod confirm;
 mod ctl;
 mod diff;
 mod drive;

@@ -40,6 +40,8 @@ enum SchemaKind {
     Explanation,
     /// The output of `diff --format json`.
     Diff,
+    /// The output of `confirm --format json`.
+    Confirmation,
 }
 
 /// Prints the schema of the selected type of document.
@@ -56,6 +58,7 @@ pub fn schema(args: &SchemaArgs, screen: &Screen) -> Result<Exit, Failure> {
         SchemaKind::Certificate => "certificate",
         SchemaKind::Explanation => "explanation",
         SchemaKind::Diff => "diff",
+        SchemaKind::Confirmation => "confirmation",
     };
     let schema = reports::schema::SCHEMAS.iter().find(|schema| schema.name == name);
     screen.print(schema.expect("each document has its schema").text)

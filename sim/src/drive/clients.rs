@@ -1,12 +1,13 @@
 //! Runs the state machines of a plan's clients over real sockets.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 use broker::collections::VecMap;
 use broker::disk::MemoryDisk;
-use broker::io::{ConnectionId, Effect, Input};
+use broker::io::{Address, ConnectionId, Effect, Input, Listener};
 use broker::time::Instant;
 use bytes::Bytes;
 
@@ -15,11 +16,12 @@ use super::run::LoopMessage;
 use super::{DriveError, TargetCluster};
 use crate::client::SlowRecordsSeen;
 use crate::config::Configs;
-use crate::history::HistoryEvent;
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::plan::{HostId, HostKind, Plan, PlannedConsumer, PlannedHost};
-use crate::remote::VersionConverter;
+use crate::remote::{ClientSecurity, VersionConverter};
 use crate::run::{KafkaPrograms, ProgramFactory};
+use crate::seed::Seed;
+use crate::trace::{CrashMode, EventData, HostState, StopKind, WorldEvent};
 use crate::world::StartError;
 
 /// Prefix of the placeholder host names in `bootstrap.servers`, followed by the broker's number. No real host
@@ -38,6 +40,16 @@ pub enum Role {
     Verifier,
 }
 
+impl Role {
+    fn of(plan: &Plan, host: HostId) -> Role {
+        match plan.member(host) {
+            Some(member) => Role::Member { group: member.group.clone() },
+            None if plan.producers.iter().any(|producer| producer.host == host) => Role::Producer,
+            None => Role::Consumer,
+        }
+    }
+}
+
 /// One client, across all its incarnations.
 pub struct Client {
     pub host: HostId,
@@ -49,14 +61,21 @@ pub struct Client {
     is_stopping: bool,
     program: Box<dyn Program>,
     machine: Option<Box<dyn Machine>>,
+    seed: Seed,
     boots: u32,
+    /// The events that [`Client::poll`] has not returned yet.
+    events: Vec<EventData>,
     inputs: VecDeque<Input>,
     connections: VecMap<ConnectionId, Sender<Bytes>>,
 }
 
 /// The shared state that every connection needs.
-pub struct ConnectionContext<'a> {
-    pub cluster: &'a TargetCluster,
+pub struct ConnectionContext {
+    /// The real address of each address in the plan. Others are used as they are.
+    pub aliases: BTreeMap<Address, Address>,
+    /// The local address of each client that has its own.
+    pub sources: BTreeMap<HostId, IpAddr>,
+    pub security: ClientSecurity,
     pub converter: Arc<VersionConverter>,
     pub arrivals: Sender<LoopMessage>,
 }
@@ -65,30 +84,28 @@ pub struct ConnectionContext<'a> {
 pub fn create_clients(cluster: &TargetCluster) -> Result<Vec<Client>, DriveError> {
     let plan = adapt_plan(cluster);
     let seen = SlowRecordsSeen::default();
-    let client = |host: HostId| {
-        let role = match cluster.plan.members.iter().find(|member| member.host == host) {
-            Some(member) => Role::Member { group: member.group.clone() },
-            None if host.0 as usize >= cluster.plan.hosts.len() => Role::Verifier,
-            None if plan.producers.iter().any(|producer| producer.host == host) => Role::Producer,
-            None => Role::Consumer,
-        };
-        Ok(Client {
-            host,
-            name: plan.host_name(host).to_owned(),
-            should_boot: role != Role::Verifier,
-            role,
-            is_paused: false,
-            is_stopping: false,
-            program: KafkaPrograms
-                .program(&plan, host, &seen)
-                .map_err(|error| DriveError::Incompatible(error.to_string()))?,
-            machine: None,
-            boots: 0,
-            inputs: VecDeque::new(),
-            connections: VecMap::new(),
-        })
-    };
-    plan.clients().into_iter().map(client).collect()
+    let mut clients = Vec::new();
+    for host in plan.clients() {
+        let program = KafkaPrograms
+            .program(&plan, host, &seen)
+            .map_err(|error| DriveError::Incompatible(error.to_string()))?;
+        let mut client = Client::new(&plan, host, program);
+        if host.0 as usize >= cluster.plan.hosts.len() {
+            client.role = Role::Verifier;
+        } else {
+            client.role = Role::of(&cluster.plan, host);
+            client.start();
+        }
+        clients.push(client);
+    }
+    Ok(clients)
+}
+
+/// Returns the real address of each placeholder in `bootstrap.servers`.
+pub fn bootstrap_aliases(cluster: &TargetCluster) -> BTreeMap<Address, Address> {
+    let placeholders =
+        (0..).map(|number| Address::new(format!("{BOOTSTRAP}{number}"), Listener::Client.port()));
+    placeholders.zip(cluster.addresses.values().cloned()).collect()
 }
 
 /// Returns the plan adapted to the real cluster: with its resource names and feature levels, and without
@@ -133,6 +150,33 @@ fn adapt_plan(cluster: &TargetCluster) -> Plan {
 }
 
 impl Client {
+    /// Creates a client that is not running.
+    pub fn new(plan: &Plan, host: HostId, program: Box<dyn Program>) -> Client {
+        Client {
+            host,
+            name: plan.host_name(host).to_owned(),
+            role: Role::of(plan, host),
+            is_paused: false,
+            should_boot: false,
+            is_stopping: false,
+            program,
+            machine: None,
+            seed: plan.seed,
+            boots: 0,
+            events: Vec::new(),
+            inputs: VecDeque::new(),
+            connections: VecMap::new(),
+        }
+    }
+
+    pub fn state(&self) -> HostState {
+        match (self.is_running() || self.should_boot, self.is_paused) {
+            (false, _) => HostState::Down,
+            (true, false) => HostState::Up,
+            (true, true) => HostState::Paused,
+        }
+    }
+
     /// Returns the process name, in the history, of the client's current or last incarnation.
     pub fn process(&self) -> String {
         if self.boots > 1 { format!("{}#{}", self.name, self.boots) } else { self.name.clone() }
@@ -151,17 +195,33 @@ impl Client {
     /// Requests a clean shutdown of the client.
     pub fn stop(&mut self) {
         (self.should_boot, self.is_stopping) = (false, true);
-        self.inputs.push_back(Input::ShutdownRequested);
+        self.deliver(Input::ShutdownRequested);
     }
 
     pub fn kill(&mut self) {
-        self.machine = None;
+        self.should_boot = false;
+        self.end_process(StopKind::Crash(CrashMode::Process));
+    }
+
+    fn end_process(&mut self, kind: StopKind) {
         self.connections.clear();
+        self.inputs.clear();
+        if let Some(machine) = self.machine.take() {
+            let lost = WorldEvent::BufferLost { values: machine.buffered_records() };
+            self.events.extend([WorldEvent::Stopped { kind }, lost].map(EventData::World));
+        }
+    }
+
+    /// Queues an input for the process that is running or about to boot.
+    pub fn deliver(&mut self, input: Input) {
+        if self.state() != HostState::Down {
+            self.inputs.push_back(input);
+        }
     }
 
     /// Queues an input, unless it is meant for an earlier incarnation.
     pub fn receive(&mut self, incarnation: u32, input: Input) {
-        if incarnation == self.boots {
+        if incarnation == self.boots && self.is_running() {
             self.inputs.push_back(input);
         }
     }
@@ -170,7 +230,7 @@ impl Client {
         self.machine.as_ref().filter(|_| !self.is_paused)?.next_deadline()
     }
 
-    /// Processes due timers and queued inputs, and returns the resulting history events. `number` is the
+    /// Processes due timers and queued inputs, and returns the resulting events. `number` is the
     /// client's index.
     ///
     /// # Errors
@@ -180,14 +240,12 @@ impl Client {
         &mut self,
         number: usize,
         now: Instant,
-        context: &ConnectionContext<'_>,
-    ) -> Result<Vec<HistoryEvent>, StartError> {
+        context: &ConnectionContext,
+    ) -> Result<Vec<EventData>, StartError> {
         let (mut out, mut disk) = (Outputs::default(), MemoryDisk::new());
         if !self.is_running() && std::mem::take(&mut self.should_boot) {
-            let (incarnation, seed) = (
-                self.boots,
-                context.cluster.plan.seed.derive(&format!("node/{}/{}", self.host.0, self.boots)),
-            );
+            let (incarnation, seed) =
+                (self.boots, self.seed.derive(&format!("node/{}/{}", self.host.0, self.boots)));
             self.machine = Some(self.program.boot(Boot {
                 wall_clock_lag: Default::default(),
                 now,
@@ -197,7 +255,7 @@ impl Client {
                 out: &mut out,
             })?);
             (self.boots, self.is_stopping) = (incarnation + 1, false);
-            self.inputs.clear();
+            self.events.push(EventData::World(WorldEvent::Started { incarnation }));
             self.apply_effects(number, &mut out, context);
         }
         if self.next_deadline().is_some_and(|at| at <= now) {
@@ -207,7 +265,8 @@ impl Client {
             let is_awaited = match &input {
                 Input::ConnectionClosed { connection } => self.connections.remove(connection).is_some(),
                 Input::ConnectionOpened { connection } | Input::FrameReceived { connection, .. } => {
-                    self.connections.contains_key(connection)
+                    // A task of the operator arrives as a frame from outside.
+                    !connection.is_outgoing() || self.connections.contains_key(connection)
                 }
                 _ => true,
             };
@@ -216,31 +275,27 @@ impl Client {
                 self.apply_effects(number, &mut out, context);
             }
         }
-        Ok(out.history)
+        Ok(std::mem::take(&mut self.events))
     }
 
-    fn apply_effects(&mut self, number: usize, out: &mut Outputs, context: &ConnectionContext<'_>) {
+    fn apply_effects(&mut self, number: usize, out: &mut Outputs, context: &ConnectionContext) {
+        self.events.extend(out.history.drain(..).map(EventData::Client));
         for effect in out.effects.list.drain(..) {
             match effect {
                 Effect::Connect { connection: id, to } => {
-                    let real = to
-                        .host
-                        .strip_prefix(BOOTSTRAP)
-                        .and_then(|k| context.cluster.addresses.values().nth(k.parse().ok()?));
+                    let to = context.aliases.get(&to).cloned().unwrap_or(to);
+                    let source = context.sources.get(&self.host).copied();
                     let (converter, arrivals) = (context.converter.clone(), context.arrivals.clone());
                     let connection =
                         Connection { client: number, incarnation: self.boots, id, converter, arrivals };
-                    self.connections.insert(
-                        id,
-                        connection.open(real.cloned().unwrap_or(to), context.cluster.security.clone()),
-                    );
+                    self.connections.insert(id, connection.open(source, to, context.security.clone()));
                 }
                 // If the send fails, the connection is about to report that it has closed.
                 Effect::Send { connection, frame } => {
                     _ = self.connections.get(&connection).map(|frames| frames.send(frame))
                 }
                 Effect::Close { connection } => _ = self.connections.remove(&connection),
-                Effect::Halt { .. } => self.kill(),
+                Effect::Halt { reason } => self.end_process(StopKind::Halt { reason }),
                 Effect::Observe(_) => {}
             }
         }

@@ -2,9 +2,10 @@
 //! down-converted.
 
 use std::io::Write;
-use std::net::Shutdown;
+use std::net::{IpAddr, Shutdown};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::Duration;
 
 use broker::io::{Address, ConnectionId, Input};
 use broker::wire::{
@@ -13,9 +14,10 @@ use broker::wire::{
 use bytes::Bytes;
 
 use super::run::LoopMessage;
-use crate::remote::{
-    BrokerConnection, ClientSecurity, ClusterClient, RemoteError, VersionConverter, read_frame,
-};
+use crate::remote::{BrokerConnection, ClientSecurity, RemoteError, VersionConverter, read_frame};
+
+/// How long a thread tries to open a connection. Its client gives up earlier, unless it has unusual timeouts.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(130);
 
 /// An in-flight request: its original header, the version in which it was sent, and the value that
 /// [`VersionConverter::down_convert`] returned.
@@ -32,16 +34,28 @@ pub struct Connection {
 
 impl Connection {
     /// Starts connecting. Frames are sent through the returned channel; dropping it closes the connection.
-    pub fn open(self, to: Address, security: ClientSecurity) -> Sender<Bytes> {
+    pub fn open(self, source: Option<IpAddr>, to: Address, security: ClientSecurity) -> Sender<Bytes> {
         let (sender, frames) = channel();
-        std::thread::spawn(move || match BrokerConnection::open(&to, &security, ClusterClient::TIMEOUT) {
+        std::thread::spawn(move || self.connect(source, &to, &security, &frames));
+        sender
+    }
+
+    fn connect(
+        &self,
+        source: Option<IpAddr>,
+        to: &Address,
+        security: &ClientSecurity,
+        frames: &Receiver<Bytes>,
+    ) {
+        // As in the Java client, the request timeout applies to ApiVersions, and not the connection setup timeout.
+        let on_connected = || self.deliver(Input::ConnectionOpened { connection: self.id });
+        match BrokerConnection::open_from(source, to, security, SETUP_TIMEOUT, on_connected) {
             // The client enforces its own timeouts.
-            Ok(link) if link.stream.socket.set_read_timeout(None).is_ok() => self.run(&link, &frames),
+            Ok(link) if link.stream.socket.set_read_timeout(None).is_ok() => self.run(&link, frames),
             // As in the Java client, a failed authentication is fatal (KIP-152).
             Err(error) if error.is_refusal() => _ = self.arrivals.send(LoopMessage::Fatal(error.to_string())),
             _ => self.deliver(Input::ConnectionClosed { connection: self.id }),
-        });
-        sender
+        }
     }
 
     fn deliver(&self, input: Input) {
@@ -54,7 +68,6 @@ impl Connection {
     }
 
     fn run(&self, link: &BrokerConnection, frames: &Receiver<Bytes>) {
-        self.deliver(Input::ConnectionOpened { connection: self.id });
         let (in_flight, pending) = channel();
         std::thread::scope(|scope| {
             scope.spawn(move || {

@@ -32,6 +32,9 @@ mod snapshot;
 mod target_cluster;
 mod unsupported;
 
+pub(crate) use clients::{Client, ConnectionContext};
 pub use run::{DriveError, drive};
+pub(crate) use run::{LoopMessage, client_time};
 pub use target_cluster::TargetCluster;
+pub(crate) use unsupported::depends_only_on;
 pub use unsupported::{needs_hook, unsupported_features};

@@ -16,7 +16,7 @@ use reports::time::seconds;
 use scenarios::model::{FaultAction, PhaseEnd, PhaseKind};
 use serde_json::json;
 
-use super::clients::{Client, ConnectionContext, Role, create_clients};
+use super::clients::{Client, ConnectionContext, Role, bootstrap_aliases, create_clients};
 use super::faults::{FaultScheduler, FaultStep};
 use super::progress::partitions;
 use super::recorder::{Recorder, key};
@@ -25,6 +25,7 @@ use super::snapshot::{ClusterSnapshot, watch};
 use super::{TargetCluster, hook};
 use crate::plan::PlannedPhase;
 use crate::remote::{RemoteError, VersionConverter};
+use crate::trace::EventData;
 
 /// The maximum interval between checks for due faults and Ctrl-C.
 const TICK: Duration = Duration::from_millis(10);
@@ -81,14 +82,19 @@ pub fn drive(
     let snapshot = first_snapshot(cluster, &inbox)?;
     cluster.fetch_configs();
     let converter = Arc::new(VersionConverter { topics: snapshot.topics.clone().into_iter().collect() });
-    let unix = UNIX_EPOCH.elapsed().unwrap_or_default();
     let mut run = Run {
         clients: create_clients(cluster)?,
-        context: ConnectionContext { cluster, converter, arrivals },
+        context: ConnectionContext {
+            aliases: bootstrap_aliases(cluster),
+            sources: BTreeMap::new(),
+            security: cluster.security.clone(),
+            converter,
+            arrivals,
+        },
         recorder: Recorder::new(cluster),
         faults: FaultScheduler::new(&cluster.plan),
         began: Wall::now(),
-        origin: Instant::ZERO + unix.saturating_sub(Duration::from_millis(START_UNIX_MS as u64)),
+        origin: client_time(),
         phase: None,
         stable_since: Duration::ZERO,
         inconclusive_reasons: Vec::new(),
@@ -111,6 +117,12 @@ pub fn drive(
     Ok(run.end()?)
 }
 
+/// Returns the wall clock as a client reads it. Records need real timestamps, or retention would delete them.
+pub fn client_time() -> Instant {
+    let unix = UNIX_EPOCH.elapsed().unwrap_or_default();
+    Instant::ZERO + unix.saturating_sub(Duration::from_millis(START_UNIX_MS as u64))
+}
+
 fn first_snapshot(
     cluster: &TargetCluster,
     inbox: &Receiver<LoopMessage>,
@@ -131,7 +143,7 @@ fn first_snapshot(
 
 struct Run<'a> {
     cluster: &'a TargetCluster,
-    context: ConnectionContext<'a>,
+    context: ConnectionContext,
     inbox: Receiver<LoopMessage>,
     clients: Vec<Client>,
     recorder: Recorder<'a>,
@@ -141,8 +153,7 @@ struct Run<'a> {
     written: io::Result<()>,
     interrupted: &'a AtomicBool,
     began: Wall,
-    /// The clients' clock at the start of the run. Records need real timestamps, or retention would delete
-    /// them.
+    /// The clients' clock at the start of the run.
     origin: Instant,
     phase: Option<(&'a str, u64)>,
     snapshot: ClusterSnapshot,
@@ -276,7 +287,11 @@ impl<'a> Run<'a> {
                     if client.role == Role::Verifier && !events.is_empty() {
                         self.stable_since = self.recorder.now;
                     }
-                    events.into_iter().for_each(|event| self.recorder.record(client, event));
+                    for event in events {
+                        if let EventData::Client(event) = event {
+                            self.recorder.record(client, event);
+                        }
+                    }
                 }
                 Err(why) => self.mark_inconclusive(why.to_string()),
             }

@@ -111,19 +111,23 @@ fn unsupported_reason(fault: &PlannedFault) -> Option<&'static str> {
 
 fn is_observable(condition: &Condition) -> bool {
     use Measure::{Acked, AckedSince, Isr, IsrSize, Leader, LeaderEpoch, Time};
+    depends_only_on(condition, |measure| {
+        matches!(measure, Acked(_) | AckedSince(_) | Isr(_) | IsrSize(_) | Leader(_) | LeaderEpoch(_) | Time)
+    })
+}
+
+/// Returns whether the ISRs and the known measures decide a condition.
+pub fn depends_only_on(condition: &Condition, is_known: fn(&Measure) -> bool) -> bool {
     match condition {
-        Condition::And(parts) | Condition::Or(parts) => parts.iter().all(is_observable),
-        Condition::Not(inner) => is_observable(inner),
+        Condition::And(parts) | Condition::Or(parts) => {
+            parts.iter().all(|part| depends_only_on(part, is_known))
+        }
+        Condition::Not(inner) => depends_only_on(inner, is_known),
         Condition::Event(_) | Condition::Drained => false,
         Condition::AllIsrFull | Condition::Compare { .. } => {
-            let mut all_observable = true;
-            condition.visit_measures(&mut |one| {
-                all_observable &= matches!(
-                    one,
-                    Acked(_) | AckedSince(_) | Isr(_) | IsrSize(_) | Leader(_) | LeaderEpoch(_) | Time
-                )
-            });
-            all_observable
+            let mut are_all_known = true;
+            condition.visit_measures(&mut |measure| are_all_known &= is_known(measure));
+            are_all_known
         }
     }
 }

@@ -1,6 +1,7 @@
 //! A connection to one broker, and the API versions that the broker supports (KIP-35).
 
 use std::io::{self, Read, Write};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use broker::io::Address;
@@ -97,9 +98,21 @@ impl BrokerConnection {
         security: &ClientSecurity,
         timeout: Duration,
     ) -> Result<BrokerConnection, RemoteError> {
+        Self::open_from(None, address, security, timeout, || {})
+    }
+
+    /// Like [`open`](Self::open), from a local address. Calls `on_connected` before the first request.
+    pub(crate) fn open_from(
+        source: Option<IpAddr>,
+        address: &Address,
+        security: &ClientSecurity,
+        timeout: Duration,
+        on_connected: impl FnOnce(),
+    ) -> Result<BrokerConnection, RemoteError> {
         let protocol = security.protocol();
-        let stream = Transport::open(address, security.tls.clone(), timeout)
+        let stream = Transport::open(source, address, security.tls.clone(), timeout)
             .map_err(|why| no_response(address, protocol, why))?;
+        on_connected();
         let mut link = BrokerConnection {
             stream,
             protocol,

@@ -1,11 +1,12 @@
 //! A TCP connection, with or without TLS, that one thread can read while another writes.
 
 use std::io::{self, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use broker::io::Address;
+use socket2::{Domain, Socket, Type};
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection};
 
@@ -18,15 +19,16 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Connects, and completes the TLS handshake.
+    /// Connects from the local address `source` or from any, and completes the TLS handshake.
     pub(super) fn open(
+        source: Option<IpAddr>,
         address: &Address,
         tls: Option<Arc<ClientConfig>>,
         timeout: Duration,
     ) -> io::Result<Transport> {
         let mut socket = Err(io::ErrorKind::AddrNotAvailable.into());
         for place in (&*address.host, address.port).to_socket_addrs()? {
-            socket = socket.or_else(|_| TcpStream::connect_timeout(&place, timeout));
+            socket = socket.or_else(|_| connect(source, place, timeout));
         }
         let mut socket = socket?;
         socket.set_nodelay(true)?;
@@ -39,6 +41,15 @@ impl Transport {
         }
         Ok(Transport { socket, tls: Some(Mutex::new(session)) })
     }
+}
+
+fn connect(source: Option<IpAddr>, to: SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
+    let socket = Socket::new(Domain::for_address(to), Type::STREAM, None)?;
+    if let Some(source) = source {
+        socket.bind(&SocketAddr::new(source, 0).into())?;
+    }
+    socket.connect_timeout(&to.into(), timeout)?;
+    Ok(socket.into())
 }
 
 fn lock(tls: &Mutex<ClientConnection>) -> MutexGuard<'_, ClientConnection> {

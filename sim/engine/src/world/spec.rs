@@ -45,7 +45,7 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// The timing of a real Kafka node. Source: measured on Kafka 4.4.0 (`sim/interop/run failover`); Linux's
+    /// The timing of a real Kafka node. Source: measured on Kafka 4.4.0 (`sim/interop/run confirm`); Linux's
     /// TCP_TIMEOUT_INIT and TCP_RTO_MAX.
     pub const JVM: Timing = Timing {
         boot: Delay(4_000_000, 5_000_000),

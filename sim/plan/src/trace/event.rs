@@ -180,6 +180,17 @@ pub enum WorldEvent {
     ErrorReceived(CoordinatorError),
 }
 
+impl WorldEvent {
+    /// Returns the host that an event of the director is attributed to. For a fault, that is its only target.
+    pub fn host(&self) -> Option<HostId> {
+        match self {
+            WorldEvent::OutOfService { host, .. } => Some(*host),
+            WorldEvent::FaultFired { targets, .. } if targets.len() == 1 => targets.first().copied(),
+            _ => None,
+        }
+    }
+}
+
 /// One event of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum EventData {

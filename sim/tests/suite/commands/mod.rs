@@ -2,6 +2,7 @@
 
 mod arguments;
 mod certify;
+mod confirm;
 mod exits;
 mod explore;
 pub mod guides;

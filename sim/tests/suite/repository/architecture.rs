@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 const MODULES: &[&str] = &[
     "world", "host", "client", "workload", "nemesis", "run", "console", "language", "promises", "remedies",
     "soak", "explore", "report", "triage", "page", "suite", "sweep", "serve", "remote", "init", "drive",
-    "cli",
+    "confirm", "cli",
 ];
 /// The modules in which the scheduler's name may appear.
 const SCHEDULED: [&str; 2] = ["world", "host"];

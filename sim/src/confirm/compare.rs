@@ -1,0 +1,111 @@
+//! Compares a real run with the range of simulated ones.
+
+use std::collections::BTreeSet;
+
+use reports::json::Document;
+use reports::model::{
+    ComparedMeasure, ComparedPartition, Confirmation, LeaderAndIsr, Observed, Quantity, RealRun,
+    SimulatedVerdict,
+};
+
+use super::SimulatedRun;
+use crate::plan::Plan;
+
+/// How far a real outage may lie outside the simulated range. A count may differ by the records of that time.
+const TOLERANCE_MS: u64 = 3_000;
+/// The same, relative to the nearer end of the range. The larger tolerance applies.
+const TOLERANCE_PERCENT: u64 = 20;
+
+/// Compares the runs of a plan.
+pub fn compare(plan: &Plan, real: &RealRun, simulated: &[SimulatedRun]) -> Confirmation {
+    let runs = Vec::from_iter(simulated.iter().map(|run| &run.observed));
+    let records =
+        plan.producers.iter().map(|producer| TOLERANCE_MS * 1000 / producer.interval_us.max(1)).sum();
+    let verdict =
+        |run: &SimulatedRun| SimulatedVerdict { reported: run.verdict, observed: run.observed.verdict() };
+    Confirmation {
+        schema: Confirmation::SCHEMA.to_owned(),
+        verdicts: simulated.iter().map(verdict).collect(),
+        measures: measures(&real.observed, &runs, records),
+        partitions: partitions(&real.observed, &runs),
+        real: real.clone(),
+    }
+}
+
+fn measures(real: &Observed, runs: &[&Observed], record_tolerance: u64) -> Vec<ComparedMeasure> {
+    let mut keys = BTreeSet::new();
+    for (subject, values) in runs.iter().chain([&real]).flat_map(|run| &run.measures) {
+        keys.extend(values.keys().map(|quantity| (*quantity, subject)));
+    }
+    let mut measures = Vec::new();
+    for (quantity, subject) in keys {
+        let values = runs.iter().map(|run| run.value(subject, quantity));
+        let (min, max) = (values.clone().min().unwrap_or(0), values.max().unwrap_or(0));
+        let real = real.value(subject, quantity);
+        // A wait that is within the tolerance of no wait is not an outage.
+        if !quantity.is_outage() || real.max(max) > TOLERANCE_MS {
+            let agrees = agrees(quantity, real, real.clamp(min, max), record_tolerance);
+            measures.push(ComparedMeasure { subject: subject.clone(), quantity, real, min, max, agrees });
+        }
+    }
+    measures
+}
+
+/// Returns whether a real value is close enough to the nearest simulated one.
+fn agrees(quantity: Quantity, real: u64, simulated: u64, record_tolerance: u64) -> bool {
+    let tolerance = match quantity {
+        Quantity::NoWritesMs | Quantity::NoReadsMs => TOLERANCE_MS,
+        Quantity::Redelivered => record_tolerance,
+        Quantity::Offline | Quantity::Exited => return real == simulated,
+        // One lost record is not close to none.
+        _ if real == 0 || simulated == 0 => return real == simulated,
+        _ => record_tolerance,
+    };
+    real.abs_diff(simulated) <= tolerance.max(simulated * TOLERANCE_PERCENT / 100)
+}
+
+fn partitions(real: &Observed, runs: &[&Observed]) -> Vec<ComparedPartition> {
+    let names = BTreeSet::from_iter(runs.iter().chain([&real]).flat_map(|run| run.partitions.keys()));
+    let mut partitions = Vec::new();
+    for name in names {
+        let states = |run: &Observed| run.partitions.get(name).cloned().unwrap_or_default();
+        let real = states(real);
+        let distance = |other: &Vec<_>| {
+            (leaders(other) != leaders(&real), *other != real, other.len().abs_diff(real.len()))
+        };
+        let simulated = runs.iter().map(|run| states(run)).min_by_key(distance).unwrap_or_default();
+        if real.len() > 1 || simulated != real {
+            let has_same_leaders = leaders(&real) == leaders(&simulated);
+            partitions.push(ComparedPartition { partition: name.clone(), real, simulated, has_same_leaders });
+        }
+    }
+    partitions
+}
+
+fn leaders(states: &[LeaderAndIsr]) -> Vec<Option<i32>> {
+    let mut leaders = Vec::from_iter(states.iter().map(|LeaderAndIsr(leader, _)| *leader));
+    leaders.dedup();
+    leaders
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_may_differ_by_3_seconds_or_20_percent() {
+        for (real, simulated, expected) in
+            [(12_000, 9_000, true), (12_001, 9_000, false), (40_000, 50_000, true), (39_999, 50_000, false)]
+        {
+            assert_eq!(agrees(Quantity::NoWritesMs, real, simulated, 0), expected, "{real} and {simulated}");
+        }
+    }
+
+    #[test]
+    fn harm_on_only_one_side_is_a_difference() {
+        assert!(agrees(Quantity::Lost, 1, 61, 60));
+        assert!(!agrees(Quantity::Lost, 1, 62, 60));
+        assert!(!agrees(Quantity::Lost, 1, 0, 60));
+        assert!(!agrees(Quantity::Duplicated, 0, 1, 60));
+    }
+}

@@ -1,0 +1,146 @@
+//! Simulates a plan from the state in which its real run started.
+
+use std::sync::mpsc::{Sender, channel};
+
+use broker::config::Delay;
+use broker::time::Instant;
+use reports::model::{Observed, ObservedVerdict, RealRun, Verdict, scenario_key};
+use scenarios::model::{Expect, PhaseKind};
+
+use super::measure::Measurement;
+use super::topics::InitialTopics;
+use crate::checks::CheckResults;
+use crate::diagnosis::Diagnosis;
+use crate::history::UnansweredRequest;
+use crate::nemesis::SuppressedFaults;
+use crate::plan::{HostId, Plan};
+use crate::report::{ScenarioSource, report};
+use crate::run::{
+    BranchPoint, FinalState, KafkaChecker, Outcome, RunChecker, RunOptions, RunSetup, Until, simulate,
+};
+use crate::seed::Seed;
+use crate::state::run_state::ClusterState;
+use crate::trace::{Blocked, TraceEvent};
+
+/// Removes the expected results and the limits from a plan, so that its verdict tells what has happened and not whether that was expected.
+pub fn without_expectations(mut plan: Plan) -> Plan {
+    plan.expect = Expect { accepts_unfired: plan.expect.accepts_unfired, ..Expect::default() };
+    plan.named_checks.clear();
+    plan.bounds.clear();
+    plan
+}
+
+/// Returns `SCENARIO[@VARIANT]:SEED`.
+pub(super) fn run_name(plan: &Plan) -> String {
+    format!("{}:{}", scenario_key(&plan.scenario, plan.variant.as_deref()), plan.seed)
+}
+
+/// Returns when the clients start and when the run ends in a simulation.
+pub(super) fn schedule(plan: &Plan) -> (Instant, Instant) {
+    let outcome = simulate(plan, &RunSetup::kafka(), RunOptions::default());
+    let first = outcome.phases.iter().find(|phase| phase.kind == PhaseKind::Run);
+    (first.map_or(Instant::ZERO, |phase| phase.start), outcome.at)
+}
+
+/// The result of one simulation.
+pub struct SimulatedRun {
+    pub(super) verdict: ObservedVerdict,
+    pub(super) observed: Observed,
+}
+
+/// The simulations of a real run. All have its replica assignment, its first active controller and its restart times.
+/// They choose `random(...)` targets as it did, and differ in the timing of the nodes, the network and the disks.
+pub struct Simulations<'a> {
+    plan: &'a Plan,
+    source: &'a ScenarioSource,
+    topics: InitialTopics,
+    controller: Option<i32>,
+    restart_time: Option<Delay>,
+}
+
+impl<'a> Simulations<'a> {
+    /// The most seeds that are tried for one run, and the time by which each has elected a controller.
+    const ATTEMPTS: u32 = 40;
+    const ELECTED: Instant = Instant(4_000_000);
+
+    /// Returns `None` if the real run is of another scenario or seed, or has other topics.
+    pub fn new(plan: &'a Plan, source: &'a ScenarioSource, real: &RealRun) -> Option<Self> {
+        if real.scenario != run_name(plan) {
+            return None;
+        }
+        let topics = InitialTopics::of(plan).with_assignment(&real.assignment)?;
+        let restart_time = real
+            .restart_range_ms()
+            .map(|(min, max)| Delay(min.saturating_mul(1000), max.saturating_mul(1000)));
+        Some(Simulations { plan, source, topics, controller: real.observed.controller, restart_time })
+    }
+
+    /// Runs the simulation with this number.
+    pub fn run(&self, number: usize) -> SimulatedRun {
+        let seed_of = |attempt| Seed(self.plan.seed.derive(&format!("confirm/{number}/{attempt}")));
+        let elects_same = |seed: &Seed| {
+            self.simulate(*seed, Some(Until::Time(Self::ELECTED))).1.controller == self.controller
+        };
+        let seed = (0..Self::ATTEMPTS).map(seed_of).find(elects_same).unwrap_or(seed_of(0));
+        let (outcome, observed) = self.simulate(seed, None);
+        let report = report(&outcome, self.source);
+        let verdict = match report.verdict {
+            Verdict::Violation => ObservedVerdict::Fail,
+            Verdict::Inconclusive => ObservedVerdict::Inconclusive,
+            Verdict::PermittedLoss => ObservedVerdict::Anomaly,
+            Verdict::Pass if reports::render::is_pass(&report) => ObservedVerdict::Pass,
+            Verdict::Pass => ObservedVerdict::Warning,
+        };
+        tracing::info!("simulation {number}: {}", reports::render::run(&report, &Default::default()));
+        SimulatedRun { verdict, observed }
+    }
+
+    fn simulate(&self, seed: Seed, until: Option<Until>) -> (Outcome, Observed) {
+        let (sender, result) = channel();
+        let checker = |plan: &Plan| -> Box<dyn RunChecker> {
+            Box::new(MeasuringChecker {
+                checker: KafkaChecker::boxed(plan),
+                state: ClusterState::new(plan),
+                measurement: Measurement::new(plan),
+                result: sender.clone(),
+            })
+        };
+        let branch_point = Some(BranchPoint { after: 0, seed, left_out: SuppressedFaults::Nothing });
+        let setup = RunSetup { factory: &self.topics, checker: &checker };
+        let outcome = simulate(
+            self.plan,
+            &setup,
+            RunOptions { branch_point, until, restart_time: self.restart_time, ..RunOptions::default() },
+        );
+        (outcome, result.try_recv().unwrap_or_default())
+    }
+}
+
+/// The standard checker, beside the measurement of a real run.
+struct MeasuringChecker {
+    checker: Box<dyn RunChecker>,
+    state: ClusterState,
+    measurement: Measurement,
+    result: Sender<Observed>,
+}
+
+impl RunChecker for MeasuringChecker {
+    fn observe(&mut self, event: &TraceEvent) {
+        self.checker.observe(event);
+        self.state.observe(event.host, &event.data);
+        self.measurement.observe(&self.state, event.at, event.host, &event.data);
+    }
+
+    fn on_unanswered(&mut self, at: Instant, host: HostId, request: &UnansweredRequest) {
+        self.checker.on_unanswered(at, host, request);
+    }
+
+    fn blocked(&self) -> [Blocked; 2] {
+        self.checker.blocked()
+    }
+
+    fn finish(&mut self, ending: &FinalState) -> (CheckResults, Diagnosis) {
+        let _ = self.result.send(self.measurement.finish(&self.state, &ending.logs, ending.at));
+        self.checker.finish(ending)
+    }
+}

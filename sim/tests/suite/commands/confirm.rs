@@ -1,0 +1,190 @@
+//! `confirm`, without Java: it compares with the recorded runs of `sim/interop/confirm/`, or starts a fake JVM.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Read};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use reports::model::{Confirmation, RealRun};
+use tempfile::TempDir;
+
+use crate::support::{CommandOutput, TINY, assert_has, command, directory, ends, execute, read, root};
+
+fn recorded() -> PathBuf {
+    root().join("sim/interop/confirm/recorded")
+}
+
+/// Compares a recorded run with this many simulations of its scenario.
+fn compare(file: &Path, runs: usize) -> Confirmation {
+    let real: RealRun = serde_json::from_str(&std::fs::read_to_string(file).unwrap()).unwrap();
+    let (name, rest) = real.scenario.split_at(real.scenario.find(['@', ':']).unwrap());
+    let own = file.with_file_name(format!("{}.toml", name.trim_start_matches("soak/")));
+    let scenario = format!("{}{rest}", if own.exists() { own.to_str().unwrap() } else { name });
+    let (file, runs) = (file.to_str().unwrap(), runs.to_string());
+    let ended = execute(
+        &root(),
+        &["confirm", &scenario, "--recorded", file, "--runs", &runs, "--format=json", "-j1"],
+    );
+    serde_json::from_str(&ended.out).unwrap_or_else(|_| panic!("{scenario}: {ended:?}"))
+}
+
+/// How well some recorded runs agree with their simulations.
+#[derive(Debug, Default)]
+struct Score {
+    runs: usize,
+    same_verdict: usize,
+    without_difference: usize,
+    outages: usize,
+    outages_within_tolerance: usize,
+}
+
+/// Compares every `step`th run of a folder. Fails if a verdict differs without a row in `explanations.tsv`.
+fn score(folder: &str, step: usize) -> Score {
+    let table = read(&recorded(), "explanations.tsv");
+    let explanations = BTreeMap::from_iter(table.lines().filter_map(|line| line.split_once('\t')));
+    let mut files =
+        Vec::from_iter(recorded().join(folder).read_dir().unwrap().map(|file| file.unwrap().path()));
+    files.retain(|file| file.extension().is_some_and(|extension| extension == "json"));
+    files.sort();
+    let (mut score, mut unexplained) = (Score::default(), Vec::new());
+    for file in files.iter().step_by(step) {
+        // Further simulations only widen the ranges.
+        let mut result = compare(file, 1);
+        if result.differences() > 0 {
+            result = compare(file, 10);
+        }
+        if result.differences() > 0 {
+            println!("{}", reports::render::confirmation(&result, &Default::default()));
+        }
+        if !result.has_same_verdict() && !explanations.contains_key(result.real.scenario.as_str()) {
+            unexplained.push(result.real.scenario.clone());
+        }
+        score.runs += 1;
+        score.same_verdict += usize::from(result.has_same_verdict());
+        score.without_difference += usize::from(result.differences() == 0);
+        for outage in result.measures.iter().filter(|measure| measure.quantity.is_outage()) {
+            score.outages += 1;
+            score.outages_within_tolerance += usize::from(outage.agrees);
+        }
+    }
+    println!("{folder}: {score:?}");
+    assert!(unexplained.is_empty(), "expected Kafka's verdict or an explanation: {unexplained:?}");
+    assert!(score.runs > 0, "expected recorded runs in {folder}");
+    score
+}
+
+#[track_caller]
+fn assert_most_outages_agree(score: &Score) {
+    assert!(score.outages_within_tolerance * 10 >= score.outages * 9, "expected 90 %, found {score:?}");
+}
+
+#[test]
+fn recorded_recipes_have_the_simulated_verdicts() {
+    score("recipes", 1);
+}
+
+#[test]
+fn some_recorded_everyday_runs_have_the_simulated_results() {
+    assert_most_outages_agree(&score("everyday", 4));
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn all_recorded_runs_have_the_simulated_results() {
+    for folder in ["everyday", "failovers"] {
+        assert_most_outages_agree(&score(folder, 1));
+    }
+}
+
+#[test]
+fn the_guide_shows_the_output_for_the_recorded_quickstart() {
+    let line = "confirm quickstart --recorded sim/interop/confirm/recorded/quickstart.json";
+    assert_has(&read(&root(), "docs/guides/confirm.md"), &[&ends(&root(), line, 0).out]);
+}
+
+#[test]
+fn a_planted_bug_is_a_difference() {
+    let line = "confirm recipes/P05-unclean-election --runs 1 --recorded sim/interop/confirm/recorded/recipes/P05.json";
+    ends(&root(), line, 0);
+    assert_has(
+        &ends(&root(), &format!("{line} --set defects=['R01']"), 1).out,
+        &["DIFFERENT", "! verdict", "FAIL"],
+    );
+}
+
+#[test]
+fn invalid_input_is_refused_before_a_process_starts() {
+    let power = TINY.replace("pause = \"leader(t/0)\"", "crash = { target = 'broker(0)', mode = 'power' }");
+    let partition = TINY.replace("pause = \"leader(t/0)\"", "partition = { isolate = 'broker(0)' }");
+    let quickstart = read(&recorded(), "quickstart.json");
+    let files = [
+        ("tiny.toml", TINY),
+        ("power.toml", &power),
+        ("partition.toml", &partition),
+        ("run.json", &quickstart),
+    ];
+    let dir = directory(&files);
+    for (line, code, message) in [
+        ("power.toml --kafka .", 65, "fault stop (crash): a power loss can only be simulated"),
+        ("partition.toml --kafka . --loopback", 65, "fault stop (partition): it needs network namespaces"),
+        ("tiny.toml --kafka .", 74, ". has no kafka_2.13-VERSION.jar"),
+        ("tiny.toml --recorded tiny.toml", 74, "failed to read tiny.toml"),
+        ("tiny.toml --recorded run.json", 64, "the recorded run is of quickstart:1"),
+    ] {
+        assert_has(&ends(dir.path(), &format!("confirm {line}"), code).err, &[message]);
+    }
+    assert!(!dir.path().join("kafkasim-out").exists());
+}
+
+/// Returns a command that runs a scenario of one node, whose JVM is a script.
+fn with_fake_java(script: &str) -> (TempDir, Command) {
+    let java = format!("#!/bin/sh\n[ \"$1\" != -version ] || exit 0\n{script}\n");
+    let scenario =
+        "format = 1\nname = 'a'\ncluster.brokers = 1\ntopic = [{ name = 't' }]\nproducer = [{ topic = 't' }]";
+    let dir = directory(&[("a.toml", scenario), ("libs/kafka_2.13-4.4.0.jar", ""), ("bin/java", &java)]);
+    std::fs::set_permissions(dir.path().join("bin/java"), PermissionsExt::from_mode(0o755)).unwrap();
+    let mut confirm = command(dir.path(), &["confirm", "a.toml", "--kafka", "."]);
+    confirm.env("JAVA_HOME", dir.path());
+    (dir, confirm)
+}
+
+#[test]
+fn a_missing_java_and_a_failed_start_are_explained() {
+    let (_dir, mut confirm) = with_fake_java("echo 'ConfigException: no such value'; exit 1");
+    let ended: CommandOutput = confirm.output().unwrap().into();
+    assert_eq!(ended.code, Some(74), "{ended:?}");
+    assert_has(
+        &ended.err,
+        &["broker-0 could not be formatted: ConfigException: no such value", "server.log"],
+    );
+    let ended: CommandOutput = confirm.env("JAVA_HOME", "nowhere").output().unwrap().into();
+    assert_has(&ended.err, &["failed to run nowhere/bin/java", "install Java 17"]);
+}
+
+#[test]
+fn no_process_outlives_the_command() {
+    for signal in ["INT", "KILL"] {
+        let (dir, mut confirm) =
+            with_fake_java("exec 3>\"$JAVA_HOME/alive\"; echo >&3; sleep 60 3>&-; echo late >&3");
+        let alive = dir.path().join("alive");
+        assert!(Command::new("mkfifo").arg(&alive).status().unwrap().success());
+        let mut child = confirm.stderr(Stdio::null()).spawn().unwrap();
+        let (mut pipe, mut output) = (BufReader::new(std::fs::File::open(alive).unwrap()), String::new());
+        pipe.read_line(&mut output).unwrap();
+        Command::new("sh").args(["-c", &format!("kill -{signal} {}", child.id())]).status().unwrap();
+        // The pipe is closed when the JVM ends.
+        pipe.read_to_string(&mut output).unwrap();
+        assert_eq!(output, "\n", "the JVM has outlived SIG{signal}");
+        assert_eq!(child.wait().unwrap().code(), (signal == "INT").then_some(130));
+    }
+}
+
+#[test]
+fn show_prints_a_random_scenario_that_confirm_supports() {
+    for seed in 1..=20 {
+        let text = ends(&root(), &format!("show soak/everyday-{seed}"), 0).out;
+        let ended = ends(directory(&[("a.toml", &text)]).path(), "confirm a.toml --kafka .", 74);
+        assert_has(&ended.err, &["has no kafka_2.13"]);
+    }
+}
