@@ -1,4 +1,5 @@
-//! Embeds the shipped scenarios in the binary, and computes the digest of its sources.
+//! Embeds the shipped scenarios and the list of differences from Kafka in the binary, and computes the digest of its
+//! sources.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -7,8 +8,10 @@ use std::{env, fs, io};
 const PACKAGE_ROOTS: [&str; 4] = ["broker", "reports", "scenarios", "sim"];
 
 /// Files and directories outside of the packages' `src` that are compiled into the binary.
-const OTHER_SOURCES: [&str; 4] =
-    ["Cargo.lock", "Cargo.toml", "docs/reference/differences.tsv", "reports/schema"];
+const OTHER_SOURCES: [&str; 3] = ["Cargo.lock", "Cargo.toml", "reports/schema"];
+
+/// The words with which a paragraph of a comment states a difference from Kafka.
+const MARKER: &str = "Differs from Kafka";
 
 /// Entries of `scenarios/` that are not embedded: the Rust package, and the tests of kafkasim itself.
 const NOT_EMBEDDED: [&str; 5] = ["Cargo.toml", "schema", "src", "tests", "regressions"];
@@ -18,7 +21,9 @@ fn main() -> io::Result<()> {
     // All paths below are relative to the workspace, so the digest does not depend on where it is.
     env::set_current_dir(directory("CARGO_MANIFEST_DIR").join(".."))?;
     fs::write(directory("OUT_DIR").join("scenarios.rs"), scenario_table()?)?;
-    println!("cargo::rustc-env=KAFKASIM_SOURCE_DIGEST=b3:{}", source_digest()?);
+    let sources = source_files()?;
+    fs::write(directory("OUT_DIR").join("differences.rs"), difference_table(&sources)?)?;
+    println!("cargo::rustc-env=KAFKASIM_SOURCE_DIGEST=b3:{}", source_digest(&sources)?);
     Ok(())
 }
 
@@ -39,20 +44,58 @@ fn scenario_table() -> io::Result<String> {
     Ok(format!("&[\n{rows}]"))
 }
 
-/// Returns the BLAKE3 digest, in hexadecimal, of the names and contents of all source files.
-///
-/// Scenarios are left out: a report has a separate digest of its scenario.
-fn source_digest() -> io::Result<String> {
+/// Returns a Rust slice expression with the file, the class and the text of every difference from Kafka.
+fn difference_table(sources: &[PathBuf]) -> io::Result<String> {
+    let mut rows = String::new();
+    for path in sources.iter().filter(|path| path.extension().is_some_and(|extension| extension == "rs")) {
+        for paragraph in comment_paragraphs(&fs::read_to_string(path)?) {
+            if let Some(text) = paragraph.strip_prefix(&format!("{MARKER}: ")) {
+                rows += &format!("({path:?}, false, {text:?}),\n");
+            } else if let Some(text) = paragraph.strip_prefix(&format!("{MARKER} (affects results): ")) {
+                rows += &format!("({path:?}, true, {text:?}),\n");
+            } else if paragraph.contains(MARKER) {
+                let expected = format!("`{MARKER}: ` or `{MARKER} (affects results): `");
+                let message = format!("{}: expected {expected} at the start of: {paragraph}", path.display());
+                return Err(io::Error::other(message));
+            }
+        }
+    }
+    Ok(format!("&[\n{rows}]"))
+}
+
+/// Returns the paragraphs of a file's comments, each as one line.
+fn comment_paragraphs(source: &str) -> Vec<String> {
+    let (mut paragraphs, mut lines) = (Vec::new(), Vec::new());
+    for line in source.lines().chain([""]) {
+        let text = line.trim().strip_prefix("//").unwrap_or("").trim_start_matches(['/', '!']).trim();
+        if !text.is_empty() {
+            lines.push(text);
+        } else if !lines.is_empty() {
+            paragraphs.push(std::mem::take(&mut lines).join(" "));
+        }
+    }
+    paragraphs
+}
+
+/// Returns all source files. Scenarios are left out: a report has a separate digest of its scenario.
+fn source_files() -> io::Result<Vec<PathBuf>> {
     let mut sources = Vec::from(OTHER_SOURCES.map(PathBuf::from));
     for root in PACKAGE_ROOTS {
         add_packages(Path::new(root), &mut sources)?;
     }
-    let mut hasher = blake3::Hasher::new();
+    let mut paths = Vec::new();
     for source in sources {
-        for path in watched_files(&source)? {
-            let bytes = fs::read(&path)?;
-            hasher.update(format!("{} {}\n", path.display(), bytes.len()).as_bytes()).update(&bytes);
-        }
+        paths.extend(watched_files(&source)?);
+    }
+    Ok(paths)
+}
+
+/// Returns the BLAKE3 digest, in hexadecimal, of the names and contents of these files.
+fn source_digest(sources: &[PathBuf]) -> io::Result<String> {
+    let mut hasher = blake3::Hasher::new();
+    for path in sources {
+        let bytes = fs::read(path)?;
+        hasher.update(format!("{} {}\n", path.display(), bytes.len()).as_bytes()).update(&bytes);
     }
     Ok(hasher.finalize().to_string())
 }

@@ -56,9 +56,11 @@ const ZOOKEEPER_APIS: &[(ApiKey, Option<i16>)] = &[
     (ApiKey::AddRaftVoter, None),
     (ApiKey::RemoveRaftVoter, None),
     (ApiKey::UnregisterBroker, None),
-    // Differs from Kafka: 3.9 offers it, but has no feature that it could change.
+    // Differs from Kafka: UpdateFeatures is not offered in ZooKeeper mode. Kafka 3.9 offers it, but has no
+    // feature that it could change.
     (ApiKey::UpdateFeatures, None),
-    // Differs from Kafka: 3.9 stores SCRAM credentials in ZooKeeper.
+    // Differs from Kafka: AlterUserScramCredentials is not offered in ZooKeeper mode. Kafka 3.9 stores SCRAM
+    // credentials in ZooKeeper.
     (ApiKey::AlterUserScramCredentials, None),
 ];
 
@@ -127,8 +129,8 @@ impl Release {
 
     /// Returns the highest version of an API that brokers advertise, or `None` if they do not offer it.
     ///
-    /// Differs from Kafka: brokers in ZooKeeper mode also accept the newer versions of Kafka 4.4, which the
-    /// simulated clients and brokers send because they do not negotiate versions.
+    /// Differs from Kafka (affects results): brokers in ZooKeeper mode also accept the newer request versions
+    /// of Kafka 4.4, which the simulated clients and brokers send because they do not negotiate versions.
     pub fn max_version(self, api: ApiKey) -> Option<i16> {
         let latest = Some(wire::versions(api).1);
         match self {

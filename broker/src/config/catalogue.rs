@@ -72,8 +72,8 @@ impl ConfigDef {
 
     /// Returns a description of the config for DescribeConfigs (KIP-569).
     ///
-    /// Differs from Kafka: the text is this project's, and describes only the configs that have an effect
-    /// here.
+    /// Differs from Kafka: DescribeConfigs documents configs in this project's words, and only those that
+    /// have an effect here. Kafka has no text for the replication throttle rates.
     pub fn documentation(&self) -> &'static str {
         let (rows, name): (&[&[super::ConfigRow]], _) = match self.scope {
             "topic" => (&[TopicConfig::ROWS], self.name),

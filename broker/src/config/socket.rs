@@ -61,7 +61,8 @@ pub fn ms_or_unlimited(name: &str, value: &str) -> Result<Option<Duration>, Conf
 
 /// Parses a byte limit, where zero or less means no limit.
 ///
-/// Differs from Kafka: a value above 4 GiB also means no limit.
+/// Differs from Kafka: a limit of the socket server, such as `queued.max.request.bytes`, also means no limit
+/// if it is above 4 GiB.
 fn bytes_or_unlimited(name: &str, value: &str) -> Result<Option<u32>, ConfigError> {
     match value.trim().parse::<i64>() {
         Ok(n) if n <= 0 => Ok(None),

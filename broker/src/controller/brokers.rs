@@ -53,7 +53,7 @@ pub(super) fn check_broker_epoch(
 /// clean-shutdown file (KIP-966). A broker that was unregistered in the meantime cannot prove a clean
 /// shutdown. Without ELR the two cases are the same: the last member of an ISR stays in it (CTL-6).
 ///
-/// Differs from Kafka: the broker epoch is the offset of the register record itself. In Kafka it is the
+/// Differs from Kafka: the broker epoch is the offset of the registration record itself. In Kafka it is the
 /// offset of the first record of the batch, which is lower if the broker has ISRs to leave. Both increase
 /// with every registration.
 pub(super) fn register(

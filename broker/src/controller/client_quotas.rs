@@ -12,7 +12,8 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 /// Handles an AlterClientQuotas request. Each entity is updated atomically and independently of the others.
 /// Error per entity: INVALID_REQUEST. Source: `ClientQuotaControlManager.alterClientQuotas`.
 ///
-/// Differs from Kafka: if an entity appears twice, both entries are rejected, not only the later one.
+/// Differs from Kafka: if an entity appears twice in AlterClientQuotas, both entries are rejected, not only
+/// the later one.
 pub(super) fn alter_client_quotas(
     context: ControllerContext<'_>,
     request: &AlterClientQuotasRequest,

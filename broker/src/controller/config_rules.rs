@@ -73,7 +73,8 @@ fn check_values(
         (ResourceType::Broker, _) if known(name).is_some_and(ConfigDef::is_read_only) => {
             Err(ApiError::new(code, format!("Cannot update these configs dynamically: [{name}]")))
         }
-        // Differs from Kafka, which can change keystores and SASL settings of a listener while it runs.
+        // Differs from Kafka: security configs cannot be altered while a broker runs. Kafka can change a
+        // listener's keystores and SASL settings.
         (ResourceType::Broker, _) if is_security_config(name) => {
             Err(ApiError::new(code, format!("Security configs are read only at the start: [{name}]")))
         }

@@ -1,4 +1,6 @@
 //! IncrementalAlterConfigs: dynamic changes to topic and broker configs (KIP-226, KIP-339).
+//!
+//! Differs from Kafka: appending an empty value to a list config has no effect. Kafka rejects it.
 
 use std::borrow::Cow;
 
@@ -180,7 +182,8 @@ fn check_min_isr(image: &MetadataImage, change: &ConfigRecord) -> Result<(), Api
 
 /// Returns this controller's static broker config, overlaid with any cluster-wide dynamic defaults.
 ///
-/// Differs from Kafka: values set on the controller's own node id are ignored.
+/// Differs from Kafka (affects results): the controller ignores dynamic broker configs that are set on its
+/// own node id.
 pub(super) fn effective_broker_config<'a>(
     image: &MetadataImage,
     settings: &'a BrokerConfig,

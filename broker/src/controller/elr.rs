@@ -43,7 +43,8 @@ pub(super) fn eligible_after(
 /// leaderless, and kept until there is a leader again or it is no longer a replica. The ISR need not be
 /// empty: its members may be in failed log directories. Source: `maybeUpdateLastKnownLeader`.
 ///
-/// Differs from Kafka: after ELR is disabled, Kafka keeps the last known leader even if there is a leader.
+/// Differs from Kafka (affects results): after eligible leader replicas are disabled, a partition forgets its
+/// last known leader once it has a leader. Kafka keeps it.
 pub(super) fn last_known_after(
     before: &PartitionRegistration,
     replicas: &[NodeId],
@@ -60,8 +61,8 @@ pub(super) fn last_known_after(
 /// Returns the records that clear the ELR of one topic, or of all topics if `topic` is `None`. An ELR is only
 /// safe for the `min.insync.replicas` under which it was built (ELR-5).
 ///
-/// Differs from Kafka: writes one PartitionChange per partition instead of one ClearElr record. The resulting
-/// state is the same.
+/// Differs from Kafka: the controller clears eligible leader replicas with one PartitionChange record per
+/// partition instead of one ClearElr record. The resulting state is the same.
 pub(super) fn clear(context: ControllerContext<'_>, topic: Option<&str>) -> Vec<MetadataRecord> {
     let cleared = |list: &[NodeId]| (!list.is_empty()).then(Vec::new);
     let partitions = context.image.partitions().filter(|(t, ..)| topic.is_none_or(|name| name == &*t.name));

@@ -54,8 +54,8 @@ pub(super) fn initial_levels(overrides: &VecMap<String, i16>) -> Vec<MetadataRec
 /// Handles an UpdateFeatures request of the given version atomically. Errors: INVALID_UPDATE_VERSION,
 /// INVALID_REQUEST. Source: KIP-584, `FeatureControlManager.updateFeatures`.
 ///
-/// Differs from Kafka: `metadata.version` is never downgraded (Kafka allows it if no metadata is lost), and
-/// raising `eligible.leader.replicas.version` does not rewrite `min.insync.replicas`.
+/// Differs from Kafka (affects results): `metadata.version` is never downgraded (Kafka allows it if no
+/// metadata is lost), and raising `eligible.leader.replicas.version` does not rewrite `min.insync.replicas`.
 pub(super) fn update_features(
     image: &MetadataImage,
     version: i16,

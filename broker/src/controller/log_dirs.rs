@@ -17,8 +17,8 @@ use crate::wire::{ErrorCode, NO_ERROR};
 /// UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER. Source:
 /// `ReplicationControlManager.handleAssignReplicasToDirs`.
 ///
-/// Differs from Kafka: a replica that this assignment brings online can be elected in the same change. In
-/// Kafka it waits for the next election.
+/// Differs from Kafka (affects results): a replica that AssignReplicasToDirs brings online can be elected in
+/// the same change. In Kafka it waits for the next election.
 pub(super) fn assign(
     context: ControllerContext<'_>,
     request: &AssignReplicasToDirsRequest,

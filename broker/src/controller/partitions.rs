@@ -20,8 +20,8 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 /// INVALID_REQUEST, and POLICY_VIOLATION for every topic if the request adds too many partitions. Source:
 /// KIP-195, `ReplicationControlManager.createPartitions`.
 ///
-/// Differs from Kafka: Kafka returns UNKNOWN_SERVER_ERROR for too many partitions, and may create some of
-/// them.
+/// Differs from Kafka: CreatePartitions rejects too many partitions as a whole. Kafka returns
+/// UNKNOWN_SERVER_ERROR, and may create some of them.
 pub(super) fn create_partitions(
     context: ControllerContext<'_>,
     placer: Placer,

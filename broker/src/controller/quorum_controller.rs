@@ -170,7 +170,8 @@ impl Controller {
     /// Appends the metadata that was copied from ZooKeeper as one atomic batch, if this is the active controller
     /// (KIP-866).
     ///
-    /// Differs from Kafka: the copy is a transaction of several batches there (KIP-868), with the same effect.
+    /// Differs from Kafka: a migration copies the metadata from ZooKeeper in one batch. Kafka uses a
+    /// transaction of several batches (KIP-868), with the same effect.
     pub fn write_copy(&mut self, records: &[MetadataRecord], now: Instant, log: &mut dyn MetadataLog) {
         if let Some(term) = &mut self.term {
             term.write_copy(records, now, log);

@@ -62,9 +62,9 @@ impl Assignment {
     /// Returns the intermediate assignment of a reassignment to `target`: the target replicas, then those
     /// being removed (`PartitionReassignmentReplicas`).
     ///
-    /// Differs from Kafka: a replica that an earlier reassignment was adding stays marked as adding if the
-    /// new target also contains it. Kafka compares with all current replicas and unmarks it, so a
-    /// cancellation would keep it.
+    /// Differs from Kafka (affects results): a replica that an earlier reassignment was adding stays marked
+    /// as adding if the new target also contains it. Kafka compares with all current replicas and unmarks it,
+    /// so a cancellation would keep it.
     fn reassigning_to(target: &[NodeId], partition: &PartitionRegistration) -> Self {
         let current = &partition.replicas;
         let is_new = |n: &NodeId| !current.contains(n) || partition.adding.contains(n);
@@ -118,7 +118,8 @@ pub(super) fn try_complete(assignment: &Assignment, isr: &[NodeId]) -> Option<(V
 /// INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR, NO_REASSIGNMENT_IN_PROGRESS, INVALID_REQUEST.
 /// Source: KIP-455, KIP-860, `alterPartitionReassignments`.
 ///
-/// Differs from Kafka: if a partition appears twice in a request, the second entry is rejected.
+/// Differs from Kafka: if a partition appears twice in AlterPartitionReassignments, the second entry is
+/// rejected.
 pub(super) fn alter_reassignments(
     context: ControllerContext<'_>,
     request: &AlterPartitionReassignmentsRequest,

@@ -60,7 +60,8 @@ fn requested_partitions(settings: &BrokerConfig, requested: &CreatableTopic) -> 
 /// INVALID_CONFIG, INVALID_PARTITIONS, INVALID_REQUEST, and those of [`check_total`], [`check_name`],
 /// [`check_assignments`] and [`Placer::place`]. Source: KIP-4.
 ///
-/// Differs from Kafka: only partitions count towards the per-request limit, not topics and configs.
+/// Differs from Kafka: only partitions count towards the size limit of a CreateTopics request, not topics and
+/// configs.
 pub(super) fn create_topics(
     image: &MetadataImage,
     settings: &BrokerConfig,

@@ -18,9 +18,11 @@
 //! *Invariant:* a shard exists exactly while this broker leads its partition, in one leader epoch. Losing
 //! leadership drops the shard, and the next leader loads it from its own log.
 //!
-//! Differs from Kafka: instead of one state with snapshots to roll back to, there are two copies of the
-//! state, one for written and one for committed records. A failed append changes neither. There is no
-//! `group.coordinator.append.linger.ms`: each operation writes its own batch.
+//! Differs from Kafka: a coordinator keeps two copies of its state, for written and for committed records,
+//! instead of snapshots to roll back to. A failed append changes neither.
+//!
+//! Differs from Kafka (affects results): a coordinator writes each operation at once as its own batch. There
+//! is no `group.coordinator.append.linger.ms`.
 
 mod active;
 mod entry;

@@ -1,4 +1,16 @@
 //! Admin APIs for groups: ListGroups, DescribeGroups, ConsumerGroupDescribe and DeleteGroups.
+//!
+//! Differs from Kafka: a classic group is described as Empty from its first join request. Kafka reports it
+//! only once a record of the group is committed.
+//!
+//! Differs from Kafka: while a classic group rebalances, a member may still be described with its last
+//! assignment.
+//!
+//! Differs from Kafka: a classic group is listed in its current state. Kafka lists it only once a record of
+//! the group is committed.
+//!
+//! Differs from Kafka: after the last member leaves a consumer group, the target assignment epoch stays
+//! behind the group epoch until a member joins.
 
 use std::sync::Arc;
 

@@ -77,8 +77,8 @@ fn respond(
 /// Handles JoinGroup for a consumer group. The member receives its epoch without waiting for the other
 /// members to join.
 ///
-/// Differs from Kafka: a new member's id has the same prefix as in a classic group. In Kafka it is a bare
-/// UUID.
+/// Differs from Kafka: the id of a classic member that joins a consumer group has the same prefix as in a
+/// classic group. In Kafka it is a bare UUID.
 pub(super) fn join_consumer_group(
     groups: &mut Groups,
     members: &mut Members,

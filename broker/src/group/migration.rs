@@ -106,9 +106,9 @@ fn to_consumer_member(
 /// Builds a classic group from the classic-protocol members of a consumer group, leaving out those in
 /// `removed`.
 ///
-/// Differs from Kafka: members keep their current assignment, not their target assignment. Neither is sent to
-/// them before the rebalance completes, but the group may be upgraded again before that, and partitions that
-/// they still own must then not be assigned to other members.
+/// Differs from Kafka (affects results): in a downgrade to the classic protocol, members keep their current
+/// assignment, not their target assignment. If the group is upgraded again before its rebalance completes,
+/// partitions that they still own are therefore not assigned to other members.
 fn to_classic_group(
     id: &Arc<str>,
     group: &ConsumerGroup,
@@ -144,7 +144,8 @@ fn records_of(id: &Arc<str>, records: Vec<ConsumerRecord>) -> impl Iterator<Item
 /// has no protocol yet (`ConsumerGroup.fromClassicGroup`, seen with Kafka 4.4.0); or an error from
 /// [`ConsumerGroup::admit`]. The group is then unchanged.
 ///
-/// Differs from Kafka: a failed upgrade does not tell the members with a pending JoinGroup to rejoin.
+/// Differs from Kafka (affects results): a failed upgrade of a classic group does not tell the members with a
+/// pending JoinGroup to rejoin.
 pub(super) fn upgrade(
     groups: &mut Groups,
     members: &mut Members,

@@ -1,5 +1,8 @@
 //! Transactional offset commits: TxnOffsetCommit, and the offsets that are pending until the transaction
 //! marker is written (OFF-3, KIP-98, KIP-447).
+//!
+//! Differs from Kafka: if a TxnOffsetCommit has both oversized metadata and a stale epoch, the oversized
+//! metadata is reported.
 
 use std::sync::Arc;
 

@@ -227,7 +227,7 @@ impl PartitionLog {
     ///
     /// Source: `UnifiedLog.appendAsFollower`, LOG-1.
     ///
-    /// Differs from Kafka: the metadata log, which is never compacted, also rejects an offset gap.
+    /// Differs from Kafka: a follower of the metadata log, which is never compacted, rejects an offset gap.
     ///
     /// # Errors
     ///

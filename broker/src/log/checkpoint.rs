@@ -12,8 +12,8 @@ use crate::io::{Disk, DiskError, SyncToken};
 pub const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
 /// Name of the checkpoint file that says how far each log is compacted.
 ///
-/// Differs from Kafka: the file is never relied on, because each log tracks this itself
-/// (`cleaner/extents.rs`).
+/// Differs from Kafka: `cleaner-offset-checkpoint` is written but never relied on, because each log tracks
+/// how far it is compacted.
 pub const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
 /// Name of the recovery point checkpoint file.
 pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
@@ -21,7 +21,8 @@ pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 /// Reads a checkpoint file. A missing, unreadable or malformed file is treated as empty, because checkpoints
 /// are only hints.
 ///
-/// Differs from Kafka: a malformed file does not take the log directory offline.
+/// Differs from Kafka (affects results): a malformed offset checkpoint file counts as empty. Kafka takes the
+/// log directory offline.
 pub fn read_offset_checkpoint(path: &str, disk: &dyn Disk) -> VecMap<TopicPartition, Offset> {
     let content = disk.read_file(path).ok().flatten();
     content.and_then(|bytes| parse(std::str::from_utf8(&bytes).ok()?)).unwrap_or_default()

@@ -6,8 +6,11 @@
 //! with the newer `partition.metadata` wins. The old directory can be removed once that file is durable. A
 //! process crash at any point therefore loses nothing, and a power loss loses nothing that was flushed.
 //!
-//! Differs from Kafka: files are copied byte for byte, whereas Kafka appends batches to a log in a `-future`
-//! directory. A move that a restart interrupts is not resumed.
+//! Differs from Kafka: a move between log directories copies files byte for byte, whereas Kafka appends
+//! batches to a log in a `-future` directory.
+//!
+//! Differs from Kafka (affects results): a move between log directories that a restart interrupts is not
+//! resumed.
 
 use bytes::Bytes;
 

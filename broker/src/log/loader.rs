@@ -11,10 +11,13 @@
 //! back to a first segment, and its predecessors. Data in a segment at or beyond the next segment's base
 //! offset predates a truncation and is dropped. All other segments are deleted.
 //!
-//! Differs from Kafka: after a crash the whole log is verified, not only the part above the recovery point.
-//! That checkpoint may be stale after a truncation, and trusting it could serve a corrupt batch (D-1).
-//! `leader-epoch-checkpoint` is written in Kafka's format but read only for gaps left by compaction.
-//! Elsewhere the batches hold the same information and cannot be stale.
+//! Differs from Kafka (affects results): after a crash the whole log is verified, and truncated at a corrupt
+//! batch. Kafka verifies only the segments from the recovery point on, and serves a corrupt batch below them.
+//! The cause `disk-damaged` reports a batch that a fault has damaged there, but the stall of its consumers
+//! and followers is not simulated.
+//!
+//! Differs from Kafka (affects results): the leader epoch cache is rebuilt from the batches, so it cannot be
+//! stale. `leader-epoch-checkpoint` is read only for gaps left by compaction.
 
 use super::cleaner::{Extents, extents_path, finish_swaps};
 use super::error::LogError;

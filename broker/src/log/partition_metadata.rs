@@ -22,7 +22,8 @@ pub(super) fn metadata_path(dir: &str) -> String {
 
 /// The content of `partition.metadata`, in Kafka's text format.
 ///
-/// Differs from Kafka: with several log directories a third line has [`LogLocation::since`].
+/// Differs from Kafka: with several log directories, `partition.metadata` has a third line, which says since
+/// when the log is in its directory.
 pub(super) fn metadata_text(topic_id: TopicId, location: LogLocation) -> Bytes {
     let since = if location.since > 0 { format!("since: {}\n", location.since) } else { String::new() };
     format!("version: 0\ntopic_id: {}\n{since}", encode_id(topic_id)).into()

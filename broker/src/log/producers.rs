@@ -102,9 +102,9 @@ impl ProducerStates {
     /// must start at 0. Otherwise a batch that reaches a new leader ahead of an earlier one would be appended
     /// first, and the earlier one could only be appended out of order or time out.
     ///
-    /// Differs from Kafka: up to 4.4 any first sequence is accepted (KAFKA-14312, KAFKA-15591, KAFKA-19880).
-    /// From 4.5 it must be 0 in a partition that never held a record. The rule here also covers partitions
-    /// that other producers wrote to.
+    /// Differs from Kafka (affects results): a producer that is unknown to a partition must start at sequence
+    /// 0, unless records were deleted from it or a producer has expired. Kafka 4.4 accepts any first sequence
+    /// (KAFKA-14312, KAFKA-15591, KAFKA-19880).
     ///
     /// # Errors
     ///

@@ -18,7 +18,7 @@ impl PartitionLog {
     /// With `at_least_one`, the first batch is exempt from the size limit (KIP-74). Returns no bytes at the
     /// log end offset.
     ///
-    /// Differs from Kafka: the result never ends with a partial batch.
+    /// Differs from Kafka: the records of a Fetch response never end with a partial batch.
     ///
     /// # Errors
     ///

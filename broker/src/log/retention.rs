@@ -18,8 +18,8 @@ impl PartitionLog {
     /// rolled. Does nothing unless `cleanup.policy` includes `delete`. Source:
     /// `UnifiedLog.deleteOldSegments`, RET-1.
     ///
-    /// Differs from Kafka: a segment is deleted as soon as the new log start offset is durable, not after
-    /// `file.delete.delay.ms`.
+    /// Differs from Kafka (affects results): a segment is deleted as soon as the new log start offset is
+    /// durable, not after `file.delete.delay.ms`, so disk space is freed earlier.
     ///
     /// # Errors
     ///

@@ -1,7 +1,7 @@
 //! A segment file and its index.
 //!
-//! Differs from Kafka: the index holds every batch header, exists only in memory, and is rebuilt from the
-//! file on open. There are no `.index` or `.timeindex` files that could disagree with the log.
+//! Differs from Kafka (affects results): a segment's index exists only in memory, and is rebuilt when the log
+//! is opened. There are no `.index` or `.timeindex` files that could be corrupt or use disk space.
 
 use bytes::Bytes;
 
@@ -20,7 +20,8 @@ use crate::time::Instant;
 /// if there is none), which lets recovery distinguish segments from before and after a truncation that end at
 /// the same offset (see `loader.rs`).
 ///
-/// Differs from Kafka: Kafka's names contain only the base offset.
+/// Differs from Kafka: after a truncation or a crash, the name of a segment file includes a generation.
+/// Kafka's names contain only the base offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SegmentName {
     pub generation: u64,

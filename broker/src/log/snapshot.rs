@@ -1,6 +1,7 @@
 //! The state that a tiered log needs about the records that are not on its disk (KIP-405).
 //!
-//! Differs from Kafka: one encoding of this project replaces the `.snapshot` and `leader-epoch-checkpoint` files.
+//! Differs from Kafka: tiered storage uses one encoding of this project instead of the `.snapshot` and
+//! `leader-epoch-checkpoint` files.
 
 use bytes::Bytes;
 

@@ -7,8 +7,8 @@
 //!
 //! In a tiered log the offset is the local log start offset, and the same file has the [`RemotePrefix`].
 //!
-//! Differs from Kafka: there is one file per log, written on every advance, instead of one checkpoint for all
-//! logs written once a minute. A crash therefore does not revert a log start offset that consumers have seen.
+//! Differs from Kafka (affects results): the log start offset is written on every advance, instead of once a
+//! minute. A crash therefore does not revert a log start offset that consumers have seen.
 
 use super::error::LogError;
 use super::partition_log::PartitionLog;

@@ -1,4 +1,7 @@
 //! The open and aborted transactions of a log, derived from its batches (KIP-98, TXN-6, TXN-7).
+//!
+//! Differs from Kafka: a Fetch response lists aborted transactions only up to its last record. Kafka may list
+//! later ones.
 
 use bytes::{BufMut, Bytes, BytesMut};
 

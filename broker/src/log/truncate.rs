@@ -5,7 +5,8 @@
 //! appended to: the next append rolls a segment in a new generation. This lets recovery determine which files
 //! belong together (see `loader.rs`).
 //!
-//! Differs from Kafka: Kafka appends to the truncated segment.
+//! Differs from Kafka (affects results): after a truncation, appends go to a new segment, so a power failure
+//! cannot mix old and new records in one file. Kafka appends to the truncated segment.
 
 use super::error::LogError;
 use super::partition_log::PartitionLog;
@@ -26,8 +27,10 @@ impl PartitionLog {
     /// If no record remains, the log is reset to the lower of `to` and its log start offset. Source:
     /// `UnifiedLog.truncateTo`, LOG-6.
     ///
-    /// Differs from Kafka: an offset inside a batch or a gap is rounded down to the end of the previous
-    /// batch, which becomes the log end offset. Producer state is rebuilt from the headers in memory, not
+    /// Differs from Kafka (affects results): a truncation to an offset inside a batch or a gap is rounded
+    /// down to the end of the previous batch, which becomes the log end offset.
+    ///
+    /// Differs from Kafka (affects results): producer state is rebuilt from the batch headers in the log, not
     /// from snapshot files.
     ///
     /// # Errors

@@ -9,7 +9,17 @@ use super::record::{Record, Records};
 
 /// Maximum number of invalid records reported for one batch.
 ///
-/// Differs from Kafka: Kafka reports all of them, however many a few compressed bytes expand to.
+/// Differs from Kafka: a Produce response lists at most 1,000 invalid records of a batch. Kafka lists all of
+/// them.
+///
+/// Differs from Kafka: a batch that cannot be decompressed gets INVALID_RECORD instead of
+/// UNKNOWN_SERVER_ERROR. Neither is retriable.
+///
+/// Differs from Kafka: trailing bytes after a produced batch are rejected, since the client meant to write
+/// more. Kafka silently drops them.
+///
+/// Differs from Kafka (affects results): batches are stored with the producer's compression. A topic's
+/// `compression.type` has no effect, and internal topics do not set it.
 const MAX_RECORD_ERRORS: usize = 1_000;
 
 /// A topic's validation rules for each record.

@@ -38,8 +38,8 @@ const fn feature(name: &'static str, min: i16, max: i16, initial: i16) -> Featur
 /// Every feature that has a level in the metadata, `metadata.version` first, with the initial levels of a
 /// Kafka 4.4 cluster. Sources: Kafka's `MetadataVersion` (7 is 3.3-IV3, 33 is 4.4-IV2), `Feature`.
 ///
-/// Differs from Kafka: `share.version` is off unless the cluster is formatted with it, as it is for `serve` and for
-/// scenarios with share groups.
+/// Differs from Kafka: `share.version` is off unless the cluster is formatted with it, as it is for `serve`
+/// and for scenarios with share groups.
 pub const FEATURES: [Feature; 6] = [
     feature(METADATA_VERSION, 7, 33, 33),
     feature("transaction.version", 0, 2, 2),
@@ -52,8 +52,8 @@ pub const FEATURES: [Feature; 6] = [
 /// The feature that enables voter set changes (KIP-853). Its level is stored in Raft control records, not in
 /// metadata records.
 ///
-/// Differs from Kafka: a new cluster starts at level 1, even if its voters are listed in
-/// `controller.quorum.voters`.
+/// Differs from Kafka (affects results): a new cluster accepts changes of the voters as with `kraft.version`
+/// 1, even if its voters are listed in `controller.quorum.voters`.
 pub const KRAFT_VERSION: Feature = feature("kraft.version", 0, 1, 1);
 
 /// Returns the feature with this name, if there is one.

@@ -40,8 +40,8 @@ macro_rules! metadata_records {
         /// A record of the metadata log, in Kafka's own binary format: frame version, type, version (all
         /// unsigned varints), then the message with flexible fields (KIP-482, KIP-746).
         ///
-        /// Differs from Kafka: each record is written and read in one version; there is no `metadata.version`
-        /// to choose by.
+        /// Differs from Kafka: each metadata record is written and read in one version, whatever
+        /// `metadata.version` is.
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum MetadataRecord { $($(#[$doc])* $name($body),)+ }
 

@@ -245,7 +245,7 @@ pub enum ResourceType {
     Broker = 4,
     /// The log levels of a broker (KIP-412).
     ///
-    /// Differs from Kafka: a broker has no loggers. `RUST_LOG` controls its logging.
+    /// Differs from Kafka: broker loggers cannot be described or altered. `RUST_LOG` controls logging.
     BrokerLogger = 8,
     /// A client metrics subscription (KIP-714). No metrics are collected, as in Kafka without a telemetry
     /// plugin.

@@ -1,4 +1,12 @@
 //! Handlers that need only the applied metadata: ApiVersions, Metadata, DescribeCluster.
+//!
+//! Differs from Kafka: topology description plugins, delegation tokens and unregistering controllers are not
+//! supported.
+//!
+//! Differs from Kafka: the client software name of an ApiVersions request is optional.
+//!
+//! Differs from Kafka: Metadata accepts topic ids from version 10, which has the field. Kafka supports them
+//! from version 12.
 
 use crate::collections::VecSet;
 use crate::config::NodeConfig;

@@ -37,8 +37,9 @@ impl AutoTopicCreator {
     /// Creates the missing topics of a Metadata request, if both the request and `auto.create.topics.enable`
     /// allow it.
     ///
-    /// Differs from Kafka: where the broker's file does not set `num.partitions` or
-    /// `default.replication.factor`, Kafka 4.4 uses the controller's value.
+    /// Differs from Kafka (affects results): an automatically created topic gets the `num.partitions` and
+    /// `default.replication.factor` of the broker that asks for it. Where that broker's file does not set
+    /// them, Kafka 4.4 uses the controller's values.
     pub fn create_missing(
         &mut self,
         request: &MetadataRequest,

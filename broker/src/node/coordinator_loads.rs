@@ -1,8 +1,10 @@
 //! The time that a new coordinator takes to load its partition (`CoordinatorLoaderImpl`,
 //! `TransactionStateManager`). Each coordinator loads one partition at a time.
 //!
-//! Differs from Kafka: a new leader epoch on the same broker never starts a load, and ListGroups and
-//! ListTransactions leave out a loading partition without an error.
+//! Differs from Kafka (affects results): a new leader epoch on the same broker never makes a coordinator load
+//! its partition again.
+//!
+//! Differs from Kafka: ListGroups and ListTransactions leave out a loading partition without an error.
 
 use crate::collections::{VecMap, VecSet};
 use crate::config::DataVolumes;

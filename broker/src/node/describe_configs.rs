@@ -1,5 +1,8 @@
 //! DescribeConfigs and ListConfigResources: the resources that have configs, and their effective values
 //! (KIP-133, KIP-226, KIP-1142).
+//!
+//! Differs from Kafka: ids, roles, listeners and directories come from the scenario's layout, and
+//! DescribeConfigs reports them as not set.
 
 use super::api::text;
 use crate::config::{ConfigDef, NodeConfig};
@@ -110,7 +113,8 @@ fn describe(
 
 /// Builds the entries for the static configs that Kafka 4.4 no longer has.
 ///
-/// Differs from Kafka: those that have their default are not listed.
+/// Differs from Kafka: in ZooKeeper mode, DescribeConfigs omits the configs that Kafka 4.4 no longer has, if
+/// they have their default.
 fn zookeeper_entries(config: &NodeConfig) -> Vec<DescribeConfigsResourceResult> {
     let entry = |name: &str, value: &str| {
         DescribeConfigsResourceResult::default()

@@ -1,8 +1,10 @@
 //! Forwards admin requests to the active controller, and its responses back to the client.
 //!
-//! Differs from Kafka: there is no Envelope request (KIP-590), which carries the client's principal, since
-//! the broker authorizes a request before it forwards it. A request that cannot be forwarded fails with
-//! NOT_CONTROLLER, which clients retry.
+//! Differs from Kafka: there is no Envelope request (KIP-590), since a broker authorizes an admin request
+//! before it forwards it.
+//!
+//! Differs from Kafka (affects results): an admin request that cannot be forwarded to the controller fails
+//! with NOT_CONTROLLER, which clients retry.
 
 use crate::collections::VecMap;
 use crate::controller::not_controller::not_controller;

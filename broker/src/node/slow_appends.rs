@@ -2,8 +2,9 @@
 //! [`Disk::append_delay`] once for each partition that it appends to, and is then handled as usual. As in
 //! Kafka, a request is still appended after its client has given up.
 //!
-//! Differs from Kafka: blocked requests neither add to each other's delay nor use up `num.io.threads`. Of the
-//! coordinators' writes only commits and transaction markers wait, and only if all log directories are slow.
+//! Differs from Kafka (affects results): requests that block on a slow disk neither add to each other's delay
+//! nor use up `num.io.threads`. Of the coordinators' writes only commits and transaction markers wait, and
+//! only if all log directories are slow.
 
 use std::collections::VecDeque;
 

@@ -9,7 +9,8 @@ use crate::trace::Observation;
 
 /// `KafkaPrincipal.ANONYMOUS`: the principal of unauthenticated clients.
 ///
-/// Differs from Kafka: quotas treat authenticated clients as this user too.
+/// Differs from Kafka (affects results): for quotas, every client is the user ANONYMOUS, even if it has
+/// authenticated.
 const ANONYMOUS: &str = "ANONYMOUS";
 
 /// The user and client id that share a rate. Each is empty if the applicable quota is not scoped to it.
@@ -17,8 +18,8 @@ type RateKey = (&'static str, String);
 
 /// The tracker of clients' byte rates, which computes their throttle times (`ClientQuotaManager`).
 ///
-/// Differs from Kafka: only clients with a quota are tracked. Kafka tracks all clients from the time the
-/// first quota is set until the broker restarts.
+/// Differs from Kafka (affects results): only the byte rates of clients with a quota are tracked. Kafka
+/// tracks all clients from the time the first quota is set until the broker restarts.
 #[derive(Debug)]
 pub struct ClientQuotaManager {
     key: QuotaKey,

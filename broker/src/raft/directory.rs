@@ -14,7 +14,7 @@ const STREAM: u64 = 0x6469_736b;
 
 /// The persistent id of one of a node's log directories.
 ///
-/// Differs from Kafka: generated at the first boot instead of by `kafka-storage.sh format`.
+/// Differs from Kafka: a directory id is generated at the first boot instead of by `kafka-storage.sh format`.
 #[derive(Debug)]
 pub struct Directory {
     /// The directory id.

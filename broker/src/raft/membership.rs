@@ -108,9 +108,9 @@ impl Membership {
     /// the only node that has the removal record, and then no other node can be elected (Ongaro's thesis,
     /// 4.2.2).
     ///
-    /// Differs from Kafka: there a node becomes a candidate only if it is in its latest voter set. With two
-    /// voters, if the leader removes itself and crashes before the other has the record, Kafka never elects a
-    /// leader again.
+    /// Differs from Kafka (affects results): a voter can be elected until its removal is committed. In Kafka
+    /// it must be in its latest voter set, so with two voters, if the leader removes itself and crashes
+    /// before the other has the record, no leader is ever elected again.
     fn may_vote(&self, high_watermark: Offset) -> bool {
         let has_me = |set: &VoterSet| {
             set.get(&self.me).is_some_and(|voter| voter.matches_directory(self.directory_id))

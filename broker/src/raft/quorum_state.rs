@@ -11,7 +11,8 @@ pub const QUORUM_STATE_PATH: &str = "__cluster_metadata-0/quorum-state";
 
 /// A node's persistent election state (the "quorum state" of KIP-595).
 ///
-/// Differs from Kafka: stored as lines of text instead of JSON, and without directory ids (KIP-853).
+/// Differs from Kafka: `quorum-state` is stored as lines of text instead of JSON, and without directory ids
+/// (KIP-853).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct QuorumState {
     /// The current epoch.

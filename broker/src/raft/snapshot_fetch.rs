@@ -1,6 +1,6 @@
 //! Fetching a snapshot when the leader no longer has the records that a replica needs (KIP-630).
 //!
-//! Differs from Kafka: the chunks are collected in memory and written as one file, so there is never a
+//! Differs from Kafka: a fetched snapshot is collected in memory and written as one file, so there is never a
 //! partial file.
 
 use bytes::BytesMut;

@@ -5,7 +5,7 @@
 //! voter set, if the log ever had one), the metadata records, and a control batch with the footer. A file
 //! without the footer is invalid.
 //!
-//! Differs from Kafka: there are no timestamps, so equal states give identical files.
+//! Differs from Kafka: snapshot files have no timestamps, so equal states give identical files.
 
 use bytes::{Bytes, BytesMut};
 

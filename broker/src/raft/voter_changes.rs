@@ -4,9 +4,14 @@
 //! committed a record in its own epoch, and the previous change is committed. Every majority of the old
 //! voters then overlaps every majority of the new ones (Ongaro, raft-dev 2015).
 //!
-//! Differs from Kafka: a change that would have to wait fails immediately with REQUEST_TIMED_OUT, and the
-//! operator retries. The new voter is not queried for its versions. An AddRaftVoter without a directory id
-//! uses that of the fetching observer.
+//! Differs from Kafka (affects results): a voter change that would have to wait fails immediately with
+//! REQUEST_TIMED_OUT, and the operator retries.
+//!
+//! Differs from Kafka: a new voter is not queried for its versions, and an AddRaftVoter without a directory
+//! id uses that of the fetching observer.
+//!
+//! Differs from Kafka: the response to AddRaftVoter always waits until the change is committed, even if
+//! `ack_when_committed` is false.
 
 use super::RaftError;
 use super::control_records::ControlRecord;

@@ -3,9 +3,9 @@
 //! The latest set in the log is in effect, committed or not, and is discarded if its record is truncated.
 //! Until the log has a voter set, `controller.quorum.voters` applies.
 //!
-//! Differs from Kafka: a static quorum needs no `kraft.version` upgrade before its first change. The first
-//! voter set record performs the upgrade, and has no directory ids for the configured voters. Such a voter
-//! can therefore keep voting with an empty disk, as it could before the first change.
+//! Differs from Kafka (affects results): a static quorum needs no `kraft.version` upgrade before its first
+//! change, and the configured voters get no directory ids. Such a voter can therefore keep voting with an
+//! empty disk.
 
 use super::control_records::{ControlRecord, read_control_batch};
 use crate::collections::VecMap;

@@ -124,9 +124,9 @@ impl Reconciler<'_> {
 
     /// Applies config changes to the partitions, and returns those whose settings may have changed.
     ///
-    /// Differs from Kafka: Kafka applies partition changes before config changes. A leader that learns in one
-    /// delta of a higher `min.insync.replicas` and of an ISR too small for it then commits records under the
-    /// old value, which an eligible leader replica does not have (KIP-966).
+    /// Differs from Kafka (affects results): Kafka applies partition changes before config changes. A leader
+    /// that learns in one delta of a higher `min.insync.replicas` and of an ISR too small for it then commits
+    /// records under the old value, which an eligible leader replica does not have (KIP-966).
     fn reconfigure(&mut self, image: &MetadataImage, delta: &MetadataDelta) -> Vec<PartitionKey> {
         let topics: Vec<&TopicImage> = if delta.changed_cluster && self.partitions.configure_broker(image) {
             self.fetchers.mark_all_changed();

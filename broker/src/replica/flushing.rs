@@ -119,8 +119,9 @@ impl FlushManager {
 
     /// Flushes every log. The recovery point checkpoint is written when all flushes have completed.
     ///
-    /// Differs from Kafka: its periodic task only writes the checkpoint, and leaves the logs to the operating
-    /// system's writeback.
+    /// Differs from Kafka (affects results): all logs are flushed every
+    /// `log.flush.offset.checkpoint.interval.ms`. Kafka only writes the checkpoint then, and leaves the logs
+    /// to the operating system's writeback.
     pub fn flush_all(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.ends.clear();
         self.flushed_sum = sum(partitions, PartitionLog::log_end_offset);

@@ -115,7 +115,8 @@ impl ReplicaManager {
         timers
             .schedule(Timer::HighWatermarkCheckpoint, now + config.broker.high_watermark_checkpoint_interval);
         timers.schedule(Timer::RecoveryPointCheckpoint, now + config.broker.flush_offset_checkpoint_interval);
-        // Differs from Kafka: the initial delay is capped at the retention check interval.
+        // Differs from Kafka (affects results): the first retention check comes after at most
+        // `log.retention.check.interval.ms`, even if `log.initial.task.delay.ms` is longer.
         timers.schedule(
             Timer::Retention,
             now + config.broker.retention_check_interval.min(config.broker.initial_task_delay),
@@ -627,8 +628,8 @@ impl ReplicaManager {
     /// Starts a clean shutdown: stops appending and fetching, flushes all logs, and then writes the
     /// checkpoints and the clean shutdown marker. See [`ReplicaManager::is_stopped`].
     ///
-    /// Differs from Kafka: the marker explicitly waits for the flush to complete, because syncs are
-    /// asynchronous here.
+    /// Differs from Kafka: the clean shutdown marker explicitly waits for the flush of the logs, because
+    /// syncs are asynchronous here.
     pub fn shutdown(&mut self, disk: &mut dyn Disk, out: &mut Outbox) {
         if !self.partitions.is_stopping() {
             self.partitions.stop();

@@ -1,5 +1,8 @@
 //! WriteTxnMarkers: the transaction coordinator ends a transaction in the partitions that this broker leads
 //! (TXN-5, TXN-6).
+//!
+//! Differs from Kafka (affects results): the `transaction_version` of a marker is ignored, so a marker in the
+//! producer's current epoch is always accepted.
 
 use crate::log::Marker;
 use crate::replica::Scope;

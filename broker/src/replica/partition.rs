@@ -197,9 +197,9 @@ impl Partition {
 
     /// Makes this replica the leader, as the registration specifies (REP-1). Ignores a stale registration.
     ///
-    /// Differs from Kafka: a registration already known from an AlterPartition response (same partition
-    /// epoch) does not drop a later proposal. Dropping it would lose track of a member that the controller
-    /// may commit.
+    /// Differs from Kafka (affects results): a leader keeps a pending ISR proposal when the metadata repeats
+    /// a state that it knows from an AlterPartition response. Kafka drops the proposal, and loses track of a
+    /// member that the controller may commit.
     pub fn become_leader(
         &mut self,
         registration: &PartitionRegistration,

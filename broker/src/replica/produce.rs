@@ -1,4 +1,10 @@
 //! The Produce handler (REP-10): appends as the leader and, with acks=all, waits for the ISR.
+//!
+//! Differs from Kafka: the error for a stale producer epoch always includes the log start offset. Kafka omits
+//! it if the batch would open a transaction.
+//!
+//! Differs from Kafka: if a Produce request has both invalid acks and a stale epoch, the invalid acks are
+//! reported.
 
 use bytes::Bytes;
 

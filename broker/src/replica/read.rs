@@ -170,8 +170,8 @@ pub(super) fn read_remote(
 
 /// Builds the response for a partition that cannot be read.
 ///
-/// Differs from Kafka: OFFSET_OUT_OF_RANGE includes the log start offset, so that a follower needs no
-/// ListOffsets request to find it.
+/// Differs from Kafka: a Fetch response with OFFSET_OUT_OF_RANGE includes the log start offset, so that a
+/// follower needs no ListOffsets request to find it.
 pub(super) fn read_error_response(
     partitions: &Partitions,
     key: &PartitionKey,

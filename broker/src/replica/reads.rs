@@ -347,7 +347,8 @@ impl FetchManager {
 
     /// Fails an earlier delayed fetch of the session, which its sender has superseded.
     ///
-    /// Differs from Kafka: it fails immediately instead of at its timeout.
+    /// Differs from Kafka: a delayed fetch that a later one of its session supersedes fails immediately
+    /// instead of at its timeout.
     fn drop_waiting(&mut self, partitions: &mut Partitions, session: &mut FetchSession, out: &mut Outbox) {
         let job = session.waiting.take().and_then(|id| self.take_delayed(partitions, id));
         if let Some(job) = job {

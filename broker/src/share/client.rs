@@ -1,8 +1,8 @@
 //! Sends the requests that share groups need between brokers, and retries them (`PersisterStateManager`,
 //! `ShareGroupDLQStateManager`).
 //!
-//! Differs from Kafka: the destination comes from the broker's own metadata, each operation is a request of its own,
-//! and the backoff has no jitter.
+//! Differs from Kafka (affects results): the requests of share groups between brokers find their destination
+//! in the broker's own metadata, are not batched, and back off without jitter.
 
 use std::sync::Arc;
 

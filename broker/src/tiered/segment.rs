@@ -66,8 +66,8 @@ pub(crate) struct SegmentObjects {
 record! {
     /// What is uploaded beside the batches.
     ///
-    /// Differs from Kafka: it is one object, without offset and time indexes. The snapshot is that of the
-    /// segment's start, so that a follower can start at any of its batches.
+    /// Differs from Kafka: a remote segment has no offset and time indexes. Its producer snapshot is that of
+    /// the segment's start, so that a follower can start at any of its batches.
     pub(crate) struct SegmentIndexes {
         /// The state of the log below the segment.
         before: LogSnapshot,

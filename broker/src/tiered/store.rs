@@ -60,7 +60,8 @@ pub(crate) enum Pool {
     Readers,
     Copiers,
     Expiration,
-    /// Differs from Kafka: the other partitions of a replica fetcher do not wait for its call.
+    /// Differs from Kafka (affects results): while a replica fetcher waits for the object store for one
+    /// partition, its other partitions continue.
     Fetchers,
 }
 

@@ -28,8 +28,10 @@
 //! coordinator completes it (TXN-5, TXN-8). No change to a transaction starts before the previous one is
 //! committed (TXN-2).
 //!
-//! Differs from Kafka: an open transaction is fenced and aborted in one step, which changes nothing if it
-//! fails, so there is no `PrepareEpochFence` state. The log uses Kafka's first record format at every
+//! Differs from Kafka (affects results): an open transaction is fenced and aborted in one step, which changes
+//! nothing if it fails, so there is no `PrepareEpochFence` state.
+//!
+//! Differs from Kafka (affects results): the transaction log uses Kafka's first record format at every
 //! `transaction.version`, so a new coordinator does not know the next producer id of a producer whose epoch
 //! was exhausted by the transaction being completed.
 

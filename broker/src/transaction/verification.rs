@@ -61,7 +61,8 @@ impl TransactionCoordinator {
     /// transaction, or adds it. A request for several transactions fails with INVALID_REQUEST unless all are
     /// verify-only.
     ///
-    /// Differs from Kafka: a leader sends one request per transaction.
+    /// Differs from Kafka: from version 4, which only brokers send, an AddPartitionsToTxn request can change
+    /// at most one transaction. A leader sends one request per transaction.
     pub fn add_for_leader(
         &mut self,
         to: ReplyTo,

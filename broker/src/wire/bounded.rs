@@ -15,8 +15,8 @@
 //! | `Search` | it is replaced by the length of an empty string; if that string is then read, it was a string length and is accepted from then on |
 //! | `Trust` | it is unchanged: in a plain layout, `Strict` has shown that it is not a count |
 //!
-//! Differs from Kafka: an array of more than 16,384 elements needs at least 16 bytes per element, and a tag
-//! is at most 16,384.
+//! Differs from Kafka: in a request, an array of more than 16,384 elements needs at least 16 bytes per
+//! element, and a tag is at most 16,384.
 
 use bytes::{Buf, Bytes, TryGetError};
 use kafka_protocol::protocol::buf::{ByteBuf, NotEnoughBytesError};

@@ -1,6 +1,7 @@
 //! The requests between the controller and brokers in ZooKeeper mode, which `kafka-protocol` no longer has.
 //!
-//! Differs from Kafka: only the latest version of each, that of Kafka 3.9, is supported.
+//! Differs from Kafka: only the latest versions of LeaderAndIsr, StopReplica, UpdateMetadata and
+//! ControlledShutdown are supported, those of Kafka 3.9.
 
 use std::sync::Arc;
 

@@ -111,7 +111,8 @@ impl Entity {
 
 /// Escapes the characters that have a meaning in a path.
 ///
-/// Differs from Kafka: `Sanitizer` URL-encodes all special characters.
+/// Differs from Kafka: the znode of a user or client id escapes only the characters that have a meaning in a
+/// path. Kafka URL-encodes all special characters.
 fn escape(name: &str) -> String {
     name.replace('%', "%25").replace('/', "%2F").replace('<', "%3C").replace('.', "%2E")
 }

@@ -1,6 +1,6 @@
 //! The paths and contents of Kafka's znodes (`ZkData`). Contents are JSON, except for `/controller_epoch`.
 //!
-//! Differs from Kafka: timestamps, JMX ports and features are omitted, and a topic id is written in the
+//! Differs from Kafka: znodes omit timestamps, JMX ports and features, and a topic id is written in the
 //! hyphenated form instead of Base64.
 
 use std::collections::BTreeMap;

@@ -23,7 +23,8 @@ pub const CLASSIC_STREAMS_CONFIGS: [&str; 4] = [
 
 /// The defaults of librdkafka's producer that differ from Java's, under Java's names.
 ///
-/// Differs from Kafka: the default `client.id` is the client's name, not `rdkafka`.
+/// Differs from Kafka (affects results): the default `client.id` of a librdkafka client is its name, not
+/// `rdkafka`, so clients do not share a quota by default.
 const LIBRDKAFKA_PRODUCER: &[(&str, &str)] = &[
     ("batch.size", "1000000"),
     ("buffer.memory", "1073741824"),
@@ -41,7 +42,7 @@ const LIBRDKAFKA_PRODUCER: &[(&str, &str)] = &[
 
 /// The defaults of librdkafka's consumer that differ from Java's, under Java's names.
 ///
-/// Differs from Kafka: `check.crcs` stays on.
+/// Differs from Kafka: `check.crcs` stays on for a librdkafka consumer.
 const LIBRDKAFKA_CONSUMER: &[(&str, &str)] = &[
     ("connections.max.idle.ms", "-1"),
     ("allow.auto.create.topics", "false"),
@@ -77,7 +78,8 @@ impl ClientLibrary {
 
     /// Returns the given configs of a group member that writes in transactions over this library's defaults.
     ///
-    /// Differs from Kafka: its consumer has the `socket.timeout.ms` of its producer.
+    /// Differs from Kafka (affects results): the consumer of a transactional librdkafka transform has the
+    /// `socket.timeout.ms` of its producer.
     pub fn transform_config(self, given: &ConfigMap) -> ConfigMap {
         self.member_config(&self.writer_config(given, true))
     }

@@ -60,8 +60,8 @@ table! {
 
 /// The response of a `StreamsUncaughtExceptionHandler` (KIP-671).
 ///
-/// Differs from Kafka: it applies only to timeouts. Any other error ends the instance, because a new thread
-/// would get it again.
+/// Differs from Kafka (affects results): the uncaught exception handler of a stream application applies only
+/// to timeouts. Any other error ends the instance, because a new thread would get it again.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ExceptionHandler {

@@ -1,6 +1,6 @@
 //! Reads the configs of a client with `client = "librdkafka"`, and reports those that it refuses at start.
 //!
-//! Differs from Kafka: the Java client's names and words are accepted too.
+//! Differs from Kafka: a librdkafka client also accepts the Java client's config names and values.
 
 use super::Walk;
 use crate::catalogue::Section;

@@ -18,8 +18,8 @@ from drawn import DRAWN
 from pair import TIMEOUT_S, Differs, Pair, Parted
 from scripted import SCRIPTED
 
-TABLE = Path(__file__).parents[3] / "docs/reference/differences.tsv"
-Row = collections.namedtuple("Row", "subject difference questions answers parts", defaults=[""] * 3)
+TABLE = Path(__file__).with_name("accepted.tsv")
+Row = collections.namedtuple("Row", "quote questions answers parts", defaults=[""])
 
 QUIET_S = (0.03, 0.3, 2)
 """A conversation that differs is retried with longer waits: Kafka does some things a moment after it has answered."""
@@ -80,8 +80,7 @@ def main():
     print(f"{pair.asked.total()} exchanges in {len(pair.asked)} APIs, {rate:.0f} a second")
     print(f"{len(complaints)} conversations, {pair.conversations - len(complaints) - 1} repetitions; fields that differ as {TABLE.name} says:")
     for row in pair.table:
-        if row.questions:
-            print(f"{pair.explained[row]:8}  {row.subject}: {row.difference:.90}")
+        print(f"{pair.explained[row]:8}  {row.quote}")
     sys.exit("\n".join(filter(None, of_tools + complaints)) or None)
 
 

@@ -8,8 +8,9 @@ use crate::config::ConsumerConfig;
 impl Plan {
     /// Returns whether clients that allow it ask for this topic to be created while it is missing.
     ///
-    /// Differs from Kafka: they ask only for a topic that a `delete_topic` names. They therefore never come
-    /// before the scenario's own CreateTopics, at the start or in a `recreate_topic`.
+    /// Differs from Kafka (affects results): clients ask for the automatic creation of a topic only if a
+    /// `delete_topic` names it. They therefore never come before the scenario's own CreateTopics, at the
+    /// start or in a `recreate_topic`.
     pub fn is_created_on_demand(&self, topic: &str) -> bool {
         let deletes = |one: &Operation| matches!(one, Operation::DeleteTopic { topic: own } if own == topic);
         self.first_broker_config().auto_create_topics && self.operations().any(deletes)

@@ -10,6 +10,7 @@ use scenarios::{Overrides, names};
 use serde::Serialize;
 
 use super::args::Format;
+use super::differences::{self, Difference};
 use super::screen::Screen;
 use super::{Exit, Failure, built_in, regress, select};
 use crate::checks::{CHECKS, Cause, CheckKind};
@@ -55,7 +56,7 @@ enum Listable {
     Defects,
     /// Kafka configs, with their default, unit and effect in the simulator.
     Configs,
-    /// The responses that differ from Apache Kafka's, with the reasons.
+    /// The known differences from Apache Kafka, first those that can affect results.
     Differences,
 }
 
@@ -72,7 +73,7 @@ pub fn list(args: &ListArgs, screen: &Screen) -> Result<Exit, Failure> {
         Listable::Points => show("points", &point_rows(), args.format, screen),
         Listable::Defects => show("defects", &defect_rows(), args.format, screen),
         Listable::Configs => show("configs", &config_rows(), args.format, screen),
-        Listable::Differences => show("differences", &difference_rows(), args.format, screen),
+        Listable::Differences => show("differences", &differences::all(), args.format, screen),
     }
 }
 
@@ -133,29 +134,14 @@ impl Row for CauseRow {
     }
 }
 
-#[derive(Debug, Serialize)]
-struct DifferenceRow {
-    subject: &'static str,
-    difference: &'static str,
-}
-
-/// Returns the known differences from Apache Kafka. `sim/interop/run kafka` reads the same file.
-fn difference_rows() -> Vec<DifferenceRow> {
-    let lines =
-        include_str!("../../../docs/reference/differences.tsv").lines().filter(|line| !line.starts_with('#'));
-    let cells = lines.map(|line| line.split('\t'));
-    cells
-        .filter_map(|mut cells| Some(DifferenceRow { subject: cells.next()?, difference: cells.next()? }))
-        .collect()
-}
-
-impl Row for DifferenceRow {
+impl Row for Difference {
     fn cells(&self) -> Vec<String> {
-        vec![self.subject.into()]
+        let class = if self.affects_results { "affects results" } else { "harmless" };
+        vec![class.into(), self.subject.into()]
     }
 
     fn about(&self) -> String {
-        self.difference.into()
+        self.difference.clone()
     }
 }
 

@@ -16,6 +16,7 @@
 //! | `select.rs` | resolves `SCENARIO@VARIANT:SEED` to a scenario and a plan |
 //! | `source.rs` | resolves a report or a scenario to the run to repeat |
 //! | `built_in.rs` | the shipped scenarios, embedded in the binary |
+//! | `differences.rs` | the known differences from Kafka, collected from comments |
 //! | `until.rs` | parses simulated times and event numbers |
 //! | `batch.rs` | runs plans on workers and writes their reports |
 //! | `sharding.rs` | `--shard` for `certify`, `explore` and `sweep` |
@@ -46,6 +47,7 @@ mod completions;
 mod confirm;
 mod ctl;
 mod diff;
+mod differences;
 mod drive;
 pub mod exit;
 mod explain;

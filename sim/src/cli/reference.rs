@@ -5,7 +5,7 @@ use std::path::Path;
 use scenarios::catalogue::Effect;
 
 use super::command::{self, GROUPS};
-use super::{Exit, list};
+use super::{Exit, differences, list};
 
 const UPDATE: &str = "UPDATE_SCHEMAS=1 cargo test -p kafkasim --lib reference_pages";
 
@@ -18,6 +18,7 @@ fn the_reference_pages_are_current() {
         ("checks", checks()),
         ("causes", causes()),
         ("configs", configs()),
+        ("differences", differences()),
         ("client-errors", client_errors()),
         ("sql-functions", sql_functions()),
     ] {
@@ -204,6 +205,34 @@ fn configs() -> String {
                 page += &format!("\n{heading}:\n{}.\n", names.join(",\n"));
             }
         }
+    }
+    page
+}
+
+const DIFFERENCES: &str = "\
+# Differences from Kafka
+
+The known ways in which kafkasim behaves differently from Apache Kafka 4.4.0, or 3.9.2 in ZooKeeper mode, and from its clients.
+`kafkasim list differences` prints the same list. See also [what is not modelled](../../README.md#what-is-modelled) and
+[how clients react to errors](client-errors.md#differences).
+";
+
+fn differences() -> String {
+    let mut page = DIFFERENCES.to_owned();
+    for (affects_results, title, meaning) in [
+        (
+            true,
+            "Differences that affect results",
+            "can change a verdict, a count or an outage, if only rarely",
+        ),
+        (false, "Harmless differences", "change only responses, names, file formats or arbitrary choices"),
+    ] {
+        let mut rows = Vec::new();
+        for one in differences::all().into_iter().filter(|one| one.affects_results == affects_results) {
+            rows.push([format!("[{}](../../{})", one.subject, one.path), one.difference]);
+        }
+        page += &format!("\n## {title}\n\nThese {} {meaning}.\n\n", rows.len());
+        page += &table(["subject", "difference"], rows);
     }
     page
 }

@@ -1,6 +1,7 @@
 //! The client's side of SASL with PLAIN (RFC 4616) and SCRAM (RFC 5802, KIP-84).
 //!
-//! Differs from Kafka: a client does not authenticate again (KIP-368). It reconnects when its session has expired.
+//! Differs from Kafka: the commands for real clusters do not authenticate again (KIP-368). They reconnect
+//! when a SASL session has expired.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;

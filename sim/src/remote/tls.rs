@@ -78,7 +78,8 @@ pub(super) fn remedy(error: &Error) -> &'static str {
 /// Verifies a broker as the Java client does. Unlike that of rustls, it accepts a certificate that is itself in the
 /// trust store, and the configs can turn off the comparison of the host name.
 ///
-/// Differs from Kafka: the common name does not stand in for missing subject alternative names.
+/// Differs from Kafka: when a command verifies a real broker, the common name does not stand in for missing
+/// subject alternative names.
 #[derive(Debug)]
 struct Verifier {
     trusted: Vec<CertificateDer<'static>>,

@@ -1,6 +1,7 @@
 //! A state store: rows by key and window, and a record cache of changes that are not yet forwarded.
 //!
-//! Differs from Kafka: windows beyond retention are hidden, as in Kafka, but never deleted.
+//! Differs from Kafka: windows beyond their retention are hidden, as in Kafka, but never deleted from the
+//! store.
 
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};

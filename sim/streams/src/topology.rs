@@ -410,8 +410,8 @@ impl Builder {
 
     /// Materializes a source topic as a table, and returns its flow and store.
     ///
-    /// Differs from Kafka: a source's store has no cache, through which a join would see changes that have
-    /// not yet been forwarded to it (KAFKA-4609).
+    /// Differs from Kafka (affects results): the store of a source table has no cache, through which a join
+    /// would see changes that have not yet been forwarded to it (KAFKA-4609).
     fn table(&mut self, topic: TopicId, name: &str) -> (Flow, TopicId) {
         let flow = self.source(topic);
         let store = self.store(&flow, name);

@@ -145,9 +145,9 @@ impl ClassicGroup {
     /// Starts a full session timeout for every member. A group that has members but no leader was downgraded
     /// from the consumer protocol and has had no assignment since, so it starts a rebalance.
     ///
-    /// Differs from Kafka: Kafka persists a downgraded group with a leader. A coordinator that takes over
-    /// before the rebalance completes then loads the group as stable, and the partitions of the last
-    /// consumer-protocol member stay unassigned.
+    /// Differs from Kafka (affects results): a group that was downgraded to the classic protocol always
+    /// rebalances. Kafka persists it with a leader, so a coordinator that takes over before the rebalance
+    /// completes loads it as stable, and the partitions of the last consumer-protocol member stay unassigned.
     pub fn activate(&mut self, context: &mut GroupContext<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         ids.iter().for_each(|id| self.reschedule_session_timeout(id, context));

@@ -1,4 +1,10 @@
 //! JoinGroup handling and the completion of the join phase (CG-1).
+//!
+//! Differs from Kafka: a member that was given a member id may add an instance id when it rejoins with it.
+//! Kafka returns UNKNOWN_SERVER_ERROR.
+//!
+//! Differs from Kafka (affects results): a rebalance waits for a member for at least its session timeout,
+//! even if its rebalance timeout is shorter.
 
 use std::sync::Arc;
 

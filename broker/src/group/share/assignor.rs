@@ -3,7 +3,8 @@
 //! Each partition gets the same number of members, the least with which every member has a partition. Members keep their
 //! partitions as far as the balance allows.
 //!
-//! Differs from Kafka: where several assignments are equally balanced, Kafka chooses by the order of a hash table.
+//! Differs from Kafka: where several assignments of a share group are equally balanced, the choice is fixed.
+//! Kafka chooses by the order of a hash table.
 
 use std::cmp::Reverse;
 use std::sync::Arc;

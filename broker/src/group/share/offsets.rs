@@ -1,5 +1,8 @@
 //! Admin APIs for share groups: DescribeShareGroupOffsets, AlterShareGroupOffsets, DeleteShareGroupOffsets, and
 //! DeleteGroups.
+//!
+//! Differs from Kafka (affects results): after AlterShareGroupOffsets has named only missing partitions of a
+//! topic, its partitions still follow `share.auto.offset.reset`. In Kafka they start at 0.
 
 use std::sync::Arc;
 
@@ -42,7 +45,8 @@ fn check_empty(groups: &Groups, id: &str, image: &MetadataImage) -> Result<i32, 
 
 /// Handles DescribeShareGroupOffsets. Only a request for all partitions of a group must go to its coordinator.
 ///
-/// Differs from Kafka: a partition number that its topic lacks gets no offset at once, instead of after 30 s of retries.
+/// Differs from Kafka: DescribeShareGroupOffsets returns no offset for a partition that its topic lacks at
+/// once, instead of after 30 s of retries.
 pub(in crate::group) fn describe(
     groups: &mut Groups,
     to: ReplyTo,

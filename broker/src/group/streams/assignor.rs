@@ -2,8 +2,8 @@
 //! moves to a member that has its state, as long as that member is below its quota. The remaining tasks go to
 //! the least loaded processes. No process gets a task twice.
 //!
-//! Differs from Kafka: ties go to the process that least recently received a task, whereas Kafka's order
-//! comes from a hash table and a heap.
+//! Differs from Kafka: in the assignment of a streams group, ties go to the process that least recently
+//! received a task. Kafka's order comes from a hash table and a heap.
 
 use std::cmp::{Ordering, Reverse};
 

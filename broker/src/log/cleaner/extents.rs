@@ -5,7 +5,8 @@
 //! segment with a certain digest. A line therefore has no effect before its segment is swapped in or after
 //! that segment is truncated.
 //!
-//! Differs from Kafka: Kafka has no such file and attributes every gap to the cleaner.
+//! Differs from Kafka (affects results): the file `cleaned-segments` lists the offset gaps that compaction
+//! has left, and recovery truncates a log at any other gap. Kafka attributes every gap to the cleaner.
 
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};

@@ -25,7 +25,10 @@ pub(super) struct RecordFilter {
     /// The first offset of each aborted transaction, keyed by producer id and abort marker offset.
     aborted: VecMap<(ProducerId, Offset), Offset>,
     producers: ProducerStates,
-    /// The producer state as of the high watermark. Differs from Kafka, which uses snapshots for this.
+    /// The producer state as of the high watermark.
+    ///
+    /// Differs from Kafka: the cleaner derives the producer state at the high watermark from the log. Kafka
+    /// uses snapshots for this.
     committed_producers: ProducerStates,
     /// Producers for which this pass has seen a batch of their current transaction.
     in_transaction: VecSet<ProducerId>,

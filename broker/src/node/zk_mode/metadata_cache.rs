@@ -16,7 +16,8 @@ use crate::wire::control::{
 /// roles do not come from this request. A KRaft controller's full request also removes the topics that it
 /// does not name.
 ///
-/// Differs from Kafka: with a KRaft controller, broker `me` names itself as the controller, not a random one.
+/// Differs from Kafka: during a migration, a broker in ZooKeeper mode names itself to clients as the
+/// controller, not a random broker.
 pub(super) fn update(
     image: &mut MetadataImage,
     request: &UpdateMetadataRequest,

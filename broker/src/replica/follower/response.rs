@@ -79,8 +79,8 @@ pub fn process_partition_data(
 /// is empty at that offset is reset to the batch's base offset, and adopts the leader's log start offset
 /// afterwards. Source: `Partition.appendRecordsToFollowerOrFutureReplica`.
 ///
-/// Differs from Kafka: a log that holds only records the leader has deleted is reset too, because it could
-/// never append that batch.
+/// Differs from Kafka (affects results): if the leader's log starts inside a batch, a follower that holds
+/// only records the leader has deleted resets its log, because it could never append that batch.
 fn maybe_reset_to_first_batch(
     log: &mut PartitionLog,
     records: &Bytes,

@@ -16,7 +16,7 @@ const CORDONED_VERSION: i16 = 5;
 /// Returns the size in bytes of the requested logs, or of all logs, by log directory. An offline directory
 /// reports KAFKA_STORAGE_ERROR.
 ///
-/// Differs from Kafka: the size of the disk is reported as unknown (-1).
+/// Differs from Kafka: DescribeLogDirs reports the size of the disk as unknown (-1).
 pub(in crate::replica) fn describe(
     partitions: &Partitions,
     moves: &LogDirMoves,

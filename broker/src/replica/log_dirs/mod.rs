@@ -8,8 +8,8 @@
 //! | `moves.rs` | AlterReplicaLogDirs |
 //! | `describe.rs` | DescribeLogDirs |
 //!
-//! Differs from Kafka: a broker with one directory reports no directory ids to the controller, and
-//! `metadata.log.dir` is always the first directory.
+//! Differs from Kafka (affects results): a broker with one log directory reports no directory ids to the
+//! controller, and `metadata.log.dir` is always the first directory.
 
 mod assignments;
 mod describe;

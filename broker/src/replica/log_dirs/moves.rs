@@ -1,7 +1,8 @@
 //! AlterReplicaLogDirs: schedules and throttles log moves between directories (KIP-113). `log/future.rs` does
 //! the copying.
 //!
-//! Differs from Kafka: the controller is notified when a move is complete, not just before.
+//! Differs from Kafka (affects results): the controller is notified when a move between log directories is
+//! complete, not just before.
 
 use crate::collections::VecMap;
 use crate::ids::TopicPartition;

@@ -1,7 +1,7 @@
 //! Followers whose fetch offset is only in the object store (`TierStateMachine`, KIP-405, KIP-1023).
 //!
-//! Differs from Kafka: OFFSET_MOVED_TO_TIERED_STORAGE carries the offsets at which the follower can start, so that it
-//! needs no ListOffsets and OffsetForLeaderEpoch requests.
+//! Differs from Kafka: OFFSET_MOVED_TO_TIERED_STORAGE carries the offsets at which the follower can start, so
+//! that it needs no ListOffsets and OffsetForLeaderEpoch requests.
 
 use crate::ids::{LeaderEpoch, NO_EPOCH, Offset};
 use crate::io::Disk;

@@ -24,7 +24,7 @@ impl FetchSessionCache {
     /// Creates an empty cache. The first session id is derived from the clock, so that ids from before a
     /// restart are not mistaken for current ones.
     ///
-    /// Differs from Kafka: Kafka's session ids are random.
+    /// Differs from Kafka: fetch session ids are consecutive. Kafka's are random.
     pub fn new(now: Instant) -> Self {
         // Odd multipliers spread neighbouring times over all numbers.
         let mixed = now.0.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);

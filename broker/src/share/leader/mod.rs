@@ -10,7 +10,8 @@
 //! | `window.rs`, `acquire.rs` | the record states of one share-partition |
 //! | `dead_letters.rs` | builds dead letters |
 //!
-//! Differs from Kafka: fetch quotas do not apply, and a read does not stop at the end of a segment.
+//! Differs from Kafka (affects results): fetch quotas do not apply to share groups, and a ShareFetch does not
+//! stop at the end of a segment.
 
 mod acquire;
 mod dead_letters;

@@ -1,8 +1,9 @@
 //! The admin requests that write to ZooKeeper directly, and that the controller learns of through its watches
 //! (`ZkAdminManager`): topics, partitions, configs and quotas.
 //!
-//! Differs from Kafka: requests are validated as with KRaft, so an explicit assignment can name only registered
-//! brokers. They are handled one at a time, and config changes too are forwarded to the controller's broker.
+//! Differs from Kafka (affects results): in ZooKeeper mode, admin requests are validated as with KRaft, so an
+//! explicit assignment can name only registered brokers. They are handled one at a time, and config changes
+//! too are forwarded to the controller's broker.
 
 mod writes;
 

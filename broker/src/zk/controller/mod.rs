@@ -20,9 +20,9 @@
 //! | `notify.rs` | turns the context into the partition states of requests |
 //! | `batch.rs`, `channels.rs` | build and deliver requests; independent of where the metadata is kept |
 //!
-//! Differs from Kafka: the znodes `/admin/reassign_partitions`, `/admin/preferred_replica_election`,
-//! `/isr_change_notification` and `/feature` are not used, `delete.topic.enable` is always true, and a
-//! broker's endpoints do not change while it is registered.
+//! Differs from Kafka (affects results): the znodes `/admin/reassign_partitions`,
+//! `/admin/preferred_replica_election`, `/isr_change_notification` and `/feature` are not used,
+//! `delete.topic.enable` is always true, and a broker's endpoints do not change while it is registered.
 
 mod alter_partition;
 pub(crate) mod batch;

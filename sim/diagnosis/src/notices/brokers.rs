@@ -1,6 +1,9 @@
 //! Detects broker failures that clients may not notice: an offline log directory, a stray log, a late
 //! registration, a slow shutdown, a lost controller quorum, the fencing of all brokers, and internal partitions
 //! that stay offline.
+//!
+//! Differs from Kafka (affects results): a broker that cannot register keeps trying, and the notice
+//! `late-registration` reports it. A real one exits after `initial.broker.registration.timeout.ms`.
 
 use broker::collections::VecMap;
 use broker::group::OFFSETS_TOPIC;

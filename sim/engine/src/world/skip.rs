@@ -3,6 +3,9 @@
 //! When nothing is in flight, the hosts suspend their [idle timers](broker::idle). The earliest remaining deadline
 //! or event is the next real work, and the idle timers are resumed so that they fire after it. No clock is
 //! changed: the scheduler simply finds nothing to do until then.
+//!
+//! Differs from Kafka (affects results): the metadata log lacks the no-op records of skipped quiet periods.
+//! Its offsets are lower, and it has fewer snapshots and segments.
 
 use broker::collections::sort;
 use broker::idle::IdleTimers;

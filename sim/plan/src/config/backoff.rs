@@ -7,8 +7,9 @@ use crate::seed::ChaCha8Rng;
 
 /// The delay after a number of consecutive failures.
 ///
-/// Kafka's `ExponentialBackoff`: base 2, jitter of 20 % in both directions, never above the maximum. Differs
-/// from Kafka: computed in integers.
+/// Kafka's `ExponentialBackoff`: base 2, jitter of 20 % in both directions, never above the maximum.
+///
+/// Differs from Kafka: backoffs are computed in integers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Backoff {
     /// The delay after the first failure.

@@ -491,7 +491,9 @@ fn optional_text(_name: &str, value: &str) -> Result<Option<String>, ConfigError
     Ok(Some(value.trim()).filter(|text| !matches!(*text, "" | "null")).map(str::to_owned))
 }
 
-/// Parses `client.id`. Differs from Kafka: the limit is 255 bytes, not 32,767.
+/// Parses `client.id`.
+///
+/// Differs from Kafka: a `client.id` has at most 255 bytes, not 32,767.
 fn client_id(name: &str, value: &str) -> Result<Option<String>, ConfigError> {
     if value.len() > 255 {
         Err(invalid(name, value, "at most 255 bytes"))

@@ -176,7 +176,8 @@ impl ClusterState {
     /// Returns the number of offsets from a group's committed offset, or from 0, to the last committed record of
     /// a partition; `None` while the partition has no leader.
     ///
-    /// Differs from Kafka's tools, which also count transaction markers and aborted records at the end of the log.
+    /// Differs from Kafka (affects results): a group's lag ends at the last committed record. Kafka's tools
+    /// also count transaction markers and aborted records at the end of the log.
     pub fn partition_lag(&self, id: &str, partition: &TopicPartition) -> Option<u64> {
         let ends = self.group_states.as_ref()?.ends.get(partition);
         let last = ends.into_iter().flat_map(|ends| ends.values()).map(|end| end.last).max().unwrap_or(0);

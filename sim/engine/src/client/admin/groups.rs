@@ -32,8 +32,9 @@ pub(super) type Offsets = Vec<(TopicPartition, Offset)>;
 /// The progress of one [`GroupAction`]: FindCoordinator, then DeleteGroups; or OffsetFetch, ListOffsets, and
 /// an OffsetCommit without a member id (`ConsumerGroupCommand.resetOffsets`).
 ///
-/// Differs from Kafka: the tool first describes the group, and stops if it has members. Here the coordinator
-/// refuses the commit, as it does for `Admin.alterConsumerGroupOffsets`. Each ListOffsets has one partition.
+/// Differs from Kafka: an offset reset of a group with members is refused by the coordinator, as for
+/// `Admin.alterConsumerGroupOffsets`. Kafka's tool first describes the group, and stops. Each ListOffsets has
+/// one partition.
 #[derive(Debug)]
 pub(super) struct GroupCall {
     pub group: Arc<str>,
@@ -187,7 +188,8 @@ impl GroupCall {
 
     /// Decides which partitions to reset, from the group's committed offsets.
     ///
-    /// Differs from Kafka: with `--all-topics` and no committed offset, the tool does nothing and succeeds.
+    /// Differs from Kafka: an offset reset of all topics is refused for a group without committed offsets.
+    /// Kafka's tool does nothing and succeeds.
     fn select_partitions(&mut self, fetched: &OffsetFetchResponseGroup) -> StepOutcome {
         let GroupAction::Reset { partitions, to } = &self.action else { return StepOutcome::Retry };
         let mut committed: VecMap<TopicPartition, Offset> = VecMap::new();

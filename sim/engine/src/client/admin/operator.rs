@@ -77,9 +77,9 @@ const DELETION_RETRIES: u32 = 10;
 
 /// An admin client that executes operator tasks and records the outcome of each in the history.
 ///
-/// Differs from Kafka's tools: it retries transient errors indefinitely, and it switches to another broker
-/// when one does not respond or reports that the operation is not complete. A reassignment that did not
-/// produce the target replicas is resubmitted.
+/// Differs from Kafka (affects results): unlike Kafka's tools, the operator retries transient errors
+/// indefinitely, and switches to another broker when one does not respond or reports that the operation is
+/// not complete. A reassignment that did not produce the target replicas is resubmitted.
 pub struct Operator {
     cluster: Cluster<()>,
     declared: VecMap<Arc<str>, NewTopic>,

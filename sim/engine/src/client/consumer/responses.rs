@@ -69,8 +69,8 @@ impl Consumer {
     /// position until `request.timeout.ms` has passed, and records written meanwhile may be too old by then.
     /// Source: `OffsetFetcher.resetPositionsAsync`; seen with both protocols of 4.4.0.
     ///
-    /// Differs from Kafka: the consumer also requested the end offset, only to record the skipped records in
-    /// the history.
+    /// Differs from Kafka: in a `by_duration` reset the consumer also requests the end offset, only to record
+    /// the skipped records in the history.
     fn wait_for_recent_record(
         &mut self,
         number: i32,

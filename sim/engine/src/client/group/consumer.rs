@@ -294,8 +294,9 @@ impl GroupConsumer {
     /// With `group.protocol=consumer`, librdkafka is still a member after `max.poll.interval.ms`. Source:
     /// librdkafka 2.16 with Kafka 4.4.0.
     ///
-    /// Differs from Kafka: the offsets of partitions that the member keeps are committed after the rebalance,
-    /// and librdkafka does not lose its partitions at this `ILLEGAL_GENERATION`.
+    /// Differs from Kafka (affects results): if a commit fails during a rebalance, the offsets of partitions
+    /// that the member keeps are committed after it, and librdkafka does not lose its partitions at this
+    /// ILLEGAL_GENERATION.
     pub fn check_commit(&mut self, out: &mut Outputs) {
         let member = &self.membership;
         let is_rejoining = member.remote.is_none() && matches!(member.stage, Stage::Joining | Stage::Syncing);

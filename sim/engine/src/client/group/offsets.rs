@@ -23,7 +23,8 @@ pub(super) type OffsetAndEpoch = (Offset, LeaderEpoch);
 
 /// The committed and pending offsets of one member's assignment.
 ///
-/// Differs from Kafka: only one commit is in flight at a time; later commits are merged and wait for it.
+/// Differs from Kafka (affects results): only one offset commit is in flight at a time. Later commits are
+/// merged and wait for it, and a commit has no timeout.
 #[derive(Debug, Default)]
 pub(super) struct Offsets {
     /// The group's committed offsets, as far as this member knows.
@@ -91,8 +92,9 @@ impl Offsets {
     /// Forgets the committed offsets of the matching topics, so that unchanged offsets are committed again.
     /// Used when they would expire or the topic was re-created.
     ///
-    /// Differs from Kafka: a Kafka consumer commits its positions at every interval, even if they are
-    /// unchanged.
+    /// Differs from Kafka (affects results): a consumer commits an unchanged position again only when the
+    /// offset would expire or the topic was re-created. A Kafka consumer commits its positions at every
+    /// interval.
     pub fn forget_committed(&mut self, is_of: impl Fn(&str) -> bool) {
         self.committed.retain(|partition, _| !is_of(&partition.topic));
     }

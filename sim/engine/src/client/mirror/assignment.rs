@@ -1,8 +1,10 @@
 //! Decides which node runs which connector and task (KIP-415).
 //!
-//! Differs from Kafka:
-//! - There is no config topic. What the connectors have found travels in JoinGroup and SyncGroup.
-//! - Tasks are dealt round robin to the nodes in the order of their names, so more of them may move.
+//! Differs from Kafka (affects results): there is no config topic. What the connectors have found travels in
+//! JoinGroup and SyncGroup.
+//!
+//! Differs from Kafka (affects results): tasks are dealt round robin to the nodes in the order of their
+//! names, so more of them may move.
 
 use broker::time::Duration;
 use plan::config::MirrorConfig;

@@ -1,6 +1,6 @@
 //! Reads and writes MirrorMaker's own topics, each of which is one compacted partition (`KafkaBasedLog`).
 //!
-//! Differs from Kafka: keys and values are JSON arrays.
+//! Differs from Kafka: the keys and values of MirrorMaker's own topics are JSON arrays.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,7 +20,10 @@ use crate::client::{Consumer, ConsumerConfig, NewRecord, OffsetReset, Producer, 
 
 /// The headers of a record that has no [`Value`].
 const NO_ID: &[Header<'static>] = &[(b"id", None)];
-/// `fetch.max.wait.ms` of a reader. Differs from Kafka: 500 ms, which only causes more empty responses.
+/// `fetch.max.wait.ms` of a reader.
+///
+/// Differs from Kafka: the readers of MirrorMaker's own topics have a longer `fetch.max.wait.ms`. Kafka's 500
+/// ms only cause more empty responses.
 const FETCH_WAIT: Duration = Duration::from_secs(10);
 
 /// A topic's name and a partition number.
@@ -60,7 +63,7 @@ pub(super) async fn create(context: &Context, topic: &MirrorTopic) {
 
 /// Writes a record to the topic `heartbeats` at each interval (`MirrorHeartbeatTask`).
 ///
-/// Differs from Kafka: none is written while the last one is unacknowledged.
+/// Differs from Kafka (affects results): no heartbeat is written while the last one is unacknowledged.
 pub(super) async fn emit_heartbeats(context: &Context) {
     let topic = context.config.heartbeats_topic();
     create(context, &topic).await;

@@ -13,9 +13,10 @@
 //! | `internal_topics.rs` | reads and writes MirrorMaker's own topics |
 //! | `admin.rs` | admin requests and their retries |
 //!
-//! Differs from Kafka:
-//! - A node runs one flow, and copies no ACLs.
-//! - A node that starts while a cluster is unavailable waits for it. Kafka's exits, or its connector fails.
+//! Differs from Kafka (affects results): a node runs one flow, and copies no ACLs.
+//!
+//! Differs from Kafka (affects results): a node that starts while a cluster is unavailable waits for it.
+//! Kafka's exits, or its connector fails.
 
 mod admin;
 mod assignment;

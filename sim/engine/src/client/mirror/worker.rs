@@ -1,7 +1,8 @@
 //! The main thread of a node: a member of a group on the target that runs its assigned jobs
 //! (`DistributedHerder`, `WorkerCoordinator`).
 //!
-//! Differs from Kafka: a node that cannot reach its coordinator keeps its jobs until its next assignment.
+//! Differs from Kafka (affects results): a node that cannot reach its coordinator keeps its connectors and
+//! tasks until its next assignment.
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant, earliest};

@@ -3,9 +3,9 @@
 //! It queues them, where Java blocks the caller. They expire like any record, or fail once brokers report
 //! that the topic does not exist (`rd_kafka_topic_set_notexists`).
 //!
-//! Differs from Kafka: such a record gets its partition at once, from the last known or the assumed
-//! partitions. After a deletion librdkafka also refuses records for a second after each failure; here they
-//! are queued.
+//! Differs from Kafka (affects results): a record that librdkafka queues without metadata gets its partition
+//! at once, from the last known or the assumed partitions. After a topic's deletion, librdkafka also refuses
+//! records for a second after each failure; here they are queued.
 
 use std::sync::Arc;
 

@@ -11,8 +11,8 @@
 //! | `missing_topic.rs` | librdkafka's records for a topic without metadata |
 //! | `partitioner.rs` | the choice of a record's partition |
 //!
-//! Differs from Kafka: `send` returns an error where `KafkaProducer.send` blocks for `max.block.ms`; the
-//! caller retries.
+//! Differs from Kafka: where `KafkaProducer.send` blocks for `max.block.ms`, the simulated producer returns
+//! an error, and the application retries for that long.
 
 mod accumulator;
 mod batch;

@@ -4,8 +4,8 @@
 //! partition, for `batch.size` bytes in Java and for `sticky.partitioning.linger.ms` in librdkafka; then
 //! another is chosen at random.
 //!
-//! Differs from Kafka: behaves as if `partitioner.adaptive.partitioning.enable` were false; partitions are
-//! chosen uniformly.
+//! Differs from Kafka (affects results): a producer behaves as if `partitioner.adaptive.partitioning.enable`
+//! were false, so records without a key do not avoid a slow broker.
 
 use std::sync::Arc;
 

@@ -39,7 +39,8 @@ pub(super) struct Membership {
     pub coordinator: Coordinator,
     /// The member id, which is kept for the life of the process. It has at most 36 characters.
     ///
-    /// Differs from Kafka: it begins with the client's name, so that traces can be read.
+    /// Differs from Kafka: the member id of a share consumer begins with the client's name, so that traces
+    /// can be read.
     pub id: Arc<str>,
     /// The partitions to fetch from.
     pub assignment: Vec<LogId>,

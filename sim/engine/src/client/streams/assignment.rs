@@ -1,6 +1,7 @@
 //! Subscriptions and task assignment by the group leader (`StreamsPartitionAssignor`).
 //!
-//! Differs from Kafka: user data is JSON, and instances are ordered by name, not by random ids.
+//! Differs from Kafka: the user data of a subscription is JSON, and instances are ordered by name, not by
+//! random ids.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,8 +38,8 @@ pub(super) struct Assignment {
     /// Whether the instance rejoins at once, to get tasks that their owners must revoke first
     /// (`nextRebalanceMs`).
     ///
-    /// Differs from Kafka: it is set only for static instances. Dynamic owners always cause that rebalance
-    /// themselves.
+    /// Differs from Kafka (affects results): only static instances are told to rejoin at once for tasks that
+    /// their owners must revoke first. Dynamic owners always cause that rebalance themselves.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rejoins: bool,
     /// Why the application cannot run.

@@ -24,7 +24,8 @@ pub(super) struct RecordCollector {
     waiting: VecDeque<(Option<i32>, TaskOutput)>,
     /// Since when the first buffered record has lacked metadata because the producer knows no broker.
     ///
-    /// Differs from Kafka: a send to a missing topic, or into a full buffer, blocks without a limit.
+    /// Differs from Kafka (affects results): a send to a missing topic, or into a full buffer, blocks a
+    /// stream thread without a limit. An application does not re-create the topics that it writes.
     pub lacks_brokers_since: Option<Instant>,
     next_id: Value,
 }

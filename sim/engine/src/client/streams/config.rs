@@ -15,8 +15,10 @@ pub struct Application {
     pub partitions: Vec<u32>,
     /// `bootstrap.servers`.
     pub bootstrap: Vec<Address>,
-    /// All brokers, through which the clients that restore state connect. Differs from Kafka: they use
-    /// `bootstrap.servers` too.
+    /// All brokers, through which the clients that restore state connect.
+    ///
+    /// Differs from Kafka (affects results): the clients that restore state know all brokers. In Kafka they
+    /// use `bootstrap.servers` too.
     pub brokers: Vec<Address>,
     pub config: StreamsConfig,
     pub consumer: ConsumerConfig,

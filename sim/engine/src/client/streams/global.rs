@@ -1,7 +1,8 @@
 //! The thread that keeps an instance's copy of the global tables (`GlobalStreamThread`, KIP-99).
 //!
-//! Differs from Kafka: the copy is in memory, and is read from the beginning at every start. After an invalid offset
-//! the partition is read again, where Kafka Streams shuts down. Partitions that are added during the run are not read.
+//! Differs from Kafka (affects results): the copy of a global table is in memory, and is read from the
+//! beginning at every start. After an invalid offset the partition is read again, where Kafka Streams shuts
+//! down. Partitions that are added during the run are not read.
 
 use std::sync::Arc;
 

@@ -19,10 +19,13 @@
 //! | `assignment.rs` | subscriptions, and task assignment by the group leader |
 //! | `protocol.rs` | the messages for assignment by the coordinator (`group.protocol=streams`) |
 //!
-//! Differs from Kafka: internal topics are created
-//! with the scenario's topics, window changelogs are only compacted, and repartition topics are not purged.
-//! After any failure but a timeout, a thread drops all tasks and rejoins, as after a `TaskMigratedException`.
-//! Checkpoints work as in the releases before KIP-1035.
+//! Differs from Kafka (affects results): internal topics are created with the scenario's topics, window
+//! changelogs are only compacted, and repartition topics are not purged.
+//!
+//! Differs from Kafka (affects results): after any failure but a timeout, a thread drops all tasks and
+//! rejoins, as after a `TaskMigratedException`.
+//!
+//! Differs from Kafka (affects results): checkpoints work as in the releases before KIP-1035.
 
 mod assignment;
 mod changelogs;

@@ -34,8 +34,10 @@ use crate::host::Outputs;
 /// The minimum interval between two reports of the contents of a store that follows its topic. Source: ours.
 pub(super) const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The time between two attempts to lock a task's state. Differs from Kafka, where it grows to 10 s
-/// (`TaskManager.BackoffRecord`).
+/// The time between two attempts to lock a task's state.
+///
+/// Differs from Kafka (affects results): the time between two attempts to lock a task's state is constant. In
+/// Kafka it grows to 10 s (`TaskManager.BackoffRecord`).
 const LOCK_BACKOFF: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, PartialEq)]

@@ -74,7 +74,8 @@ impl GroupConsumer {
 
     /// Returns the error of a commit that is made now, if the member is not in a stable generation.
     ///
-    /// Differs from Kafka: librdkafka sends such a commit, and the coordinator decides.
+    /// Differs from Kafka (affects results): a Rust application's commit during a rebalance fails in the
+    /// client. A real librdkafka sends it, and the coordinator decides.
     pub fn commit_refusal(&self) -> Option<ErrorCode> {
         let member = &self.membership;
         match member.stage {

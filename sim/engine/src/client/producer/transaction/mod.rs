@@ -11,8 +11,8 @@
 //! batch is sent, and the transaction ends after its offsets are committed and all its batches have
 //! completed. With `transaction.version` 2 the leaders add the partitions, and every EndTxn bumps the epoch.
 //!
-//! Differs from Kafka: no call blocks; the application checks [`TransactionStage`] instead. Only sending
-//! offsets times out after `max.block.ms`.
+//! Differs from Kafka (affects results): of the calls of a transaction, only sending offsets times out after
+//! `max.block.ms`. `initTransactions`, commits and aborts wait without a limit.
 
 mod api;
 mod requests;

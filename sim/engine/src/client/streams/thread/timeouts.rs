@@ -81,8 +81,9 @@ impl StreamThread {
     /// Drops the uncommitted work, and restores the active tasks without leaving the group
     /// (`TaskCorruptedException`). That resets their timers.
     ///
-    /// Differs from Kafka: all active tasks are revived, not only the one whose record failed, and a
-    /// transactional producer is replaced instead of retrying its commit.
+    /// Differs from Kafka (affects results): after a send has timed out, all active tasks are revived, not
+    /// only the one whose record failed, and a transactional producer is replaced instead of retrying its
+    /// commit.
     pub(super) fn revive_tasks(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) {
         self.collector.clear();
         if self.tasks.active().next().is_some() {
@@ -100,9 +101,9 @@ impl StreamThread {
 
     /// Ends the thread, which leaves its group, and applies the uncaught exception handler.
     ///
-    /// Differs from Kafka: the process exits at once. A real instance enters the state `ERROR`, and with
-    /// exactly-once it can stay in `PENDING_ERROR` while its producer cannot close. A new thread keeps the
-    /// connections of the old one.
+    /// Differs from Kafka (affects results): an instance that shuts down after a timeout exits at once. A
+    /// real one enters the state `ERROR`, and with exactly-once it can stay in `PENDING_ERROR` while its
+    /// producer cannot close. A new thread keeps the connections of the old one.
     fn fail(&mut self, task: Option<TaskId>, call: BlockingCall, shared: &mut Shared<'_>, out: &mut Outputs) {
         let is_replaced =
             self.application.handler == ExceptionHandler::ReplaceThread && self.shutdown_reason.is_none();
