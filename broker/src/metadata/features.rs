@@ -52,8 +52,9 @@ pub const FEATURES: [Feature; 6] = [
 /// The feature that enables voter set changes (KIP-853). Its level is stored in Raft control records, not in
 /// metadata records.
 ///
-/// Differs from Kafka (affects results): a new cluster accepts changes of the voters as with `kraft.version`
-/// 1, even if its voters are listed in `controller.quorum.voters`.
+/// Differs from Kafka (affects results): a quorum without a configured `kraft.version` is static until its
+/// first voter change, which performs the upgrade to level 1. At level 1 the voters get their directory ids
+/// when they first fetch, not when they are formatted.
 pub const KRAFT_VERSION: Feature = feature("kraft.version", 0, 1, 1);
 
 /// Returns the feature with this name, if there is one.

@@ -3,6 +3,7 @@
 
 use super::messages::{metadata_topic, wire_id};
 use super::state::RaftState;
+use super::voters::Voter;
 use crate::collections::VecMap;
 use crate::idle::IdleTimers;
 use crate::ids::{METADATA_TOPIC, NodeId, Offset, Uuid};
@@ -134,16 +135,26 @@ pub fn describe_quorum(
             .with_error_code(ErrorCode::NotLeaderOrFollower.code())
             .with_error_message(None);
     };
-    let voter = |voter: &NodeId| match *voter == state.me {
-        true => replica_state(state.me, state.log.end())
-            .with_last_fetch_timestamp(now.as_unix_ms())
-            .with_last_caught_up_timestamp(now.as_unix_ms()),
-        false => leader.progress.describe(*voter),
+    let is_observer =
+        |id: NodeId, progress: &Progress| !state.membership.has_voter(id, progress.directory_id);
+    let voter = |(id, voter): (&NodeId, &Voter)| {
+        let described = if *id == state.me {
+            replica_state(state.me, state.log.end())
+                .with_last_fetch_timestamp(now.as_unix_ms())
+                .with_last_caught_up_timestamp(now.as_unix_ms())
+        } else if leader.progress.of(*id).is_some_and(|progress| is_observer(*id, progress)) {
+            replica_state(*id, -1)
+        } else {
+            leader.progress.describe(*id)
+        };
+        match voter.directory_id.is_nil() {
+            true => described,
+            false => described.with_replica_directory_id(voter.directory_id),
+        }
     };
     let seen = leader.progress.replicas.iter();
     let observers = seen.filter(|(replica, progress)| {
-        !state.membership.voters().contains(*replica)
-            && now.saturating_since(progress.fetched_at) <= OBSERVER_SESSION
+        is_observer(**replica, progress) && now.saturating_since(progress.fetched_at) <= OBSERVER_SESSION
     });
     let partition = PartitionData::default()
         .with_partition_index(0)
@@ -151,7 +162,7 @@ pub fn describe_quorum(
         .with_leader_id(wire_id(Some(state.me)))
         .with_leader_epoch(state.quorum.epoch)
         .with_high_watermark(leader.high_watermark.unwrap_or(-1))
-        .with_current_voters(state.membership.voters().iter().map(voter).collect())
+        .with_current_voters(state.membership.sets().latest().iter().map(voter).collect())
         .with_observers(observers.map(|(replica, _)| leader.progress.describe(*replica)).collect());
     let nodes =
         state.membership.voters().iter().filter_map(|voter| Some(node(*voter, endpoints.get(voter)?)));

@@ -13,7 +13,9 @@ use super::messages::{begin_request, with_leader_endpoint};
 use super::metadata_log::FetchValidation;
 use super::peer_calls::PeerCalls;
 use super::state::RaftState;
-use super::voter_changes::{VoterChange, VoterChanges};
+use super::voter_changes::{
+    VoterChange, VoterChanges, add_directory_ids, append_voters, with_new_directory_ids,
+};
 use super::voters::majority;
 use super::{Leadership, RaftError, RaftEvent};
 use crate::collections::{VecMap, VecSet, sort_by_key};
@@ -263,6 +265,10 @@ impl Leader {
         if self.append_deadline.is_some_and(|at| at <= now) {
             self.append_queued(state, now, disk)?;
         }
+        if let Some(set) = with_new_directory_ids(self.status(), state) {
+            self.append_queued(state, now, disk)?;
+            append_voters(set, state, now, disk)?;
+        }
         state.log.request_flush(disk);
         self.advance_high_watermark(state, disk)?;
         self.fetches.complete_ready(self.high_watermark, state, now, disk)?;
@@ -348,7 +354,7 @@ impl Leader {
         now: Instant,
         disk: &dyn Disk,
     ) -> Result<(), RaftError> {
-        let is_voter = state.membership.voters().contains(&fetch.replica);
+        let is_voter = state.membership.has_voter(fetch.replica, fetch.directory_id);
         if state.defects.has(Defect::FetchOfNonVoterRefused)
             && !is_voter
             && state.membership.sets().was_voter(fetch.replica)
@@ -361,7 +367,9 @@ impl Leader {
             state.held.reply(to, refusal);
             return Ok(());
         }
-        self.update_check_quorum(fetch.replica, now);
+        if is_voter {
+            self.update_check_quorum(fetch.replica, now);
+        }
         // A replica's fetch offset is not counted unless its log is a prefix of the leader's.
         let unusable = match state.log.validate_offset_and_epoch(fetch.offset, fetch.last_epoch) {
             FetchValidation::Prefix => None,
@@ -375,7 +383,9 @@ impl Leader {
             self.fetches.reply((to, &fetch), outcome, self.high_watermark, state);
             return Ok(());
         }
-        self.record_fetch(fetch.replica, fetch.offset);
+        if is_voter {
+            self.record_fetch(fetch.replica, fetch.offset);
+        }
         self.progress.record_fetch(fetch.replica, fetch.directory_id, fetch.offset, state.log.end(), now);
         self.advance_high_watermark(state, disk)?;
         self.fetches.complete_or_park((to, fetch), self.high_watermark, state, now, disk)?;
@@ -385,13 +395,16 @@ impl Leader {
     /// Appends a validated voter set change. The new voter set takes effect immediately.
     pub fn change_voters(
         &mut self,
-        (to, proposal): (ReplyTo, VoterChange),
+        (to, mut proposal): (ReplyTo, VoterChange),
         state: &mut RaftState,
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
         // Queued records already have their offsets, so they must be appended first.
         self.append_queued(state, now, disk)?;
+        if let Ok(set) = &mut proposal.set {
+            add_directory_ids(set, self.status(), state);
+        }
         self.changes.begin(to, proposal, state, now, disk)?;
         self.adopt_voters(state.me, state.membership.voters(), now);
         Ok(())

@@ -15,7 +15,8 @@ pub(super) struct Membership {
     directory_id: Uuid,
     is_controller: bool,
     is_voter: bool,
-    is_static: bool,
+    /// The configured `kraft.version`.
+    level: Option<i16>,
     sets: VoterSetHistory,
     /// The node ids of the latest voter set in `sets`.
     ids: VecSet<NodeId>,
@@ -31,7 +32,7 @@ impl Membership {
             directory_id,
             is_controller: config.is_controller,
             is_voter: config.is_controller && config.voters.contains_key(&config.node_id),
-            is_static: config.features.get(KRAFT_VERSION.name) == Some(&0),
+            level: config.features.get(KRAFT_VERSION.name).copied(),
             sets: VoterSetHistory::new(&config.voters),
             ids: config.voters.keys().copied().collect(),
             own_address: Address::new(config.host.clone(), Listener::Controller.port()),
@@ -51,7 +52,17 @@ impl Membership {
 
     /// Returns whether the cluster has `kraft.version` 0, in which the voter set is static.
     pub fn is_static(&self) -> bool {
-        self.is_static
+        self.level == Some(0)
+    }
+
+    /// Returns whether the log stores the voter set: with `kraft.version` 1, or after a voter change.
+    pub fn is_dynamic(&self) -> bool {
+        self.level > Some(0) || self.sets.latest_offset().is_some()
+    }
+
+    /// Returns whether the latest voter set has this node with this disk.
+    pub fn has_voter(&self, id: NodeId, directory_id: Uuid) -> bool {
+        self.sets.latest().get(&id).is_some_and(|voter| voter.matches_directory(directory_id))
     }
 
     /// Returns the ids of the current voters.
@@ -94,7 +105,7 @@ impl Membership {
 
     /// Handles a high watermark advance, which may commit this node's removal from the voter set.
     pub fn note_committed(&mut self, high_watermark: Offset) {
-        if self.is_voter && !self.ids.contains(&self.me) {
+        if self.is_voter && !self.has_voter(self.me, self.directory_id) {
             self.is_voter = self.may_vote(high_watermark);
         }
     }

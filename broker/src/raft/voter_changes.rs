@@ -213,6 +213,50 @@ fn caught_up_directory_id(
         .ok_or(ErrorCode::RequestTimedOut)
 }
 
+/// Gives the voters without a directory id the one that the leader knows. Returns whether any got one.
+pub fn add_directory_ids(set: &mut VoterSet, leader: LeaderStatus, state: &RaftState) -> bool {
+    let mut has_changed = false;
+    for (id, voter) in set.iter_mut().filter(|(_, voter)| voter.directory_id.is_nil()) {
+        if *id == state.me {
+            voter.directory_id = state.directory_id;
+        } else if let Some(progress) = leader.progress.of(*id) {
+            voter.directory_id = progress.directory_id;
+        }
+        has_changed |= !voter.directory_id.is_nil();
+    }
+    has_changed
+}
+
+/// Returns the voter set of a dynamic quorum with further directory ids, if the leader knows any and may record them.
+pub fn with_new_directory_ids(leader: LeaderStatus, state: &RaftState) -> Option<VoterSet> {
+    let latest = state.membership.sets().latest();
+    let lacks_id = state.membership.is_dynamic() && latest.values().any(|voter| voter.directory_id.is_nil());
+    // A removed leader resigns once the latest voter set is committed, so it adds none.
+    if !lacks_id || !latest.contains_key(&state.me) || check_can_change(leader, state).is_err() {
+        return None;
+    }
+    let mut set = latest.clone();
+    add_directory_ids(&mut set, leader, state).then_some(set)
+}
+
+/// Appends a voter set, which takes effect immediately. Returns the offset of its record, or any disk error.
+pub fn append_voters(
+    set: VoterSet,
+    state: &mut RaftState,
+    now: Instant,
+    disk: &mut dyn Disk,
+) -> Result<Offset, RaftError> {
+    let mut records = vec![ControlRecord::Voters(set.clone())];
+    if state.membership.sets().latest_offset().is_none() {
+        records.insert(0, ControlRecord::KRaftVersion(DYNAMIC_QUORUM_VERSION));
+    }
+    let first = state.log.append_control(state.quorum.epoch, &records, now, disk, &mut state.held.outbox)?;
+    let offset = first + records.len() as Offset - 1;
+    state.membership.sets_mut().add(offset, set);
+    state.voters_changed();
+    Ok(offset)
+}
+
 /// A leader's voter changes that are not yet committed.
 #[derive(Debug, Clone, Default)]
 pub struct VoterChanges(Vec<PendingChange>);
@@ -236,15 +280,7 @@ impl VoterChanges {
             proposal.refuse(to, &mut state.held);
             return Ok(());
         };
-        let mut records = vec![ControlRecord::Voters(set.clone())];
-        if state.membership.sets().latest_offset().is_none() {
-            records.insert(0, ControlRecord::KRaftVersion(DYNAMIC_QUORUM_VERSION));
-        }
-        let out = &mut state.held.outbox;
-        let first = state.log.append_control(state.quorum.epoch, &records, now, disk, out)?;
-        let offset = first + records.len() as Offset - 1;
-        state.membership.sets_mut().add(offset, set);
-        state.voters_changed();
+        let offset = append_voters(set, state, now, disk)?;
         self.0.push(PendingChange { change, to, offset, deadline: now + timeout });
         Ok(())
     }

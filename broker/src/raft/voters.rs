@@ -3,9 +3,13 @@
 //! The latest set in the log is in effect, committed or not, and is discarded if its record is truncated.
 //! Until the log has a voter set, `controller.quorum.voters` applies.
 //!
-//! Differs from Kafka (affects results): a static quorum needs no `kraft.version` upgrade before its first
-//! change, and the configured voters get no directory ids. Such a voter can therefore keep voting with an
-//! empty disk.
+//! The configured voters have no directory ids. In a dynamic quorum the leader records each id once it knows
+//! it. A controller whose disk is replaced after that returns as an observer, until an operator removes the
+//! old voter and adds the new one.
+//!
+//! Differs from Kafka (affects results): a controller with a replaced disk starts with the configured voters,
+//! until it has fetched the voter set. Two of them can therefore elect each other and lose the metadata,
+//! where a dynamic quorum of Kafka stays without a leader.
 
 use super::control_records::{ControlRecord, read_control_batch};
 use crate::collections::VecMap;

@@ -391,7 +391,8 @@ pub fn running_voters(model: &Model) -> (usize, usize) {
             Some(voters) => voters.iter().filter_map(|node| model.host_of(*node)).collect(),
             None => model.quorum_hosts().collect(),
         };
-    (voters.iter().filter(|host| model.is_running(**host)).count(), voters.len())
+    let votes = |host: &&HostId| model.is_running(**host) && !model.replaced_voters().contains_key(*host);
+    (voters.iter().filter(votes).count(), voters.len())
 }
 
 /// Returns why brokers in ZooKeeper mode wait for changes that the quorum has committed, if they do.

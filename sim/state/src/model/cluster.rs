@@ -236,6 +236,7 @@ impl Model {
                     // The node treats the removed controllers as voters again, and they refuse to vote, so no
                     // leader is ever elected.
                     step.is_quorum_incomplete = self.was_last_voter(id);
+                    self.on_disk_replaced(event, id);
                 }
                 self.stop_replicas(event, id, kind);
                 self.record_evidence(

@@ -43,11 +43,7 @@ impl Model {
                 return is_impaired;
             }
         }
-        let lacks_majority = |host: HostId| {
-            let voters = self.voters(host);
-            let lost = voters.iter().filter(|voter| self.is_node_out_of_service(**voter)).count();
-            2 * lost >= voters.len().max(1)
-        };
+        let lacks_majority = |host: HostId| 2 * self.lost_voters(host) >= self.voters(host).len().max(1);
         self.controllers().any(|host| self.is_degraded(host))
             || self.controllers().any(|host| self.is_impaired(host)) && self.controllers().any(lacks_majority)
     }

@@ -116,6 +116,10 @@ pub struct Model {
     is_elr_enabled: bool,
     /// Whether any host lost its whole disk. Replacing a single log directory does not count.
     has_replaced_disks: bool,
+    /// The newest voter set in the metadata log, with its offset. There is none in a static quorum.
+    recorded_voters: Option<(Offset, Vec<NodeId>)>,
+    /// The members of that set whose disk was replaced, each with its fault. They return as observers (KIP-853).
+    replaced_voters: VecMap<HostId, ContributingEvent>,
     /// The log and host whose segments retention is about to delete.
     expiring: Option<(usize, HostId)>,
 
@@ -178,6 +182,8 @@ impl Model {
             newest: VecMap::new(),
             is_elr_enabled: false,
             has_replaced_disks: false,
+            recorded_voters: None,
+            replaced_voters: VecMap::new(),
             expiring: None,
 
             firings: Default::default(),

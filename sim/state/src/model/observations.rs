@@ -234,7 +234,8 @@ impl Model {
                     self.on_quorum_leader(host, *epoch, step);
                 }
             }
-            Observation::VotersKnown { voters, .. } | Observation::VotersChanged { voters, .. } => {
+            Observation::VotersKnown { offset, voters } | Observation::VotersChanged { offset, voters } => {
+                self.on_voter_set(*offset, voters);
                 if let Some(host) = self.hosts.get_mut(host.0 as usize) {
                     host.voters.clone_from(voters);
                 }

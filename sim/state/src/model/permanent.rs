@@ -1,6 +1,7 @@
 //! The hosts that stay out of service at the end of a run, and what cannot recover without them.
 
-use broker::ids::NodeId;
+use broker::collections::VecMap;
+use broker::ids::{NodeId, Offset};
 use broker::time::Duration;
 use broker::trace::{Load, Observation};
 use plan::trace::{EventData, HostFailure, StopKind, TraceEvent, WorldEvent};
@@ -96,6 +97,45 @@ impl Model {
         self.host_of(node).is_some_and(|host| self.out_of_service.contains_key(&host))
     }
 
+    /// Notes a voter set that a node reports. A replaced voter that it lacks may be added again with its new disk.
+    pub(super) fn on_voter_set(&mut self, offset: Offset, voters: &[NodeId]) {
+        if offset > self.recorded_voters.as_ref().map_or(-1, |(newest, _)| *newest) {
+            let hosts = Vec::from_iter(voters.iter().filter_map(|node| self.host_of(*node)));
+            self.replaced_voters.retain(|host, _| hosts.contains(host));
+            self.recorded_voters = Some((offset, voters.to_vec()));
+        }
+    }
+
+    /// Notes that a host has a new disk, with which it is no voter of a dynamic quorum.
+    pub(super) fn on_disk_replaced(&mut self, event: &TraceEvent, host: HostId) {
+        if let (Some((_, voters)), Some(node)) = (&self.recorded_voters, self.node_of(host))
+            && voters.contains(&node)
+        {
+            let description = format!("{} gets a new disk, with which it is no voter", self.name(host));
+            self.replaced_voters.insert(host, ContributingEvent::event(event, description));
+        }
+    }
+
+    /// Returns the voters of a dynamic quorum whose disks were replaced, each with that event.
+    pub fn replaced_voters(&self) -> &VecMap<HostId, ContributingEvent> {
+        &self.replaced_voters
+    }
+
+    /// Returns whether a host stays out of service, or a voter stays an observer.
+    pub fn has_lost_hosts(&self) -> bool {
+        !self.out_of_service.is_empty() || !self.replaced_voters.is_empty()
+    }
+
+    /// Returns how many of the voters that a node knows never vote again.
+    pub(super) fn lost_voters(&self, host: HostId) -> usize {
+        let voters = self.voters(host).iter().filter_map(|node| self.host_of(*node));
+        voters.filter(|voter| self.is_lost_to_quorum(*voter)).count()
+    }
+
+    fn is_lost_to_quorum(&self, host: HostId) -> bool {
+        self.out_of_service.contains_key(&host) || self.replaced_voters.contains_key(&host)
+    }
+
     /// Returns whether all brokers in ZooKeeper mode are gone for good. With no controller, the znodes keep
     /// their last leaders.
     pub fn has_no_broker_left(&self) -> bool {
@@ -125,15 +165,14 @@ impl Model {
     }
 
     /// Returns whether the KRaft quorum has no leader and never will: for each remaining voter, at least half of
-    /// the voters that it knows are out of service.
+    /// the voters that it knows are out of service or replaced.
     pub fn is_kraft_quorum_lost(&self) -> bool {
         let can_lead = |host: HostId| {
             let voters = self.voters(host);
-            let lost = voters.iter().filter(|voter| self.is_node_out_of_service(**voter)).count();
             // A node that is booting has not reported its voters yet.
-            !self.out_of_service.contains_key(&host) && (voters.is_empty() || 2 * lost < voters.len())
+            !self.is_lost_to_quorum(host) && (voters.is_empty() || 2 * self.lost_voters(host) < voters.len())
         };
-        !self.out_of_service.is_empty()
+        self.has_lost_hosts()
             && !self.controllers().any(can_lead)
             && self.cluster.kraft_controller().is_none_or(|host| !self.is_running(host))
     }

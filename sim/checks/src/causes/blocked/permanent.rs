@@ -29,7 +29,13 @@ pub fn missing_internal_topic(scope: Scope, model: &Model) -> Option<Taint> {
 fn quorum(model: &Model) -> Option<Taint> {
     let quorum = model.lost_quorum()?;
     let is_member = |host| quorum.hosts(model.config().kinds()).any(|member| member == host);
-    taint(HostLoss::Outage(PermanentOutage::NoQuorum(quorum)), Subject::Quorum.whole(), is_member, model)
+    let mut responsible = Vec::from_iter(model.replaced_voters().values().cloned());
+    for (_, state) in model.out_of_service().filter(|(host, _)| is_member(*host)) {
+        responsible.push(state.since.clone());
+    }
+    let opened = responsible.iter().map(|since| since.event).max()?;
+    let reason = BlockReason::OutOfService(HostLoss::Outage(PermanentOutage::NoQuorum(quorum)));
+    Some(Taint::new(reason, Subject::Quorum.whole(), opened).with_responsible(responsible))
 }
 
 /// Returns the cause for a partition that cannot recover. Below `min.insync.replicas`, what is committed must
@@ -63,7 +69,7 @@ fn partition(index: usize, log: &LogModel, model: &Model) -> Option<Taint> {
 /// Returns the partitions that cannot recover, and the producers and stream applications that need them.
 pub fn partition_blocks(model: &Model) -> Vec<Blocking> {
     let (config, mut all) = (model.config(), Vec::new());
-    let has_lost_hosts = model.out_of_service().next().is_some();
+    let has_lost_hosts = model.has_lost_hosts();
     let may_be_stuck = |log: &LogModel| log.resent_write.is_some() || model.election_block(log).is_some();
     for (index, log) in model.logs().filter(|(_, log)| has_lost_hosts || may_be_stuck(log)) {
         let Some(block) = partition(index, log, model).map(Blocking::permanent) else { continue };
@@ -104,7 +110,7 @@ fn stops_reader(block: &Blocking, host: HostId, model: &Model) -> bool {
 /// quorum with the clients that need it. One of the `known` blocks can be why a probe keeps killing a client.
 pub fn host_blocks(known: &[Blocking], model: &Model) -> Vec<Blocking> {
     let (config, mut all) = (model.config(), Vec::new());
-    if model.out_of_service().next().is_none() {
+    if !model.has_lost_hosts() {
         return all;
     }
     let of_host = |host: HostId| {
