@@ -97,14 +97,13 @@ impl ProducerStates {
     /// Validates a client's batch before it is appended: first for a duplicate (IDM-1), then the producer
     /// epoch, then the sequence number (IDM-2).
     ///
-    /// An unknown producer may start at any sequence number, because its state may have expired. If the log
-    /// proves that the producer never wrote to it (the log start offset is 0 and no producer has expired), it
-    /// must start at 0. Otherwise a batch that reaches a new leader ahead of an earlier one would be appended
-    /// first, and the earlier one could only be appended out of order or time out.
+    /// An unknown producer may start at any sequence number, because its state may have expired. A batch that
+    /// reaches a leader ahead of an earlier one is therefore appended first, and the earlier one can only
+    /// time out or be appended out of order (KAFKA-14312, KAFKA-15591, KAFKA-19880).
     ///
-    /// Differs from Kafka (affects results): a producer that is unknown to a partition must start at sequence
-    /// 0, unless records were deleted from it or a producer has expired. Kafka 4.4 accepts any first sequence
-    /// (KAFKA-14312, KAFKA-15591, KAFKA-19880).
+    /// Differs from Kafka (affects results): a transactional producer must start at sequence 0 in a
+    /// partition, unless records were deleted from it or a producer has expired. Kafka requires that always
+    /// with `transaction.version` 2, and otherwise only the lowest sequence that it has tried to verify.
     ///
     /// # Errors
     ///
@@ -113,7 +112,7 @@ impl ProducerStates {
         let Some(state) = self.by_id.get(&header.producer_id) else {
             let never_wrote = log_start == 0 && !self.has_expired_producers;
             return match header.base_sequence {
-                found if never_wrote && found != 0 => {
+                found if header.is_transactional() && never_wrote && found != 0 => {
                     Err(AppendError::OutOfOrderSequence { expected: 0, found })
                 }
                 _ => Ok(SequenceCheck::Next),
@@ -265,9 +264,12 @@ mod tests {
     }
 
     #[test]
-    fn idm_2_an_unknown_producer_starts_at_0_where_the_log_proves_that_it_never_wrote() {
+    fn idm_2_only_a_transactional_producer_must_start_at_0() {
         let mut states = after(&[(0, 3)]);
-        let stranger = BatchHeader { producer_id: 99, ..header(0, 4, 1, 0) };
+        let idempotent = BatchHeader { producer_id: 99, ..header(0, 4, 1, 0) };
+        assert_eq!(states.check(&idempotent, 0), Ok(SequenceCheck::Next), "KAFKA-14312");
+        let stranger = BatchHeader { attributes: 0x10, ..idempotent };
+        assert!(stranger.is_transactional());
         let overtaking = AppendError::OutOfOrderSequence { expected: 0, found: 4 };
         assert_eq!(states.check(&stranger, 0), Err(overtaking));
         assert_eq!(states.check(&BatchHeader { base_sequence: 0, ..stranger }, 0), Ok(SequenceCheck::Next));

@@ -103,9 +103,8 @@ fn reset_after(cause: &Cause) -> Cause {
     Cause::SequenceReset(ResetTrigger::After(Box::new(cause.clone())))
 }
 
-/// Taints the records in flight of a producer that is new to a partition, if records were deleted from
-/// it. Its leader then accepts any first sequence number of an unknown producer, so a later batch can overtake the
-/// first one (KAFKA-14312).
+/// Taints the records in flight of a producer whose first batch in the leader's log does not have sequence 0
+/// (KAFKA-14312). A transactional producer can do that only after records were deleted from the partition.
 fn on_first_batch_overtaken(
     log: usize,
     leader: HostId,
@@ -114,11 +113,13 @@ fn on_first_batch_overtaken(
     taints: &mut Taints,
 ) {
     let model = observed.model;
-    let start = model.log(log).replica(leader).map_or(0, |replica| replica.start);
-    let Some(deletion) = taints.at(&Subject::Log(log), start - 1).filter(|_| start > 0) else { return };
-    let (cause, partition) = (reset_after(&deletion.cause), &model.log(log).id.partition);
-    for &host in owners {
-        taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
+    let has_deletions = model.log(log).replica(leader).is_some_and(|replica| replica.start > 0);
+    let is_transactional = |host: HostId| {
+        model.config().producers.iter().any(|one| one.host == host && one.transactional_id.is_some())
+    };
+    for &host in owners.iter().filter(|host| has_deletions || !is_transactional(**host)) {
+        let cause = Cause::SequenceReset(ResetTrigger::FirstBatchOvertaken);
+        taint_in_flight(cause, (host, &model.log(log).id.partition), None, observed, taints);
     }
 }
 
@@ -195,13 +196,13 @@ impl Sequences {
             (observed.model, (batch.producer_id, batch.producer_epoch, batch.base_sequence));
         let recent = self.recent.entry((log, batch.producer_id)).or_default();
         let owners = self.owners.entry(batch.producer_id).or_default();
-        if recent.is_empty() && batch.base_sequence > 0 {
-            on_first_batch_overtaken(log, host, owners, observed, taints);
-        }
         let is_in_log = |one: &&Appended| {
             let epoch = model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(one.offset));
             one.offset < batch.base_offset && epoch == Some(one.epoch)
         };
+        if batch.base_sequence > 0 && !recent.iter().rev().any(|one| is_in_log(&one)) {
+            on_first_batch_overtaken(log, host, owners, observed, taints);
+        }
         let has_old = recent.iter().any(|one| model.may_have_expired(host, one.max_timestamp));
         if has_old
             && recent.iter().rev().find(is_in_log).is_none_or(|last| last.may_have_expired(log, host, model))
@@ -353,6 +354,8 @@ pub enum ResetTrigger {
     StaleLeader,
     /// More batches were in flight to two leaders than a broker remembers.
     TooManyInFlight,
+    /// A leader without a batch of the producer accepted a later one before the first (KAFKA-14312).
+    FirstBatchOvertaken,
     /// Compaction removed the producer's batches, so a broker no longer knew its sequence numbers.
     Compaction,
     /// Another cause removed or failed an earlier batch.
@@ -367,7 +370,7 @@ impl Behaviour for ResetTrigger {
         recorded_when: "An idempotent producer has to renumber batches, or a leader cannot recognise a \
                 retry: after a rejection by a stale leader, more than five batches in flight to two \
                 leaders, or an earlier batch that failed, was lost, deleted or compacted. Also when a \
-                producer's first batch is overtaken in a partition from which records were deleted.",
+                leader that has no batch of a producer accepts a sequence other than 0, a defect of Kafka 4.4.0.",
         scope: "The records that the producer had in flight to that partition.",
         closes: "Never.",
         explains: "Duplicates, reordering, conflicting offsets; wrong results of a stream application \
@@ -385,6 +388,7 @@ impl Behaviour for ResetTrigger {
                 "a stale leader rejected a sequence number, and the producer reset its sequences".to_owned()
             }
             ResetTrigger::TooManyInFlight => "more than five batches were in flight to an old and a new leader, and the producer reset its sequences".to_owned(),
+            ResetTrigger::FirstBatchOvertaken => "a leader accepted a later batch before the producer's first one (KAFKA-14312)".to_owned(),
             ResetTrigger::Compaction => "cleanup.policy=compact".to_owned(),
             ResetTrigger::External => "an idempotent producer sent failed records again under new sequence numbers".to_owned(),
             ResetTrigger::After(cause) => match &**cause {
