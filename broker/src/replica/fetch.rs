@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::config::BrokerConfig;
 use crate::defects::Defect;
-use crate::ids::{NodeId, TopicId};
+use crate::ids::NodeId;
 use crate::metadata::MetadataImage;
 use crate::replica::alter_partition::AlterPartitionManager;
 use crate::replica::leader_hint::leader_hint;
@@ -22,10 +22,10 @@ use crate::rpc::ReplyTo;
 use crate::wire::ErrorCode;
 use crate::wire::messages::fetch_request::FetchTopic;
 use crate::wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
-use crate::wire::messages::{FetchRequest, FetchResponse, TopicName};
+use crate::wire::messages::{FetchRequest, FetchResponse};
 
 /// From this version on topics are named by id (KIP-516).
-const TOPIC_ID_VERSION: i16 = 13;
+pub(super) const TOPIC_ID_VERSION: i16 = 13;
 /// From this version on a consumer may read from a follower (KIP-392).
 const READ_FROM_FOLLOWER_VERSION: i16 = 11;
 /// From this version on, a follower sends its id and broker epoch in `replica_state` (KIP-903).
@@ -42,8 +42,6 @@ pub(super) struct FetchJob {
     pub wants_session: bool,
     min_bytes: usize,
     max_bytes: usize,
-    /// The topic names, for request versions without topic ids.
-    names: Vec<(TopicId, TopicName)>,
     /// The `client.id` of a consumer, if there are quotas.
     pub quota_client_id: Option<String>,
     /// The remote reads that the fetch waits for.
@@ -56,8 +54,6 @@ impl FetchJob {
     /// Creates the processing state of a Fetch request, with no fetch session assigned yet. A consumer's
     /// fetch is capped at `fetch.max.bytes`.
     pub fn new(to: ReplyTo, reader: FetchSender, request: &FetchRequest, config: &BrokerConfig) -> Self {
-        let knows_ids = to.api_version >= TOPIC_ID_VERSION;
-        let by_name = request.topics.iter().filter(|_| !knows_ids);
         let max_bytes = match reader {
             FetchSender::Follower { .. } => request.max_bytes,
             FetchSender::Consumer { .. } => request.max_bytes.min(config.fetch_max_bytes),
@@ -65,10 +61,9 @@ impl FetchJob {
         FetchJob {
             to,
             session: NO_SESSION,
-            wants_session: knows_ids && request.session_epoch == INITIAL_EPOCH,
+            wants_session: request.session_epoch == INITIAL_EPOCH,
             min_bytes: usize::try_from(request.min_bytes).unwrap_or(0),
             max_bytes: usize::try_from(max_bytes).unwrap_or(0),
-            names: by_name.map(|topic| (topic.topic_id, topic.topic.clone())).collect(),
             quota_client_id: None,
             remote: RemoteReads::default(),
             remote_client_id: None,
@@ -118,7 +113,7 @@ impl ReadPass {
     }
 
     /// Builds the response. Also returns the number of unknown topics, which come first in it.
-    pub fn into_response(self, job: &FetchJob) -> (FetchResponse, usize) {
+    pub fn into_response(self, session: &FetchSession) -> (FetchResponse, usize) {
         let mut response = self.response;
         let unknown_topics = response.responses.len();
         for (key, data) in self.partitions {
@@ -126,9 +121,8 @@ impl ReadPass {
                 topic.partitions.push(data);
                 continue;
             }
-            let name = job.names.iter().find(|(id, _)| *id == key.0);
             let topic = FetchableTopicResponse::default()
-                .with_topic(name.map(|(_, name)| name.clone()).unwrap_or_default())
+                .with_topic(session.names.get(&key.0).cloned().unwrap_or_default())
                 .with_topic_id(key.0)
                 .with_partitions(vec![data]);
             response.responses.push(topic);
@@ -168,6 +162,9 @@ pub(super) fn resolve_topic_ids(
         .partition(|topic| image.topic_id(topic.topic.0.as_str()).is_some());
     request.topics = known;
     for topic in &mut request.topics {
+        topic.topic_id = image.topic_id(topic.topic.0.as_str()).unwrap_or_default();
+    }
+    for topic in &mut request.forgotten_topics_data {
         topic.topic_id = image.topic_id(topic.topic.0.as_str()).unwrap_or_default();
     }
     unknown_topics
@@ -229,7 +226,7 @@ pub(super) fn read_dirty_partitions(
             Err(error) => {
                 pass.is_urgent = true;
                 // A request that names topics by name cannot receive UNKNOWN_TOPIC_ID.
-                let is_unknown = error == ErrorCode::UnknownTopicId && !job.names.is_empty();
+                let is_unknown = error == ErrorCode::UnknownTopicId && !session.names.is_empty();
                 let error = if is_unknown { ErrorCode::UnknownTopicOrPartition } else { error };
                 let mut data = read_error_response(partitions, &key, error);
                 leader_hint(partitions, &key, scope.image).add_to_fetch_response(

@@ -256,8 +256,7 @@ impl ReplicaManager {
     /// something to report. Otherwise the request waits for data, a state change or its timeout. `client_id`
     /// selects the quota.
     ///
-    /// The only top-level errors are FETCH_SESSION_ID_NOT_FOUND and INVALID_FETCH_SESSION_EPOCH. All others
-    /// are per partition.
+    /// The only top-level errors are those of fetch sessions. All others are per partition.
     pub fn fetch(&mut self, to: ReplyTo, client_id: &str, request: FetchRequest, scope: &mut Scope<'_>) {
         let progress = FollowerProgress {
             proposals: &mut self.proposals,

@@ -11,7 +11,8 @@ use crate::io::ConnectionId;
 use crate::metadata::{MetadataImage, QuotaKey};
 use crate::quota::ClientQuotaManager;
 use crate::replica::fetch::{
-    FetchJob, FollowerProgress, ReadPass, read_dirty_partitions, reader_of, resolve_topic_ids,
+    FetchJob, FollowerProgress, ReadPass, TOPIC_ID_VERSION, read_dirty_partitions, reader_of,
+    resolve_topic_ids,
 };
 use crate::replica::partitions::Partitions;
 use crate::replica::purgatory::{OperationId, Purgatory};
@@ -71,7 +72,14 @@ impl FetchManager {
             );
         }
         let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-        let mut session = self.session_of(partitions, reader, request, scope)?;
+        let is_by_name = to.api_version < TOPIC_ID_VERSION;
+        let mut session = self.session_of(partitions, reader, request, is_by_name, scope)?;
+        // Differs from Kafka: before version 13, a fetch that names a missing or deleted topic has no session, so
+        // the client repeats full requests. Kafka keeps such a topic in the session.
+        if !unknown_topics.is_empty() || session.names.keys().any(|id| scope.image.topic(id).is_none()) {
+            job.wants_session = false;
+            self.sessions.uncache(&mut session);
+        }
         job.session = session.id;
         let mut pass = read_dirty_partitions(partitions, &job, &mut session, Some(progress), scope);
         pass.add_unknown_topics(unknown_topics);
@@ -246,7 +254,7 @@ impl FetchManager {
         pass: ReadPass,
         scope: &mut Scope<'_>,
     ) {
-        let (mut response, unknown_topics) = pass.into_response(&job);
+        let (mut response, unknown_topics) = pass.into_response(&session);
         let throttled = self.throttle(&job, &response, &partitions.rules().defects, scope);
         if throttled.is_zero() {
             for topic in &response.responses[unknown_topics..] {
@@ -290,17 +298,18 @@ impl FetchManager {
     }
 
     /// Takes the request's fetch session out of the cache, or creates one, and updates it from the request.
-    /// Fails with FETCH_SESSION_ID_NOT_FOUND or INVALID_FETCH_SESSION_EPOCH.
+    /// Fails with FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH or FETCH_SESSION_TOPIC_ID_ERROR.
     fn session_of(
         &mut self,
         partitions: &mut Partitions,
         reader: FetchSender,
         request: FetchRequest,
+        is_by_name: bool,
         scope: &mut Scope<'_>,
     ) -> Result<Box<FetchSession>, ErrorCode> {
         let (id, epoch) = (request.session_id, request.session_epoch);
         let mut session = if epoch > 0 {
-            let mut session = self.take_session(id, epoch)?;
+            let mut session = self.take_session(id, epoch, is_by_name)?;
             self.drop_waiting(partitions, &mut session, scope.out);
             if session.reader != reader || reader.is_outdated(scope.image) {
                 mark_all_dirty(partitions, &mut session);
@@ -323,6 +332,9 @@ impl FetchManager {
             }
         }
         for topic in request.topics {
+            if is_by_name {
+                session.names.insert(topic.topic_id, topic.topic);
+            }
             for requested in topic.partitions {
                 let key = (topic.topic_id, requested.partition);
                 mark_dirty(partitions, &mut session, &key);
@@ -337,10 +349,18 @@ impl FetchManager {
         Ok(session)
     }
 
-    fn take_session(&mut self, id: SessionId, epoch: i32) -> Result<Box<FetchSession>, ErrorCode> {
+    fn take_session(
+        &mut self,
+        id: SessionId,
+        epoch: i32,
+        is_by_name: bool,
+    ) -> Result<Box<FetchSession>, ErrorCode> {
         match self.sessions.get(id).filter(|session| session.is_cached) {
             None => Err(ErrorCode::FetchSessionIdNotFound),
             Some(session) if session.epoch != epoch => Err(ErrorCode::InvalidFetchSessionEpoch),
+            Some(session) if session.names.is_empty() == is_by_name => {
+                Err(ErrorCode::FetchSessionTopicIdError)
+            }
             Some(_) => self.sessions.take(id).ok_or(ErrorCode::FetchSessionIdNotFound),
         }
     }

@@ -3,11 +3,12 @@
 
 use super::{NO_SESSION, SessionId};
 use crate::collections::VecMap;
-use crate::ids::{LeaderEpoch, Offset};
+use crate::ids::{LeaderEpoch, Offset, TopicId};
 use crate::replica::PartitionKey;
 use crate::replica::purgatory::OperationId;
 use crate::replica::read::FetchSender;
 use crate::time::Instant;
+use crate::wire::messages::TopicName;
 use crate::wire::messages::fetch_request::FetchPartition;
 use crate::wire::messages::fetch_response::PartitionData;
 use crate::wire::{NO_ERROR, StrBytes};
@@ -47,6 +48,8 @@ pub struct FetchSession {
     pub reader: FetchSender,
     /// `client.rack` of a consumer; empty if it has none.
     pub rack: StrBytes,
+    /// The names of the topics, if the fetcher uses a request version without topic ids.
+    pub names: VecMap<TopicId, TopicName>,
     /// Whether the session is cached, and so outlives the current response.
     pub is_cached: bool,
     /// The epoch that the next incremental fetch must carry.
@@ -69,6 +72,7 @@ impl FetchSession {
             id,
             reader,
             rack: StrBytes::default(),
+            names: VecMap::new(),
             is_cached: false,
             epoch: 1,
             created_at: now,
