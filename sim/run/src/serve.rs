@@ -34,6 +34,8 @@ pub struct ExternalIo<'a> {
     pub objects: Option<Box<dyn Objects>>,
     /// The channel on which client connections, requests and disk completions arrive.
     pub arrivals: &'a Receiver<ExternalInput>,
+    /// Opens (`true`) or closes the port of the broker with this advertised address.
+    pub set_port_open: &'a dyn Fn(&Address, bool),
     /// The wall-clock time at the start, in milliseconds since 1970. Brokers use it for record timestamps.
     pub unix_ms: i64,
     /// The seed for the nodes' randomness, such as the ids they generate. It must differ on each start, since
@@ -72,7 +74,15 @@ pub fn serve(
     let mut recorder = Recorder::new(plan.clone(), false, KafkaChecker::boxed(plan), keep);
     *recorder.fingerprint = Fingerprint::counting();
     let (session, hosts) = (Box::new(Session::new(recorder)), plan.external_hosts.clone());
-    let mut live = Live::new(spec, session, hosts, &external.advertised, external.disks, external.arrivals);
+    let mut live = Live::new(
+        spec,
+        session,
+        hosts,
+        &external.advertised,
+        external.disks,
+        external.arrivals,
+        external.set_port_open,
+    );
     let readiness = |observer: &dyn Observer| {
         let director = &(observer as &dyn Any).downcast_ref::<Session>()?.recorder.nemesis;
         director.has_started().then(|| director.phases()[0].is_met)

@@ -36,7 +36,6 @@ use rand::rngs::OsRng;
 use reports::write::WriteError;
 use scenarios::Parsed;
 use scenarios::model::{Distribution, Micros};
-use tokio::runtime::Runtime;
 
 use crate::host::{ExternalInput, PersistentDisk};
 use crate::plan::{HostId, Plan};
@@ -115,7 +114,7 @@ pub struct Cluster {
     arrivals: Sender<ExternalInput>,
     inbox: Receiver<ExternalInput>,
     api: Option<Arc<Api>>,
-    sockets: Runtime,
+    sockets: sockets::Sockets,
     data: Option<DataDir>,
 }
 
@@ -153,7 +152,7 @@ impl Cluster {
         let listener = control::bind(&options)?;
         let address = listener.local_addr().map_err(failed)?;
         let api = Api::new(scenario, reporter, self.servers(), self.data.is_some(), self.arrivals.clone());
-        control::open(listener, options.token, self.api.insert(Arc::new(api)).clone(), &self.sockets)
+        control::open(listener, options.token, self.api.insert(Arc::new(api)).clone(), &self.sockets.runtime)
             .map_err(failed)?;
         Ok(address)
     }
@@ -194,6 +193,7 @@ impl Cluster {
             objects: self.data.as_ref().map(DataDir::objects),
             security: self.security.as_ref().map(|security| security.nodes.clone()),
             arrivals: &self.inbox,
+            set_port_open: &|address, is_open| self.sockets.set_open(address, is_open),
             unix_ms: unix_ms(),
             entropy: Seed(OsRng.next_u64()),
             has_trace: has_trace || self.api.is_some(),

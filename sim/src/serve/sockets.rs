@@ -5,9 +5,10 @@
 //! client that sends too fast or does not read its responses therefore holds at most two requests and one
 //! response, and does not delay other clients. An invalid frame closes only its own connection.
 
+use std::cell::RefCell;
 use std::future::Future;
 use std::io;
-use std::net::{IpAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
@@ -19,10 +20,11 @@ use broker::io::{Address, Peer};
 use broker::wire::{Request, decode_request};
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{self, UnboundedReceiver, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 
@@ -30,6 +32,9 @@ use crate::host::ExternalInput;
 
 /// The minimum size of a read buffer, in bytes.
 const MIN_READ_BYTES: usize = 65_536;
+
+/// The length of a listener's queue of connections, as in the standard library.
+const BACKLOG: u32 = 128;
 
 /// A broker's client listener.
 pub struct Endpoint {
@@ -58,23 +63,86 @@ struct Broker {
 /// The part of `queued.max.request.bytes` that a request holds.
 type Memory = Option<OwnedSemaphorePermit>;
 
-/// Starts accepting clients. They are served until the returned runtime is dropped.
+/// The ports of all brokers. Clients are served until it is dropped.
+pub struct Sockets {
+    /// The runtime on which connections are served.
+    pub runtime: Runtime,
+    ports: Vec<Port>,
+}
+
+/// A broker's port.
+struct Port {
+    broker: Arc<Broker>,
+    local: SocketAddr,
+    state: RefCell<PortState>,
+}
+
+enum PortState {
+    /// This task accepts connections.
+    Open(JoinHandle<()>),
+    /// Connections are refused. The socket is bound without listening, so that the port is not given to another.
+    Closed(io::Result<TcpSocket>),
+}
+
+impl Sockets {
+    /// Opens or closes the port of the broker with this advertised address, unless it is in that state.
+    pub fn set_open(&self, address: &Address, is_open: bool) {
+        let Some(port) = self.ports.iter().find(|port| port.broker.address == *address) else { return };
+        let mut state = port.state.borrow_mut();
+        if matches!(*state, PortState::Open(_)) == is_open {
+            return;
+        }
+        let _here = self.runtime.enter();
+        let unbound = PortState::Closed(Err(io::ErrorKind::NotConnected.into()));
+        *state = match std::mem::replace(&mut *state, unbound) {
+            PortState::Open(task) => {
+                task.abort();
+                // The listener is closed once its task has ended.
+                let _ = self.runtime.block_on(task);
+                PortState::Closed(bind(port.local))
+            }
+            PortState::Closed(socket) => {
+                let (socket, broker) = (socket.or_else(|_| bind(port.local)), port.broker.clone());
+                let listener = socket.and_then(|socket| socket.listen(BACKLOG));
+                PortState::Open(self.runtime.spawn(async move {
+                    match listener {
+                        Ok(listener) => accept(listener, broker).await,
+                        Err(error) => {
+                            tracing::error!(%error, port = broker.address.port, "failed to listen again")
+                        }
+                    }
+                }))
+            }
+        };
+    }
+}
+
+fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    Ok(socket)
+}
+
+/// Starts accepting clients.
 ///
 /// # Errors
 ///
 /// Fails if the operating system cannot provide a thread or socket.
-pub fn open(endpoints: Vec<Endpoint>, arrivals: &Sender<ExternalInput>) -> io::Result<Runtime> {
+pub fn open(endpoints: Vec<Endpoint>, arrivals: &Sender<ExternalInput>) -> io::Result<Sockets> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let _here = runtime.enter();
-    let clients = Arc::new(AtomicU64::new(0));
+    let (clients, mut ports) = (Arc::new(AtomicU64::new(0)), Vec::new());
     for Endpoint { listener, address, limits, tls } in endpoints {
         listener.set_nonblocking(true)?;
-        let listener = tokio::net::TcpListener::from_std(listener)?;
+        let (local, listener) = (listener.local_addr()?, tokio::net::TcpListener::from_std(listener)?);
         let memory = limits.queued_request_bytes_max.map(|bytes| Arc::new(Semaphore::new(bytes as usize)));
         let (clients, arrivals, tls) = (clients.clone(), arrivals.clone(), tls.map(TlsAcceptor::from));
-        runtime.spawn(accept(listener, Arc::new(Broker { address, limits, tls, memory, clients, arrivals })));
+        let broker = Arc::new(Broker { address, limits, tls, memory, clients, arrivals });
+        let state = RefCell::new(PortState::Open(runtime.spawn(accept(listener, broker.clone()))));
+        ports.push(Port { broker, local, state });
     }
-    Ok(runtime)
+    Ok(Sockets { runtime, ports })
 }
 
 /// Accepts connections. Those beyond `max.connections` wait in the backlog; those beyond
@@ -262,7 +330,7 @@ mod tests {
     struct TestServer {
         ports: Vec<u16>,
         inbox: Receiver<ExternalInput>,
-        _sockets: Runtime,
+        _sockets: Sockets,
     }
 
     impl TestServer {

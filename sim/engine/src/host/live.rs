@@ -64,6 +64,10 @@ pub struct Live<'a> {
     external: Vec<HostId>,
     /// The brokers whose disks persist.
     persistent: Vec<HostId>,
+    /// The advertised address of each broker.
+    advertised: BTreeMap<HostId, Address>,
+    /// Opens (`true`) or closes the port of the broker with this address.
+    set_port_open: &'a dyn Fn(&Address, bool),
     clients: VecMap<ConnectionId, ResponseCallback>,
     /// Connections that clients have opened but the simulated network has not yet. Closing one now would lose
     /// what was sent on it.
@@ -83,6 +87,7 @@ impl<'a> Live<'a> {
         advertised: &BTreeMap<HostId, Address>,
         disks: Vec<PersistentDisk>,
         arrivals: &'a Receiver<ExternalInput>,
+        set_port_open: &'a dyn Fn(&Address, bool),
     ) -> Live<'a> {
         install_hook();
         let mut core = Core::new(spec);
@@ -96,7 +101,18 @@ impl<'a> Live<'a> {
         }
         let sim = Sim { core, observer: Some(observer), outputs: Outputs::default() };
         let (clients, opening) = (VecMap::new(), VecSet::new());
-        Live { sim, external, persistent, clients, opening, arrivals, deferred: Some(Vec::new()) }
+        let advertised = advertised.clone();
+        Live {
+            sim,
+            external,
+            persistent,
+            advertised,
+            set_port_open,
+            clients,
+            opening,
+            arrivals,
+            deferred: Some(Vec::new()),
+        }
     }
 
     /// Runs the world without external clients until `readiness` returns a value, and returns that; `None` if
@@ -154,6 +170,7 @@ impl<'a> Live<'a> {
             self.forward_to_clients();
             // The observer may wait for the clock, or for the effect of a call.
             observe(&mut self.sim, |observer, control| observer.after_step(control));
+            self.update_ports();
             let core = &mut self.sim.core;
             // Real-time mode has no madsim tasks, so drop pending start and stop requests.
             core.lifecycle.clear();
@@ -169,6 +186,16 @@ impl<'a> Live<'a> {
             }
         }
         flush_events(&mut self.sim);
+    }
+
+    /// Closes the ports of the brokers whose process is down, so that they refuse connections, and opens the others.
+    /// A machine without power refuses nothing. While the cluster starts, all ports are open.
+    fn update_ports(&self) {
+        for (host, address) in &self.advertised {
+            let slot = &self.sim.core.hosts[host.0 as usize];
+            let refuses = slot.state == HostState::Down && slot.is_powered && self.deferred.is_none();
+            (self.set_port_open)(address, !refuses);
+        }
     }
 
     /// Shuts the brokers down cleanly, so that their next start needs no recovery. Controllers need no

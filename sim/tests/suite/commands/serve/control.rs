@@ -53,8 +53,11 @@ fn a_fault_is_injected_and_healed_and_a_reset_keeps_the_ports() {
     served.ctl(&["wait", "leader(orders/0) == 1 && state(broker(0)) == down"]);
     let state = served.state();
     assert_eq!(state["partitions"]["orders/0"]["isr"], serde_json::json!([1, 2]), "{state}");
+    let connect = || TcpStream::connect(("127.0.0.1", served.ports[0])).err().map(|error| error.kind());
+    assert_eq!(connect(), Some(std::io::ErrorKind::ConnectionRefused));
     served.ctl(&["heal", "fault-1"]);
     served.ctl(&["wait", "all_isr_full"]);
+    assert_eq!(connect(), None);
     assert!(served.verdict().starts_with("PASS no records lost"), "{}", served.verdict());
     assert!(served.ctl(&["page"]).contains("controlled shutdown of broker-0"));
 
