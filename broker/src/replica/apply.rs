@@ -32,10 +32,10 @@ impl Reconciler<'_> {
                 self.drop_partition(&key, scope.disk, scope.out);
             }
         }
-        let reconfigured = self.reconfigure(scope.image, delta);
         for key in &delta.changed_partitions {
             self.reconcile(*key, scope);
         }
+        let reconfigured = self.reconfigure(scope.image, delta);
         // A lower `min.insync.replicas` may advance the high watermark without any fetch.
         for key in &reconfigured {
             self.partitions.advance_high_watermark(key, scope);
@@ -124,8 +124,8 @@ impl Reconciler<'_> {
 
     /// Applies config changes to the partitions, and returns those whose settings may have changed.
     ///
-    /// Differs from Kafka (affects results): Kafka applies partition changes before config changes. A leader
-    /// that learns in one delta of a higher `min.insync.replicas` and of an ISR too small for it then commits
+    /// They apply after the partition changes of their delta (`BrokerMetadataPublisher`). A leader that
+    /// learns at once of a higher `min.insync.replicas` and of an ISR too small for it therefore commits
     /// records under the old value, which an eligible leader replica does not have (KIP-966).
     fn reconfigure(&mut self, image: &MetadataImage, delta: &MetadataDelta) -> Vec<PartitionKey> {
         let topics: Vec<&TopicImage> = if delta.changed_cluster && self.partitions.configure_broker(image) {
