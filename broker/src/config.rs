@@ -291,6 +291,8 @@ settings! {
         high_watermark_checkpoint_interval: Duration = ms("replica.high.watermark.checkpoint.interval.ms", "5000", "ms", LONG_POSITIVE),
         /// How often recovery points are written to disk.
         flush_offset_checkpoint_interval: Duration = ms("log.flush.offset.checkpoint.interval.ms", "60000", "ms", INT),
+        /// How often log start offsets are written to disk. A crash before that undoes a DeleteRecords.
+        start_offset_checkpoint_interval: Duration = ms("log.flush.start.offset.checkpoint.interval.ms", "60000", "ms", INT),
         /// Size at which a segment is rolled.
         segment_bytes: i32 = int("log.segment.bytes", "1073741824", "bytes", ConfigKind::Int { min: 14, max: i32::MAX }),
         /// How old records are removed: delete (by age and size), compact (by key), or both.

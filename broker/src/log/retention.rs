@@ -40,18 +40,22 @@ impl PartitionLog {
         let ignores_replication = self.settings.defects.has(Defect::DeleteBeyondHighWatermark);
         let bound = if ignores_replication { self.log_end_offset() } else { self.high_watermark };
         let to = self.retention_ms_breach_end(now, self.retention_size_breach_end(bound), bound);
-        if to <= self.log_start_offset() {
-            return Ok(());
+        if to > self.log_start_offset() {
+            self.emit_expired(to, now, out);
+            if to > self.active().base_offset {
+                self.roll(disk)?;
+            }
+            if ignores_replication {
+                self.move_log_start(to, disk, out)?;
+            } else {
+                self.advance_log_start(to, disk, out)?;
+            }
         }
-        self.emit_expired(to, now, out);
-        if to > self.active().base_offset {
-            self.roll(disk)?;
+        // The segments below the log start offset are deleted, whatever has advanced it.
+        if self.segment_containing(self.log_start) > 0 {
+            self.checkpoint_log_start(disk)?;
         }
-        if ignores_replication {
-            self.move_log_start(to, disk, out)
-        } else {
-            self.advance_log_start(to, disk, out)
-        }
+        Ok(())
     }
 
     /// Returns the non-empty segments that end above the log start offset and at or below `bound`, oldest

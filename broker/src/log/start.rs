@@ -1,14 +1,21 @@
 //! Advances and persists the log start offset (RET-1, RET-2, KIP-107, KIP-630).
 //!
-//! There are three steps, each of which a power failure may safely undo. The offset advances in memory and is
-//! written to the file `log-start-offset`. Once that file is durable, the segments entirely below the offset
-//! are deleted. Recovery treats the segment named in the file as the first one, whether or not earlier ones
-//! still exist. The file is ignored if a later truncation or reset has replaced that segment.
+//! There are three steps. The offset advances in memory, which a crash undoes, so records that DeleteRecords
+//! has deleted can come back. A checkpoint writes it to the file `log-start-offset`. Once that file is
+//! durable, the segments entirely below the offset are deleted. Recovery treats the segment named in the file
+//! as the first one, whether or not earlier ones still exist. The file is ignored if a later truncation or
+//! reset has replaced that segment.
 //!
 //! In a tiered log the offset is the local log start offset, and the same file has the [`RemotePrefix`].
 //!
-//! Differs from Kafka (affects results): the log start offset is written on every advance, instead of once a
-//! minute. A crash therefore does not revert a log start offset that consumers have seen.
+//! Differs from Kafka: each log has its own file for the log start offset, instead of one checkpoint for all
+//! logs.
+//!
+//! Differs from Kafka (affects results): the log start offset of a tiered log is written on every advance, so
+//! a crash does not revert it.
+//!
+//! Differs from Kafka (affects results): the segments below a log start offset are deleted at its checkpoint,
+//! if that comes before the next retention check.
 
 use super::error::LogError;
 use super::partition_log::PartitionLog;
@@ -97,6 +104,8 @@ pub(super) struct StartState {
     recorded: Option<LogStartCheckpoint>,
     /// Whether the new log start offset is durable, so that the segments below it can be deleted.
     may_remove: bool,
+    /// Whether the log start offset has advanced since the file was written.
+    is_stale: bool,
 }
 
 impl StartState {
@@ -147,13 +156,36 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<(), LogError> {
         let from = self.log_start_offset();
-        let remote = self.remote.clone().map(|remote| RemotePrefix { log_start: to, ..*remote });
-        self.set_local_start(to.max(self.log_start), remote, disk)?;
+        if self.id.is_metadata() || self.settings.tiering.is_some() || self.remote.is_some() {
+            let remote = self.remote.clone().map(|remote| RemotePrefix { log_start: to, ..*remote });
+            self.set_local_start(to.max(self.log_start), remote, disk)?;
+        } else {
+            self.abort_cleaning(disk)?;
+            (self.log_start, self.start.is_stale) = (to, true);
+            self.transactions.truncate_from_start(to);
+        }
         if self.epochs.truncate_from_start(to) {
             let epochs = self.epochs.clone();
             self.write_epochs(&epochs, disk)?;
         }
         out.emit(Observation::LogStartAdvanced { log: self.id.clone(), from, to });
+        Ok(())
+    }
+
+    /// Returns whether a crash would revert the log start offset.
+    pub fn needs_start_checkpoint(&self) -> bool {
+        self.start.is_stale
+    }
+
+    /// Writes the log start offset if it has advanced (`LogManager.checkpointLogStartOffsets`).
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
+    pub fn checkpoint_log_start(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
+        if self.start.is_stale {
+            self.set_local_start(self.log_start, None, disk)?;
+        }
         Ok(())
     }
 
@@ -170,7 +202,8 @@ impl PartitionLog {
         let mut content = recorded.text().into_bytes();
         content.extend(remote.iter().flat_map(|remote| [SEPARATOR].into_iter().chain(remote.encode())));
         let token = disk.replace(&start_path(&self.dir), content.into())?;
-        self.start = StartState { writing: Some(token), recorded: Some(recorded), may_remove: false };
+        self.start =
+            StartState { writing: Some(token), recorded: Some(recorded), may_remove: false, is_stale: false };
         (self.log_start, self.remote) = (to, remote.map(Box::new));
         self.transactions.truncate_from_start(to);
         Ok(())
@@ -241,6 +274,18 @@ mod tests {
 
     fn advance(log: &mut Fixture, to: Offset) {
         log.log.advance_log_start(to, &mut log.disk, &mut log.out).unwrap();
+        log.log.checkpoint_log_start(&mut log.disk).unwrap();
+    }
+
+    #[test]
+    fn a_crash_before_the_checkpoint_reverts_the_start() {
+        let mut log = log();
+        advance(&mut log, 1);
+        log.log.advance_log_start(3, &mut log.disk, &mut log.out).unwrap();
+        finish_syncs(&mut log);
+        assert_eq!(log.log.log_start_offset(), 3);
+        log.reopen(RecoveryHints::default()).unwrap();
+        assert_eq!((log.log.log_start_offset(), log.log.log_end_offset()), (1, 6));
     }
 
     fn finish_syncs(log: &mut Fixture) {
@@ -340,7 +385,7 @@ mod tests {
         log.flush();
         log.append_epochs(&[0, 0]);
         log.log.set_high_watermark(5, None, &mut log.out);
-        log.log.advance_log_start(5, &mut log.disk, &mut log.out).unwrap();
+        advance(&mut log, 5);
         let start = log.disk.pending_syncs();
         start.iter().for_each(|token| _ = log.disk.complete(*token));
         log.disk.power_loss(UnsyncedData::Dropped);

@@ -36,6 +36,15 @@ fn sum(partitions: &Partitions, offset: impl Fn(&PartitionLog) -> Offset) -> Off
     partitions.logs().map(|(_, log)| offset(log)).fold(0, Offset::wrapping_add)
 }
 
+/// Writes the log start offsets that have advanced.
+pub(super) fn write_log_starts(partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
+    for (_, log) in partitions.logs_mut() {
+        if let Err(error) = log.checkpoint_log_start(disk) {
+            out.fail_log_dir(log.log_dir(), format!("failed to write the log start offset of {}", log.id()), error);
+        }
+    }
+}
+
 impl Default for FlushManager {
     fn default() -> Self {
         FlushManager {

@@ -17,7 +17,7 @@ use crate::replica::cleaner::LogCleaner;
 use crate::replica::delayed_produce::DelayedProduces;
 use crate::replica::delete_records::{DelayedDeletes, delete_below};
 use crate::replica::fetch::FollowerProgress;
-use crate::replica::flushing::FlushManager;
+use crate::replica::flushing::{FlushManager, write_log_starts};
 use crate::replica::follower::ReplicaFetcherManager;
 use crate::replica::internal::{CoordinatorUpdate, InternalTopics};
 use crate::replica::leader_hint::leader_hint;
@@ -59,6 +59,8 @@ enum Timer {
     HighWatermarkCheckpoint,
     /// Flush all logs, then write the recovery point checkpoint.
     RecoveryPointCheckpoint,
+    /// Write the log start offsets.
+    LogStartCheckpoint,
     /// Apply retention.
     Retention,
     /// The broker has received its epoch: check whether the metadata is recent enough to apply.
@@ -115,6 +117,7 @@ impl ReplicaManager {
         timers
             .schedule(Timer::HighWatermarkCheckpoint, now + config.broker.high_watermark_checkpoint_interval);
         timers.schedule(Timer::RecoveryPointCheckpoint, now + config.broker.flush_offset_checkpoint_interval);
+        timers.schedule(Timer::LogStartCheckpoint, now + config.broker.initial_task_delay);
         // Differs from Kafka (affects results): the first retention check comes after at most
         // `log.retention.check.interval.ms`, even if `log.initial.task.delay.ms` is longer.
         timers.schedule(
@@ -509,6 +512,9 @@ impl ReplicaManager {
                 idle.task(at, checkpoint, || flushing.has_written_high_watermarks(partitions))
             }
             Timer::RecoveryPointCheckpoint => idle.task(at, flush, || flushing.has_flushed_all(partitions)),
+            Timer::LogStartCheckpoint => idle.task(at, config.start_offset_checkpoint_interval, || {
+                partitions.logs().all(|(_, log)| !log.needs_start_checkpoint())
+            }),
             Timer::Fetcher(_) | Timer::AlterPartition | Timer::Retention | Timer::CatchUp => {}
         });
         self.reads.idle_timers(partitions, idle);
@@ -536,11 +542,11 @@ impl ReplicaManager {
                 }
                 Timer::RecoveryPointCheckpoint => {
                     self.flushing.flush_all(&mut self.partitions, scope.disk, scope.out);
-                    let interval = self.partitions.config().flush_offset_checkpoint_interval;
-                    // With a period of zero the task runs only once (`KafkaScheduler.schedule`).
-                    if !interval.is_zero() {
-                        self.timers.schedule(timer, scope.now + interval);
-                    }
+                    self.repeat(timer, self.partitions.config().flush_offset_checkpoint_interval, scope.now);
+                }
+                Timer::LogStartCheckpoint => {
+                    write_log_starts(&mut self.partitions, scope.disk, scope.out);
+                    self.repeat(timer, self.partitions.config().start_offset_checkpoint_interval, scope.now);
                 }
                 Timer::Retention => {
                     let logs = self.partitions.logs().filter(|(_, log)| !self.partitions.is_cleanable(log));
@@ -569,6 +575,13 @@ impl ReplicaManager {
         self.produces.expire(scope.now, scope.out);
         self.reads.expire(&mut self.partitions, scope);
         self.process_events(scope);
+    }
+
+    /// Schedules the next run of a periodic task. With a period of zero it runs only once (`KafkaScheduler.schedule`).
+    fn repeat(&mut self, timer: Timer, period: Duration, now: Instant) {
+        if !period.is_zero() {
+            self.timers.schedule(timer, now + period);
+        }
     }
 
     /// Handles the response to a Fetch, AlterPartition or AssignReplicasToDirs request that this broker sent.
@@ -635,6 +648,7 @@ impl ReplicaManager {
             self.moves.cancel_where(&mut self.partitions, |_| true, disk, out);
             self.cleaner.stop(&mut self.partitions, disk, out);
             self.fetchers.stop(&self.partitions, out);
+            write_log_starts(&mut self.partitions, disk, out);
             self.flushing.flush_all(&mut self.partitions, disk, out);
         }
     }

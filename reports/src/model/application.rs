@@ -185,10 +185,12 @@ pub enum NoticeKind {
     RegistrationBlocked,
     /// The replicas of a partition differ for good, because a leader in ZooKeeper mode wrote offsets twice in one epoch.
     ReplicasDiverged,
+    /// Records that DeleteRecords had deleted became readable again, because a crash reverted the log start offset.
+    DeletionUndone,
 }
 
 impl NoticeKind {
-    /// Returns whether applications miss records, so that a run that passes begins with `WARNING`.
+    /// Returns whether applications miss records or can read deleted ones, so that a run that passes begins with `WARNING`.
     pub fn is_harmful(self) -> bool {
         matches!(
             self,
@@ -197,6 +199,7 @@ impl NoticeKind {
                 | NoticeKind::CommitsTooLate
                 | NoticeKind::MetadataLost
                 | NoticeKind::ReplicasDiverged
+                | NoticeKind::DeletionUndone
                 | NoticeKind::OfflineInternalPartitions
         )
     }

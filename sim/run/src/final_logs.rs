@@ -1,6 +1,8 @@
 //! Reads the logs at the end of a run. They are the final evidence of which records were written, how often
 //! and in which order.
 
+use std::ops::Range;
+
 use broker::collections::VecMap;
 use broker::defects::{DefectSet, TieringDefect};
 use broker::ids::{LogId, Offset};
@@ -22,8 +24,8 @@ use crate::simulate::FinalData;
 /// The size of one read, in bytes.
 const READ_BYTES: usize = 256 * 1024;
 
-/// Reads the committed records of each partition leader's log, as the next boot would recover it. Internal
-/// topics are skipped. An unreadable log counts as empty.
+/// Reads the committed records of each partition leader's log, as the next boot would recover it, from the
+/// log start offset that the leader has in memory. Internal topics are skipped. An unreadable log counts as empty.
 pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -> FinalData {
     let mut digests = VecMap::<_, Vec<_>>::new();
     let (mut held, mut contents) = (Vec::new(), StreamContents::new());
@@ -58,8 +60,9 @@ pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -
                     }
                 };
                 let remote = view.remote_segments.get(&log);
+                let start = view.leader_replica(&partition).map_or(0, |replica| replica.log_start);
                 let mut records =
-                    records(location, log, committed, remote, &mut *disk, keep).unwrap_or_default();
+                    records(location, log, start..committed, remote, &mut *disk, keep).unwrap_or_default();
                 if !plan.external_hosts.is_empty() {
                     // The records of external clients do not begin with an id.
                     records = records.iter().filter(|record| is_simulated(plan, record.value)).collect();
@@ -95,7 +98,7 @@ fn is_simulated(plan: &Plan, value: Value) -> bool {
 fn records(
     location: LogLocation,
     id: LogId,
-    committed: Offset,
+    offsets: Range<Offset>,
     remote: Option<&RemoteSegments>,
     disk: &mut dyn Disk,
     mut keep: impl FnMut(&Batch),
@@ -104,7 +107,7 @@ fn records(
     let defects = DefectSet::none().correcting([TieringDefect::DivergentRead]);
     let settings = LogSettings { defects, ..LogSettings::default() };
     let log = PartitionLog::open_at(location, id, settings, hints, Instant::ZERO, disk, out)?;
-    let (mut held, mut next) = (FinalLog::default(), log.log_start_offset());
+    let (mut held, mut next) = (FinalLog::default(), log.log_start_offset().max(offsets.start));
     loop {
         let from = next;
         let records = match remote.filter(|_| log.is_remote(from)) {
@@ -116,7 +119,7 @@ fn records(
                     .map(|read| read.records)
                     .unwrap_or_default()
             }
-            None => log.read(from, committed, READ_BYTES, true, disk)?,
+            None => log.read(from, offsets.end, READ_BYTES, true, disk)?,
         };
         for batch in batches(records).map_while(Result::ok) {
             next = batch.header.next_offset();

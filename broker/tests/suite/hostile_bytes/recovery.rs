@@ -93,6 +93,7 @@ impl Workload {
         if let Some(percent) = self.start {
             let to = at(&log, percent);
             log.advance_log_start(to, &mut disk, &mut out).expect("below the high watermark");
+            log.checkpoint_log_start(&mut disk).expect("a disk that works");
         }
         disk
     }

@@ -22,6 +22,7 @@ use streams::topology::Topic;
 use super::compacted_records::CompactedRecords;
 use super::deleted_records::DeletedRecords;
 use super::retention;
+use super::undone_deletions::UndoneDeletions;
 
 /// The collector of a run's notices.
 #[derive(Debug, Clone, Default)]
@@ -30,6 +31,7 @@ pub struct NoticeMeter {
     /// Whether a node has run out of disk space.
     is_disk_full: bool,
     deleted_records: DeletedRecords,
+    undone_deletions: UndoneDeletions,
     compacted: CompactedRecords,
     /// The start of each stream instance that has had no active task since.
     idle_since: VecMap<HostId, Instant>,
@@ -45,6 +47,7 @@ impl NoticeMeter {
     /// Processes one event.
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
         self.deleted_records.observe(event, model);
+        self.undone_deletions.observe(event, model);
         self.compacted.observe(event, model);
         match (&event.data, event.host) {
             (EventData::World(WorldEvent::Started { .. }), Some(host)) => self.on_start(host, model),
@@ -101,6 +104,7 @@ impl NoticeMeter {
     pub fn finish(mut self, measured: &mut Measurements, times: &CommitTimes, end: &EndOfRun, model: &Model) {
         let config = model.config();
         self.found.extend(self.deleted_records.finish(times, model));
+        self.found.extend(self.undone_deletions.finish());
         self.found.extend(self.compacted.finish());
         for (name, spec) in &config.streams {
             self.found.extend(misaligned_join(name, spec, model));

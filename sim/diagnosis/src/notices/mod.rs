@@ -5,6 +5,7 @@
 //! | `applications.rs` | effects on producers, groups and stream applications |
 //! | `compacted_records.rs` | records that were compacted before a group read them |
 //! | `deleted_records.rs` | readers that need records which are deleted |
+//! | `undone_deletions.rs` | deleted records that come back after a crash |
 //! | `retention.rs` | retention and compaction that do not take effect |
 //! | `brokers.rs` | offline log directories, late registrations and a lost quorum |
 //! | `migration.rs` | a failed migration driver, and elections that a rollback blocks |
@@ -17,3 +18,4 @@ mod deleted_records;
 pub mod metadata_loss;
 pub mod migration;
 mod retention;
+mod undone_deletions;

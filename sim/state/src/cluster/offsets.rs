@@ -6,6 +6,8 @@ use broker::trace::Observation;
 /// One replica's log.
 #[derive(Debug, Clone, Copy, Default, Hash)]
 pub struct ReplicaOffsets {
+    /// The log start offset, which may not be on the disk yet.
+    pub log_start: Offset,
     /// The high watermark.
     pub high_watermark: Offset,
     /// The log end offset.
@@ -24,8 +26,9 @@ impl ReplicaOffsets {
     /// Applies an event of this replica.
     pub fn observe(&mut self, observation: &Observation) {
         match *observation {
-            Observation::LogOpened { log_end, high_watermark, .. } => {
+            Observation::LogOpened { log_start, log_end, high_watermark, .. } => {
                 *self = ReplicaOffsets {
+                    log_start,
                     high_watermark,
                     log_end,
                     first_unstable_offset: None,
@@ -39,8 +42,10 @@ impl ReplicaOffsets {
             Observation::BecameLeader { leader_epoch, .. } => self.leads = Some(leader_epoch),
             Observation::Appended { batch, .. } => self.log_end = batch.last_offset + 1,
             Observation::Truncated { to, .. } => {
+                self.log_start = self.log_start.min(to);
                 (self.log_end, self.high_watermark) = (to, self.high_watermark.min(to))
             }
+            Observation::LogStartAdvanced { to, .. } => self.log_start = to,
             Observation::HighWatermark { to, log_end, .. } => {
                 (self.high_watermark, self.log_end, self.committed) = (to, log_end, self.committed.max(to))
             }

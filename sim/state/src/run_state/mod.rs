@@ -411,7 +411,7 @@ impl ClusterState {
                     return Change::OFFSETS.union(self.commit_voters(host, *to));
                 }
             }
-            Observation::Flushed { log, .. } => {
+            Observation::Flushed { log, .. } | Observation::LogStartAdvanced { log, .. } => {
                 self.replica(host, log).observe(observation);
                 return Change::NONE;
             }
