@@ -306,6 +306,10 @@ impl PartitionLog {
             let continued_bytes = if is_due { 0 } else { self.active().continued_bytes + self.active().size };
             self.roll(disk)?;
             self.active_mut().continued_bytes = continued_bytes;
+            // A full segment is flushed in the background (`UnifiedLog.roll`). Raft flushes the metadata log.
+            if is_due && !self.id.is_metadata() {
+                self.flush(disk);
+            }
         }
         let active = self.active_mut();
         active.modified_at = now;

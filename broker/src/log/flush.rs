@@ -323,6 +323,7 @@ mod tests {
         let mut log = Fixture::new(LogSettings { segment_bytes, ..Default::default() });
         log.append_epochs(&[0]);
         log.flush();
+        log.log.roll(&mut log.disk).unwrap();
         log.append_epochs(&[0]);
         log.log.flush(&mut log.disk);
         let syncs = log.disk.pending_syncs();
@@ -330,6 +331,17 @@ mod tests {
         assert!(log.log.on_synced(syncs[0], &Ok(()), &mut log.out));
         assert_eq!(log.log.recovery_point(), 1);
         assert!(log.log.on_synced(syncs[1], &Ok(()), &mut log.out));
+        assert_eq!(log.log.recovery_point(), 2);
+    }
+
+    #[test]
+    fn a_segment_is_flushed_when_it_rolls() {
+        let segment_bytes = 2 * batch(1, 1).len() as i32;
+        let mut log = Fixture::new(LogSettings { segment_bytes, ..Default::default() });
+        log.append_epochs(&[0, 0, 0, 0]);
+        for token in log.disk.complete_all() {
+            log.log.on_synced(token, &Ok(()), &mut log.out);
+        }
         assert_eq!(log.log.recovery_point(), 2);
     }
 

@@ -26,6 +26,8 @@ pub(super) struct FlushManager {
     is_marker_written: bool,
     /// The [`sum`] of the high watermarks at their last checkpoint.
     checkpointed_sum: Offset,
+    /// The [`sum`] of the recovery points at their last checkpoint.
+    recovery_point_sum: Offset,
     /// The [`sum`] of the log end offsets at the last flush of all logs.
     flushed_sum: Offset,
 }
@@ -40,7 +42,11 @@ fn sum(partitions: &Partitions, offset: impl Fn(&PartitionLog) -> Offset) -> Off
 pub(super) fn write_log_starts(partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
     for (_, log) in partitions.logs_mut() {
         if let Err(error) = log.checkpoint_log_start(disk) {
-            out.fail_log_dir(log.log_dir(), format!("failed to write the log start offset of {}", log.id()), error);
+            out.fail_log_dir(
+                log.log_dir(),
+                format!("failed to write the log start offset of {}", log.id()),
+                error,
+            );
         }
     }
 }
@@ -56,6 +62,7 @@ impl Default for FlushManager {
             owners: VecMap::new(),
             is_marker_written: false,
             checkpointed_sum: -1,
+            recovery_point_sum: -1,
             flushed_sum: -1,
         }
     }
@@ -127,10 +134,6 @@ impl FlushManager {
     }
 
     /// Flushes every log. The recovery point checkpoint is written when all flushes have completed.
-    ///
-    /// Differs from Kafka (affects results): all logs are flushed every
-    /// `log.flush.offset.checkpoint.interval.ms`. Kafka only writes the checkpoint then, and leaves the logs
-    /// to the operating system's writeback.
     pub fn flush_all(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.ends.clear();
         self.flushed_sum = sum(partitions, PartitionLog::log_end_offset);
@@ -153,7 +156,7 @@ impl FlushManager {
     }
 
     fn on_all_flushed(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
-        self.files.write(&mut self.recovery_points, |log| Some(log.recovery_point()), partitions, disk, out);
+        self.write_recovery_points(partitions, disk, out);
         if partitions.is_stopping() && !self.is_marker_written {
             self.is_marker_written = true;
             self.write_high_watermarks(partitions, disk, out);
@@ -165,6 +168,17 @@ impl FlushManager {
                 );
             }
         }
+    }
+
+    /// Writes the recovery point checkpoint if any recovery point has changed.
+    pub fn write_recovery_points(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
+        self.recovery_point_sum = sum(partitions, PartitionLog::recovery_point);
+        self.files.write(&mut self.recovery_points, |log| Some(log.recovery_point()), partitions, disk, out);
+    }
+
+    /// Returns whether no recovery point has advanced since the last checkpoint.
+    pub fn has_written_recovery_points(&self, partitions: &Partitions) -> bool {
+        self.recovery_point_sum == sum(partitions, PartitionLog::recovery_point)
     }
 
     /// Writes the high watermark checkpoint if any high watermark has changed.

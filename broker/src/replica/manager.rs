@@ -46,6 +46,12 @@ use crate::wire::messages::{
 /// Maximum bytes that a coordinator reads at once: the default of `offsets.load.buffer.size`.
 const LOAD_BYTES: usize = 5 << 20;
 
+/// The time between two writebacks of the page cache, which Kafka leaves to the operating system.
+///
+/// Differs from Kafka (affects results): the operating system's writeback is a flush of all logs once a
+/// minute. Linux writes data back after about 30 s, so a power loss can lose more here.
+const WRITEBACK_INTERVAL: Duration = Duration::from_secs(60);
+
 /// The replica manager's timers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
@@ -57,8 +63,10 @@ enum Timer {
     IsrShrink,
     /// Write the high watermark checkpoint.
     HighWatermarkCheckpoint,
-    /// Flush all logs, then write the recovery point checkpoint.
+    /// Write the recovery point checkpoint.
     RecoveryPointCheckpoint,
+    /// Flush all logs, in place of the operating system.
+    Writeback,
     /// Write the log start offsets.
     LogStartCheckpoint,
     /// Apply retention.
@@ -117,6 +125,7 @@ impl ReplicaManager {
         timers
             .schedule(Timer::HighWatermarkCheckpoint, now + config.broker.high_watermark_checkpoint_interval);
         timers.schedule(Timer::RecoveryPointCheckpoint, now + config.broker.flush_offset_checkpoint_interval);
+        timers.schedule(Timer::Writeback, now + WRITEBACK_INTERVAL);
         timers.schedule(Timer::LogStartCheckpoint, now + config.broker.initial_task_delay);
         // Differs from Kafka (affects results): the first retention check comes after at most
         // `log.retention.check.interval.ms`, even if `log.initial.task.delay.ms` is longer.
@@ -511,7 +520,10 @@ impl ReplicaManager {
             Timer::HighWatermarkCheckpoint => {
                 idle.task(at, checkpoint, || flushing.has_written_high_watermarks(partitions))
             }
-            Timer::RecoveryPointCheckpoint => idle.task(at, flush, || flushing.has_flushed_all(partitions)),
+            Timer::RecoveryPointCheckpoint => {
+                idle.task(at, flush, || flushing.has_written_recovery_points(partitions))
+            }
+            Timer::Writeback => idle.task(at, WRITEBACK_INTERVAL, || flushing.has_flushed_all(partitions)),
             Timer::LogStartCheckpoint => idle.task(at, config.start_offset_checkpoint_interval, || {
                 partitions.logs().all(|(_, log)| !log.needs_start_checkpoint())
             }),
@@ -540,8 +552,12 @@ impl ReplicaManager {
                         scope.now + self.partitions.config().high_watermark_checkpoint_interval,
                     );
                 }
-                Timer::RecoveryPointCheckpoint => {
+                Timer::Writeback => {
                     self.flushing.flush_all(&mut self.partitions, scope.disk, scope.out);
+                    self.repeat(timer, WRITEBACK_INTERVAL, scope.now);
+                }
+                Timer::RecoveryPointCheckpoint => {
+                    self.flushing.write_recovery_points(&self.partitions, scope.disk, scope.out);
                     self.repeat(timer, self.partitions.config().flush_offset_checkpoint_interval, scope.now);
                 }
                 Timer::LogStartCheckpoint => {
