@@ -25,12 +25,33 @@ const SLACK: Duration = Duration::from_secs(10);
 pub struct Sessions {
     /// The partitions of each running member.
     assignments: VecMap<HostId, Vec<TopicPartition>>,
-    /// When the members of each group have stopped without leaving it.
-    crashes: VecMap<Arc<str>, Vec<Instant>>,
+    /// The members of each group that have stopped without leaving it.
+    crashes: VecMap<Arc<str>, Vec<Crash>>,
+    /// When each running member has started, and when its first heartbeat has been answered.
+    joins: VecMap<HostId, (Instant, Option<Instant>)>,
     /// When a member of each group last started.
     started_at: VecMap<Arc<str>, Instant>,
     /// By group and log, since when no running member has had the partition, or a subscriber has had none.
     unassigned: VecMap<(Arc<str>, usize), Instant>,
+}
+
+/// A member that has stopped without leaving its group.
+#[derive(Debug, Clone, Copy)]
+struct Crash {
+    at: Instant,
+    /// When it had started, and when its first heartbeat had been answered.
+    join: (Instant, Option<Instant>),
+}
+
+impl Crash {
+    /// Returns the time from which it can have been silent. Its session begins with its first heartbeat, whose response
+    /// waits for a write, and it sends no second one before that response.
+    fn silent_from(self, heartbeat: Duration) -> Instant {
+        match self.join {
+            (_, Some(answered)) if answered + heartbeat * 2 <= self.at => self.at,
+            (started, _) => started,
+        }
+    }
 }
 
 /// Returns a group's session timeout, heartbeat interval and assignment interval on a coordinator.
@@ -72,9 +93,10 @@ impl Sessions {
         }
         // A new coordinator starts the session again.
         let within = (session + RECOVERY) * 2 + model.clock_loss();
-        let crashes = self.crashes.get(id).into_iter().flatten().map(|at| model.now() - *at);
+        let crashes = self.crashes.get(id).into_iter().flatten();
         let silence = crashes
-            .filter(|ago| *ago <= within)
+            .filter(|crash| model.now() - crash.at <= within)
+            .map(|crash| model.now() - crash.silent_from(heartbeat))
             .chain(model.disturbed_for(within, &hosts(group)))
             .max()
             .unwrap_or_default();
@@ -107,7 +129,7 @@ impl Sessions {
             since = since.max(fault + RECOVERY + session);
         }
         since = since.max(model.share_retries_end(id).unwrap_or_default());
-        let crash = self.crashes.get(id).and_then(|all| all.last()).map(|at| *at + session);
+        let crash = self.crashes.get(id).and_then(|all| all.last()).map(|crash| crash.at + session);
         let changes = coordinators
             .iter()
             .map(|log| log.changed_at)
@@ -145,14 +167,23 @@ impl Check for Sessions {
             }
             EventData::Client(HistoryEvent::Share(ShareMemberEvent::Assigned { partitions, .. })) => {
                 self.assignments.insert(host, partitions.clone());
+                if let Some((_, answered)) = self.joins.get_mut(&host) {
+                    answered.get_or_insert(event.at);
+                }
             }
             EventData::World(data) if let Some((id, _)) = model.config().share_group_of(host) => {
                 self.assignments.remove(&host);
                 match data {
                     WorldEvent::Stopped { kind }
                         if kind.is_controlled_shutdown() && model.do_share_requests_succeed(&[host]) => {}
-                    WorldEvent::Stopped { .. } => self.crashes.entry(id.clone()).or_default().push(event.at),
-                    _ => _ = self.started_at.insert(id.clone(), event.at),
+                    WorldEvent::Stopped { .. } => {
+                        let join = self.joins.remove(&host).unwrap_or((event.at, None));
+                        self.crashes.entry(id.clone()).or_default().push(Crash { at: event.at, join });
+                    }
+                    _ => {
+                        self.joins.insert(host, (event.at, None));
+                        self.started_at.insert(id.clone(), event.at);
+                    }
                 }
             }
             _ => {}

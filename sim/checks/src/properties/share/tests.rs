@@ -5,11 +5,11 @@ use broker::trace::Observation;
 use broker::wire::ErrorCode;
 use broker::wire::share::RecordState;
 use plan::history::{Outcome, ShareMemberEvent};
-use plan::trace::CrashMode;
+use plan::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind;
 
 use super::fixture::*;
-use crate::fixture::{batch, log, partition, run_quorum, values};
+use crate::fixture::{CONSUMER, batch, log, partition, run_quorum, values};
 
 fn held_by_a() -> Trace {
     let mut trace = Trace::new(&[EARLIEST]);
@@ -278,6 +278,26 @@ fn a_deleted_topic_delays_the_assignment_only_while_its_initialization_is_retrie
     unassigned_for(40, false).violates("share-sessions", "expected an assignment");
     unassigned_for(80, true).holds("share-sessions");
     unassigned_for(100, true).violates("share-sessions", "expected an assignment");
+}
+
+#[test]
+fn a_session_begins_with_the_first_heartbeat_and_not_with_its_response() {
+    let expired = |running_ms, silent_ms| {
+        let timers = [("share.session.timeout.ms", "3000"), ("share.heartbeat.interval.ms", "500")];
+        let mut trace = Trace::new(&timers);
+        trace
+            .0
+            .create(OFFSETS_TOPIC, TopicId::from_u128(81), 0)
+            .world(CONSUMER, WorldEvent::Started { incarnation: 0 })
+            .wait(1_000);
+        trace.member(ShareMemberEvent::Assigned { member: "a".into(), partitions: Vec::new() });
+        trace.0.wait(running_ms).crash(CONSUMER, CrashMode::Process).wait(silent_ms);
+        trace.0.node(0, Observation::SessionExpired { group: "jobs".into() });
+        trace
+    };
+    assert_eq!(expired(400, 1_600).finding("share-sessions").count, 0);
+    expired(400, 200).violates("share-sessions", "a session expired");
+    expired(2_000, 1_600).violates("share-sessions", "a session expired");
 }
 
 #[test]
