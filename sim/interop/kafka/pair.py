@@ -69,7 +69,7 @@ class Pair:
         """A conversation with names of its own. Who has not answered a member within `quiet_s` is taken to wait for the others."""
         self.conversations += 1
         self.prefix, self.quiet_s, self.said = f"c{self.conversations}-", quiet_s, []
-        self.before_request = lambda: None
+        self.before_request, self.situation = lambda: None, ""
 
     def both(self, api, version, fields, spoil=bytes):
         for broker, told in zip(self.brokers, (fields, self._translated(fields))):
@@ -87,7 +87,7 @@ class Pair:
     def ask(self, api, version, about="", spoil=bytes, **fields):
         """Kafka's answer. Raises `Differs` and `Parted`."""
         self.before_request()
-        question = f"{api} v{version} {about}".strip()
+        question = f"{api} v{version} {about}".strip() + self.situation
         real, ours = self.both(api, version, fields, spoil)
         self.said.append(f"{question} {fields}\n      Kafka: {real!s:.900}\n      ours:  {ours!s:.900}")
         self.asked[api] += 1

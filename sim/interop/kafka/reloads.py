@@ -90,7 +90,7 @@ def interrupted(conversation, name, reload):
                 time.sleep(pair.quiet_s)  # Kafka completes some writes after it has responded.
                 reload()
                 until_loaded(pair)
-                pair.said.append(f"({name})")
+                pair.situation = f" after a {name}"
 
         pair.before_request = before_request
         conversation(pair, random)
@@ -123,7 +123,7 @@ def main():
             conversation = interrupted(CONVERSATIONS[seed % len(CONVERSATIONS)], name, reload)
             difference = hold(pair, conversation, seed)
             # A known difference can end a sequence early.
-            result = "different" if difference else "equal" if f"({name})" in pair.said else "ended before the reload"
+            result = "different" if difference else "equal" if pair.situation else "ended before the reload"
             print(difference or f"{conversation.__name__}, seed {seed}: {result}", flush=True)
             results[result] += 1
     print(", ".join(f"{count} {result}" for result, count in results.items()))
