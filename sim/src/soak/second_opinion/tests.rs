@@ -80,7 +80,12 @@ fn a_duplicate_that_was_read_is_reported_although_an_election_removes_it() {
 
 #[test]
 fn a_loss_with_acks_0_is_reported_although_older_records_were_deleted() {
-    assert_agreement(10207, "writes-succeed", CheckResult::PermittedLoss);
+    let parsed = LANGUAGE.parse("plan.toml", &file(Kind::Any, 10207)).unwrap();
+    assert_agreement_on(
+        &Plan::build(&parsed, Seed(1)).unwrap(),
+        "writes-succeed",
+        CheckResult::PermittedLoss,
+    );
 }
 
 #[test]

@@ -282,39 +282,6 @@ const NEED_NO_FAULT: &[&str] = &[
     "regressions/295-metadata-lacks-partitions-after-failover@planted-bug",
 ];
 
-/// The runs that ask for a verdict even if their faults do not fire (`unfired = "accepted"`).
-const ACCEPT_UNFIRED: &[&str] = &[
-    "chaos/migration",
-    "deployments/stretch-two-and-a-half@three-in-sync",
-    "regressions/073-the-only-controller-gets-a-new-disk",
-    "regressions/140-transform-input-deleted",
-    "regressions/161-offsets-topic-loses-a-marker",
-    "regressions/289-session-outlives-its-timeout",
-    "regressions/293-reassignment-completes-in-several-writes",
-    "regressions/303-lost-member-id-of-a-restarted-static-member",
-    "regressions/304-global-table-read-before-delete-records",
-    "regressions/306-mirror-topic-outside-the-isr-at-the-end",
-    "regressions/307-site-lost-before-an-election",
-    "regressions/312-source-loses-a-marker-after-the-copy",
-    "regressions/313-mirror-task-fails-after-the-target-lost-writes",
-    "regressions/314-target-loses-the-transaction-of-a-mirror",
-    "regressions/315-mirror-creates-a-topic-before-the-operator",
-    "regressions/316-reset-at-a-forgotten-remote-segment",
-    "regressions/317-hanging-transaction-after-a-failover",
-    "regressions/318-idle-thread-between-balanced-processes",
-    "regressions/319-held-request-arrives-after-the-producer-expired",
-    "regressions/321-consumers-loop-below-a-forgotten-segment",
-    "regressions/322-mirror-waits-for-a-lost-transaction",
-    "regressions/324-replaced-mirror-task-writes-late",
-    "regressions/325-failback-to-an-offset-in-a-deleted-topic",
-    "regressions/326-follower-truncates-to-a-leader-in-its-old-epoch",
-    "regressions/327-failback-to-an-older-offset-in-a-deleted-topic",
-    "regressions/328-failback-reuses-a-producer-epoch",
-    "regressions/329-stable-offset-returns-after-a-lost-marker",
-    "regressions/330-source-leader-resumes-its-epoch-without-records",
-    "zookeeper/resent-write@new-partition",
-];
-
 #[test]
 #[ignore = "a campaign"]
 fn nothing_is_proven_without_faults() {
@@ -330,7 +297,8 @@ fn nothing_is_proven_without_faults() {
     let inert = RunOptions { inert_faults: true, ..RunOptions::default() };
     let wrong = run_all(&plans, WORKERS, inert, |_, outcome| {
         let got = &outcome.conclusion;
-        if NEED_NO_FAULT.iter().chain(ACCEPT_UNFIRED).any(|run| outcome.key() == format!("{run}/seed-1")) {
+        let needs_no_fault = NEED_NO_FAULT.iter().any(|run| outcome.key() == format!("{run}/seed-1"));
+        if needs_no_fault || outcome.plan.expect.accepts_unfired {
             return None;
         }
         // A scenario that expects an inconclusive run exits with 0.
