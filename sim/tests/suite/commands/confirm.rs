@@ -85,16 +85,20 @@ fn recorded_recipes_have_the_simulated_verdicts() {
 }
 
 #[test]
-fn some_recorded_everyday_runs_have_the_simulated_results() {
-    assert_most_outages_agree(&score("everyday", 4));
+fn recorded_failovers_have_the_simulated_outages() {
+    assert_most_outages_agree(&score("failovers", 1));
+}
+
+/// They have too few outages for a percentage.
+#[test]
+fn some_recorded_everyday_runs_have_the_simulated_verdicts() {
+    score("everyday", 4);
 }
 
 #[test]
 #[ignore = "a campaign"]
-fn all_recorded_runs_have_the_simulated_results() {
-    for folder in ["everyday", "failovers"] {
-        assert_most_outages_agree(&score(folder, 1));
-    }
+fn all_recorded_everyday_runs_have_the_simulated_results() {
+    assert_most_outages_agree(&score("everyday", 1));
 }
 
 #[test]
