@@ -4,7 +4,7 @@ use reports::model::CauseKind;
 use state::{LogModel, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{Explains, LOST, NO_PROGRESS};
+use crate::causes::behaviour::{Explains, FAILED, LOST, NO_PROGRESS};
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// The eligible leader replicas were cleared when `setting` changed.
@@ -21,13 +21,13 @@ impl Behaviour for ClearedElr {
                 election can give the partition a leader.",
         scope: "That partition, and the applications and groups that depend on it.",
         closes: "When the partition can have a leader again.",
-        explains: "Acknowledged records that are unavailable, unread records, stalled clients",
+        explains: "Acknowledged records that are unavailable, unread records, stalled clients and their unresolved sends",
         source: "KIP-966",
     }];
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
-        &[&[(Lost, LOST), (OutputNotDelivered, None)], NO_PROGRESS]
+        &[&[(Lost, LOST), (Unresolved, FAILED), (OutputNotDelivered, None)], NO_PROGRESS]
     }
 
     fn text(&self) -> String {

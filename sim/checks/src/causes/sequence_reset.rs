@@ -79,8 +79,9 @@ fn taint_in_flight(
     taints: &mut Taints,
 ) {
     let pending = observed.model.client(host).pending(partition);
-    let is_idempotent =
-        |value: Value| observed.model.config().producer_of(value).is_some_and(|one| one.is_idempotent());
+    let is_idempotent = |value: Value| {
+        observed.model.config().producer_of(value).is_some_and(|producer| producer.is_idempotent())
+    };
     let Some([(oldest, _), (newest, _)]) = pending.filter(|[(oldest, _), _]| is_idempotent(*oldest)) else {
         return;
     };
@@ -115,7 +116,11 @@ fn on_first_batch_overtaken(
     let model = observed.model;
     let has_deletions = model.log(log).replica(leader).is_some_and(|replica| replica.start > 0);
     let is_transactional = |host: HostId| {
-        model.config().producers.iter().any(|one| one.host == host && one.transactional_id.is_some())
+        model
+            .config()
+            .producers
+            .iter()
+            .any(|producer| producer.host == host && producer.transactional_id.is_some())
     };
     for &host in owners.iter().filter(|host| has_deletions || !is_transactional(**host)) {
         let cause = Cause::SequenceReset(ResetTrigger::FirstBatchOvertaken);
@@ -200,10 +205,10 @@ impl Sequences {
             let epoch = model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(one.offset));
             one.offset < batch.base_offset && epoch == Some(one.epoch)
         };
-        if batch.base_sequence > 0 && !recent.iter().rev().any(|one| is_in_log(&one)) {
+        if batch.base_sequence > 0 && !recent.iter().rev().any(|earlier| is_in_log(&earlier)) {
             on_first_batch_overtaken(log, host, owners, observed, taints);
         }
-        let has_old = recent.iter().any(|one| model.may_have_expired(host, one.max_timestamp));
+        let has_old = recent.iter().any(|earlier| model.may_have_expired(host, earlier.max_timestamp));
         if has_old
             && recent.iter().rev().find(is_in_log).is_none_or(|last| last.may_have_expired(log, host, model))
         {
@@ -264,7 +269,7 @@ impl Sequences {
     /// Returns whether a broker may have expired the producer after this batch, possibly while it was a follower.
     fn has_expired(&self, log: usize, identity: BatchIdentity, broker: HostId, model: &Model) -> bool {
         let mut recent = self.recent.get(&(log, identity.0)).into_iter().flatten();
-        recent.any(|one| one.identity == identity && one.may_have_expired(log, broker, model))
+        recent.any(|batch| batch.identity == identity && batch.may_have_expired(log, broker, model))
     }
 
     /// Returns whether a batch was appended and followed by as many as a broker remembers, the last of them
@@ -273,7 +278,7 @@ impl Sequences {
     fn is_evicted(&self, log: usize, identity: BatchIdentity) -> bool {
         let recent = self.recent.get(&(log, identity.0)).into_iter().flatten();
         let epochs: Vec<LeaderEpoch> =
-            recent.skip_while(|one| one.identity != identity).map(|one| one.epoch).collect();
+            recent.skip_while(|batch| batch.identity != identity).map(|batch| batch.epoch).collect();
         epochs.len() > NUM_BATCHES_TO_RETAIN && epochs.first() < epochs.last()
     }
 

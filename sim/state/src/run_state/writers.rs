@@ -71,20 +71,16 @@ impl ClusterState {
         let is_blocked =
             |one: &Writer| one.transactional_id.as_deref() == Some(id) && blocked.clients.contains(&one.host);
         let is_unwritable = |topic: &str| blocked.unwritable.iter().any(|one| *one.topic == *topic);
-        let mut markers = self.transactions.get(id).into_iter().flatten();
+        let state = self.coordinator_partition(TRANSACTION_STATE_TOPIC, id);
+        // The partitions to which the transaction's state and its markers must be written.
+        let needed = || self.transactions.get(id).into_iter().flatten().chain(&state);
         self.writers.iter().any(is_blocked)
-            || markers.any(|partition| self.no_eligible_leader.contains(partition))
-            || MirrorConfig::task_of(id).is_some() && self.awaits_unwritable_partition(id, blocked)
+            || needed().any(|partition| self.no_eligible_leader.contains(partition))
+            || MirrorConfig::task_of(id).is_some()
+                && needed().any(|partition| blocked.unwritable.contains(partition))
             || blocked.lost_transactions.contains(id)
             || self.transactional_producers.iter().any(|one| {
                 is_blocked(one) && (is_unwritable(&one.topic) || is_unwritable(TRANSACTION_STATE_TOPIC))
             })
-    }
-
-    /// Returns whether a transaction's state, or one of its markers, must be written to an unwritable partition.
-    fn awaits_unwritable_partition(&self, id: &str, blocked: &Blocked) -> bool {
-        let state = self.coordinator_partition(TRANSACTION_STATE_TOPIC, id);
-        let markers = self.transactions.get(id).into_iter().flatten();
-        markers.chain(&state).any(|partition| blocked.unwritable.contains(partition))
     }
 }

@@ -208,9 +208,9 @@ impl OldSession {
         // A member that has lost its coordinator does not leave, and may notice the loss a session later.
         let was_disturbed = !model.is_fault_free_for(session * 2, &[host]);
         let is_abandoned = self.stopped.is_some_and(|(at, has_left)| is_recent(at) && !has_left);
-        // The coordinator cannot remove a member without writing to its partition.
-        let is_kept = self.stopped.is_some()
-            && model.offsets_log(name).is_some_and(|log| !model.is_writable(model.log(log)));
+        // The coordinator cannot remove a member without writing to its partition. That may be one which this
+        // member replaces in a rolling update.
+        let is_kept = model.offsets_log(name).is_some_and(|log| !model.is_writable(model.log(log)));
         group.is_static && (is_abandoned || is_kept || has_moved || was_disturbed)
     }
 }

@@ -22,9 +22,11 @@ impl Reader {
                 self.advance(StallKind::Processing, model.log_of(partition)?, records.last()?.0 + 1, model)
             }
             HistoryEvent::Processed { partition, offsets: (_, to) }
-            | HistoryEvent::Positioned { partition, offset: to, reason: PositionReason::Sought }
-                if !is_transactional =>
-            {
+            | HistoryEvent::Positioned {
+                partition,
+                offset: to,
+                reason: PositionReason::Sought | PositionReason::TruncationDetected,
+            } if !is_transactional => {
                 self.advance(StallKind::Processing, model.log_of(partition)?, *to, model)
             }
             HistoryEvent::Positioned {
